@@ -15,10 +15,10 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { whyNoNamespaces, whyNoSmallDisk } from "../test/nemesis/abilities.ts";
-import { withJanitor } from "../test/nemesis/janitor.ts";
-import { entering, hubOf, makeRoutedNamespaces } from "../test/nemesis/namespaces.ts";
-import { makeDirectory, runNameOf } from "../test/nemesis/scratch.ts";
+import { whyNoNamespaces, whyNoSmallDisk } from "../test/harness/nemesis/abilities.ts";
+import { withJanitor } from "../test/harness/nemesis/janitor.ts";
+import { entering, hubOf, makeRoutedNamespaces } from "../test/harness/nemesis/namespaces.ts";
+import { makeDirectory, runNameOf } from "../test/harness/nemesis/scratch.ts";
 import { FAULTS } from "./availability/faults.ts";
 import { MACHINE_COUNT } from "./availability/machine.ts";
 import type { Plan } from "./availability/run.ts";

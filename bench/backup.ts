@@ -10,10 +10,11 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { HAS_S3_SERVER, S3Server } from "../test/support/s3-server.ts";
+import { HAS_S3_SERVER, S3Server } from "../test/harness/s3-server.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
 import { median, printTable, rangeText } from "./support/figures.ts";
-import { freePort, type Server, startHutch } from "./support/servers.ts";
+import { freePort } from "../test/harness/free-port.ts";
+import { type Server, startHutch } from "./support/servers.ts";
 
 const MAIN = join(import.meta.dir, "..", "src", "cli", "main.ts");
 /** Their base64 form has 1,000 characters. */

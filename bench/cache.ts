@@ -13,13 +13,8 @@ import { type CacheClient, memcachedClient, redisClient } from "./support/cache-
 import { inMs, medianBy, perSecond, printTable } from "./support/figures.ts";
 import { redisBenchmark } from "./support/load.ts";
 import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
-import {
-  type Server,
-  freePort,
-  startHutch,
-  startMemcached,
-  startRedis,
-} from "./support/servers.ts";
+import { type Server, startHutch, startMemcached, startRedis } from "./support/servers.ts";
+import { freePort } from "../test/harness/free-port.ts";
 
 const { values } = parseArgs({
   options: {

@@ -12,13 +12,13 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { bindPeerPorts } from "../src/bun/transport.ts";
+import { bindPeerPorts } from "../src/bun/transport/transport.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
 import { silentLogger as logger } from "../src/ports/logger.ts";
 import type { Link } from "../src/ports/transport.ts";
-import { hutch, NodeProcess, withCluster, withDirectory } from "../test/e2e/node-process.ts";
-import { PeerRelay } from "../test/support/drills/peer-relay.ts";
+import { hutch, NodeProcess, withCluster, withDirectory } from "../test/harness/node-process.ts";
+import { PeerRelay } from "../test/harness/drills/peer-relay.ts";
 import { inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { runLoad, runThrough } from "./support/run-load.ts";
 

@@ -16,8 +16,8 @@ import { ByteWriter } from "../src/base/byte-writer.ts";
 import { hex, utf8 } from "../src/base/bytes.ts";
 import { Prng } from "../src/base/prng.ts";
 import { settle } from "../src/base/waiter.ts";
-import { BunClock } from "../src/bun/clock.ts";
-import { BunDisk } from "../src/bun/disk.ts";
+import { BunClock } from "../src/bun/clock/clock.ts";
+import { BunDisk } from "../src/bun/disk/disk.ts";
 import "../src/bun/native-kernels.ts";
 import { BunRandom } from "../src/bun/random.ts";
 import { makeActor } from "../src/causality/actor.ts";
@@ -41,10 +41,14 @@ import type { WriteRequest } from "../src/quorum/operation.ts";
 import { assignLayout } from "../src/ring/assignment.ts";
 import { addressOf, bucketPrefix } from "../src/ring/partition.ts";
 import { WriteBatch } from "../src/storage/store.ts";
-import { makeLocalNode } from "../test/support/local-node.ts";
-import { PUT } from "../test/support/one-node.ts";
-import { DEFAULT_STORE_OPTIONS, type OpenStore, openStore } from "../test/support/open-store.ts";
-import { ZONE, viewOf } from "../test/support/scan-cluster.ts";
+import { makeLocalNode } from "../test/harness/parts/local-node.ts";
+import { PUT } from "../test/harness/parts/one-node.ts";
+import {
+  DEFAULT_STORE_OPTIONS,
+  type OpenStore,
+  openStore,
+} from "../test/harness/parts/open-store.ts";
+import { ZONE, viewOf } from "../test/harness/parts/scan-cluster.ts";
 
 const Q = 256;
 const BITS = 8;

@@ -1,7 +1,7 @@
 /**
  * What gossip costs and how fast it tells: bun bench/gossip.ts [--seed 1] [--nodes 3,10,100,1000]
  *
- * Discrete-event simulation of `Membership`s only (`test/gossip/gossip-run.ts`): one interval is 1 s, a datagram takes 0.2 to 2 ms. Times and bytes are
+ * Discrete-event simulation of `Membership`s only (`test/harness/parts/gossip-run.ts`): one interval is 1 s, a datagram takes 0.2 to 2 ms. Times and bytes are
  * virtual and repeat with the seed; only the last column is of this machine.
  *
  *   bytes, datagrams    sent per node and second, IPv4 and UDP headers included, nothing changing, 1 % loss; `peak`: while one node dies
@@ -10,7 +10,7 @@
  *   suspicions          false ones, as accusations by probe per node and day; `convicted` is how many were believed
  */
 import { parseArgs } from "node:util";
-import { GossipRun, idOf } from "../test/gossip/gossip-run.ts";
+import { GossipRun, idOf } from "../test/harness/parts/gossip-run.ts";
 
 const { values: options } = parseArgs({
   options: {

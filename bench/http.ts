@@ -10,7 +10,8 @@ import { fill, redisBenchmark, wrk } from "./support/load.ts";
 import type { HttpLoad } from "./support/load.ts";
 import { medianRow, printRatios } from "./support/ratios.ts";
 import type { RatioRow } from "./support/ratios.ts";
-import { PINNED, freePort, startBareHono, startHutch, startRedis } from "./support/servers.ts";
+import { PINNED, startBareHono, startHutch, startRedis } from "./support/servers.ts";
+import { freePort } from "../test/harness/free-port.ts";
 import type { Server } from "./support/servers.ts";
 
 const { values } = parseArgs({

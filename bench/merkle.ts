@@ -21,8 +21,8 @@ import { MerkleTree } from "../src/merkle/merkle-tree.ts";
 import { silentLogger } from "../src/ports/logger.ts";
 import { DataDirectory } from "../src/storage/data-directory.ts";
 import { Store, WriteBatch } from "../src/storage/store.ts";
-import { makeLocalNode } from "../test/support/local-node.ts";
-import { DEFAULT_STORE_OPTIONS } from "../test/support/open-store.ts";
+import { makeLocalNode } from "../test/harness/parts/local-node.ts";
+import { DEFAULT_STORE_OPTIONS } from "../test/harness/parts/open-store.ts";
 import { printTable } from "./support/figures.ts";
 
 const keysAt = process.argv.indexOf("--keys");

@@ -8,7 +8,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { startHttpServer } from "../src/bun/http-server.ts";
+import { startHttpServer } from "../src/bun/socket/http-server.ts";
 import { createBunPorts } from "../src/cli/serve/bun-ports.ts";
 import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { loadConfig } from "../src/config/load-config.ts";

@@ -10,7 +10,8 @@
 import { parseArgs } from "node:util";
 import { redisBenchmark, wrk } from "./support/load.ts";
 import { type RatePair, medianRow, printRatios } from "./support/ratios.ts";
-import { freePort, startHutch, startRedis } from "./support/servers.ts";
+import { freePort } from "../test/harness/free-port.ts";
+import { startHutch, startRedis } from "./support/servers.ts";
 import { ROUND_OPTIONS } from "./support/timed-rounds.ts";
 
 if (Bun.which("redis-server") === null || Bun.which("redis-benchmark") === null) {

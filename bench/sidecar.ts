@@ -25,7 +25,8 @@ import {
 } from "./support/figures.ts";
 import { wrk } from "./support/load.ts";
 import { type RatePair, type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
-import { freePort, startBareHono, startHutch } from "./support/servers.ts";
+import { freePort } from "../test/harness/free-port.ts";
+import { startBareHono, startHutch } from "./support/servers.ts";
 import type { SteadyCall } from "./support/steady-calls.ts";
 import { ROUND_OPTIONS, orderIn, repeatFor } from "./support/timed-rounds.ts";
 import { compareVersions } from "./support/two-versions.ts";
@@ -311,14 +312,14 @@ async function hung(): Promise<void> {
     await reader.read();
     reader.releaseLock();
   }
-  process.kill(processes.pid(1), "SIGSTOP");
+  process.kill(processes.node(1).child.pid, "SIGSTOP");
   const rows = await Promise.all(
     applications.map(async ({ on, child }) => {
       await child.stdin.end();
       return hungRows(on, await printedBy(child));
     }),
   );
-  process.kill(processes.pid(1), "SIGCONT");
+  process.kill(processes.node(1).child.pid, "SIGCONT");
   printTable(`an open loop while one of three nodes is stopped for ${options.hang} s`, rows.flat());
   await processes.stop();
 }

@@ -10,8 +10,7 @@ const { packageManager, engines } = JSON.parse(
 const oldest = engines.bun.replace(">=", "");
 
 if (!Bun.semver.satisfies(Bun.version, engines.bun)) {
-  // `bun run cluster` comes here by its `precluster`.
-  const script = process.env["npm_lifecycle_event"]?.replace(/^pre/, "") ?? "setup";
+  const script = process.env["npm_lifecycle_event"] ?? "setup";
   process.stderr.write(
     `hutch needs Bun ${oldest} or newer, and this is ${Bun.version}; for this time: npx -y ${packageManager} run ${script}\n`,
   );

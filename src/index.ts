@@ -11,6 +11,6 @@ export { loadConfig } from "./config/load-config.ts";
 export type { ConfigSources, LoadedConfig } from "./config/load-config.ts";
 export { startNode } from "./node.ts";
 export type { Node } from "./node.ts";
-export type { NodePorts } from "./node-ports.ts";
+export type { NodePorts } from "./node/node-ports.ts";
 export { silentLogger } from "./ports/logger.ts";
 export type { Logger } from "./ports/logger.ts";

@@ -4,7 +4,12 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import manifest from "../package.json" with { type: "json" };
-import { PLAIN, buildPlain, isPlainCurrent } from "../scripts/builds/build-plain.ts";
+import {
+  PLAIN,
+  WORKERD_FOLDER,
+  buildPlain,
+  isPlainCurrent,
+} from "../scripts/builds/build-plain.ts";
 import { isUiCurrent } from "../scripts/builds/build-ui.ts";
 import { isWasmCurrent } from "../scripts/builds/build-wasm.ts";
 import { BUGS } from "./planted/bugs.ts";
@@ -17,6 +22,7 @@ import {
   folderOrder,
   FUNCTION_LINES_MAX,
   globalComplaints,
+  harnessComplaints,
   importComplaints,
   importTable,
   importTableIn,
@@ -82,6 +88,10 @@ describe("tidy", () => {
     expectNone(source.flatMap((file) => orderComplaints(file, order)));
   });
 
+  test("the harness imports only the source, and benches and scripts import no other test code", () => {
+    expectNone([...everything, ...sourcesOf("scripts")].flatMap(harnessComplaints));
+  });
+
   test("no file reaches itself through its imports", () => {
     expectNone(circles(source));
   });
@@ -106,7 +116,8 @@ describe("tidy", () => {
     const names = [...new Bun.Glob("{bench,docs,src,test}/**/*.md").scanSync(root)];
     const texts = names.map((path) => readSource(path, fs.readFileSync(root + path, "utf8")));
     const written = [...everything, ...sourcesOf("scripts"), ...texts].filter(
-      ({ path }) => !ABOUT_TIDINESS.has(path) && !/\.generated\.|^wasm|^scripts\/plain/.test(path),
+      ({ path }) =>
+        !ABOUT_TIDINESS.has(path) && !/\.generated\.|^wasm|^scripts\/built-client/.test(path),
     );
     expectNone(written.flatMap((file) => strayNotes(file, files)));
   });
@@ -190,6 +201,11 @@ describe("what is built and committed, for those who install from git", () => {
     fs.rmSync(folder, { recursive: true });
   });
 
+  test("has current copies of the two files that workerd embeds", () => {
+    const { "client.js": client, "workers.js": workers } = textsIn(PLAIN);
+    expect(textsIn(WORKERD_FOLDER)).toEqual({ "client.js": client, "workers.js": workers });
+  });
+
   test("leaves npm nothing to prepare, for which it would install all that is for development", () => {
     const names = Object.keys(manifest.scripts);
     const prepared = /^(pre|post)?(install|prepare|pack)$|^build$/;
@@ -209,7 +225,7 @@ describe("what is built and committed, for those who install from git", () => {
     const { stdout } = Bun.spawnSync(["git", "status", "--porcelain"], { cwd: root });
     const changed = stdout.toString().split("\n").filter(Boolean);
     const built = changed.filter((line) =>
-      /\.generated\.ts$|scripts\/(plain|bundled)\//.test(line),
+      /\.generated\.ts$|scripts\/(built-client|plain|bundled)\//.test(line),
     );
     // In the middle of something there are other changed files as well.
     expect(built.length === changed.length ? built : []).toEqual([]);
@@ -269,6 +285,17 @@ describe("tidy bites", () => {
     ]);
     const downwards = plant("src/http/keys/a.ts", 'import { x } from "../text/b.ts";');
     expect(orderComplaints(downwards, order)).toEqual([]);
+  });
+
+  test.each([
+    ["test/harness/a.ts", "../support/b.ts"],
+    ["test/harness/drills/a.ts", "../../../bench/b.ts"],
+    ["test/harness/a.ts", "../../scripts/b.ts"],
+    ["bench/a.ts", "../test/e2e/b.ts"],
+    ["scripts/drills/a.ts", "../../test/fuzz/b.ts"],
+    ["scripts/searches/a.ts", "../../test/support/b.ts"],
+  ])("on an import around the harness: %s %s", (path, specifier) => {
+    expect(harnessComplaints(plant(path, `import { x } from "${specifier}";`))).toHaveLength(1);
   });
 
   test("on a circle, however long and by types alone", () => {

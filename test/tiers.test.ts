@@ -5,7 +5,7 @@ import { resultsIn } from "../scripts/test-run/batch-run.ts";
 import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
 import { isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
-import { pageText, ROOT } from "./support/pages.ts";
+import { pageText, ROOT } from "./harness/pages.ts";
 
 const files = testFiles(ROOT);
 

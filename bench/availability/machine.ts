@@ -1,9 +1,9 @@
 /** The machine of one node: its addresses, its disk, its firewall and its process. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { Abilities } from "../../test/nemesis/abilities.ts";
-import { run } from "../../test/nemesis/command.ts";
-import { SmallDisk } from "../../test/nemesis/disks.ts";
+import type { Abilities } from "../../test/harness/nemesis/abilities.ts";
+import { run } from "../../test/harness/nemesis/command.ts";
+import { SmallDisk } from "../../test/harness/nemesis/disks.ts";
 import {
   CLIENT_PORT,
   PEER_PORT,
@@ -11,10 +11,11 @@ import {
   entering,
   hubOf,
   nodeOf,
-} from "../../test/nemesis/namespaces.ts";
-import { directoryOf } from "../../test/nemesis/scratch.ts";
+} from "../../test/harness/nemesis/namespaces.ts";
+import { directoryOf } from "../../test/harness/nemesis/scratch.ts";
 import { spawnServer } from "../support/cleanup.ts";
-import { type Ports, asks, freePorts } from "../support/clusters.ts";
+import { type Ports, freePorts } from "../../test/harness/free-port.ts";
+import { asks } from "../support/clusters.ts";
 
 /** A change of the members is not idempotent, so its response is awaited longer than that of a check. */
 const CHANGE_MS_MAX = 30_000;
@@ -37,7 +38,7 @@ export interface Site {
 
 /** @param place of the store among those of the run, each of which has its own namespaces */
 export async function makeMachines(site: Site, store: string, place: number): Promise<Machine[]> {
-  const ports = site.whyNot.namespaces === undefined ? [] : await freePorts(MACHINE_COUNT);
+  const ports = site.whyNot.namespaces === undefined ? [] : freePorts(MACHINE_COUNT);
   const machines = Array.from(
     { length: MACHINE_COUNT },
     (_, index) => new Machine(site, store, place * MACHINE_COUNT + index, ports[index]),

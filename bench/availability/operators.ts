@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { type Machine, NODE_COUNT, NotRunning } from "./machine.ts";
+import { until } from "../../test/harness/until.ts";
 
 const WAIT_MS_MAX = 90_000;
 const POLL_MS = 500;
@@ -35,7 +36,7 @@ export abstract class Operator {
   }
 
   async untilHealthy(): Promise<void> {
-    for (const member of this.members) await eventually(() => this.check(member));
+    for (const member of this.members) await repeat(() => this.check(member));
   }
 
   async restartInTurn(): Promise<void> {
@@ -46,7 +47,7 @@ export abstract class Operator {
       member.signal("SIGTERM");
       await untilEnded(member);
       this.start(member);
-      await eventually(() => this.check(member));
+      await repeat(() => this.check(member));
       await this.untilHealthy();
     }
   }
@@ -58,7 +59,7 @@ export abstract class Operator {
 
   async leave(machine: Machine): Promise<void> {
     this.members = this.members.filter((member) => member !== machine);
-    await eventually(() => this.remove(machine));
+    await repeat(() => this.remove(machine));
     await untilEnded(machine);
   }
 }
@@ -129,7 +130,7 @@ export class EtcdOperator extends Operator {
   /** etcd refuses a change until all members have been connected for five seconds. */
   override async join(machine: Machine): Promise<void> {
     const body = { peerURLs: [peerUrlOf(machine)] };
-    await eventually(() => this.members[0]!.json("/v3/cluster/member/add", body));
+    await repeat(() => this.members[0]!.json("/v3/cluster/member/add", body));
     // The new node exits if it asks a member that has not applied the change yet.
     await this.untilHealthy();
     await super.join(machine);
@@ -148,21 +149,20 @@ function statusOf(machine: Machine): Promise<{ header: { member_id: string }; le
 }
 
 function untilEnded(machine: Machine): Promise<void> {
-  return eventually(async () => {
+  return repeat(async () => {
     if (machine.isRunning) throw new Error(`${machine.name} still runs`);
   });
 }
 
 /** Repeats a step until it succeeds. */
-async function eventually(step: () => Promise<unknown>): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MS_MAX;
-  for (;;)
-    try {
-      return void (await step());
-    } catch (cause) {
-      if (cause instanceof NotRunning) throw cause;
-      if (performance.now() > deadlineMs)
-        throw new Error(`${messageOf(cause)} after ${WAIT_MS_MAX} ms`, { cause });
-      await Bun.sleep(POLL_MS);
-    }
+async function repeat(step: () => Promise<unknown>): Promise<void> {
+  const complaint = (): Promise<string | undefined> =>
+    step().then(
+      () => undefined,
+      (cause) => {
+        if (cause instanceof NotRunning) throw cause;
+        return messageOf(cause);
+      },
+    );
+  await until("the step succeeds", complaint, (why) => why === undefined, WAIT_MS_MAX, POLL_MS);
 }

@@ -4,7 +4,7 @@ import { cpus } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { messageOf } from "../../src/base/errors.ts";
-import { directoryOf } from "../../test/nemesis/scratch.ts";
+import { directoryOf } from "../../test/harness/nemesis/scratch.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { FAULTS, type Fault, HOLD_SECONDS } from "./faults.ts";
 import { type Site, makeMachines } from "./machine.ts";

@@ -8,7 +8,7 @@
 import { linkSync } from "node:fs";
 import { join } from "node:path";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
-import { BunClock } from "../../src/bun/clock.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { makeActor } from "../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { LoadOptions } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import type { Workload } from "../../src/load/workload.ts";
-import { freePort } from "../support/servers.ts";
+import { freePort } from "../../test/harness/free-port.ts";
 import type { BuiltStore } from "./built-store.ts";
 import type { Limit } from "./limits.ts";
 import { BUCKET, VALUE_BYTES } from "./records.ts";

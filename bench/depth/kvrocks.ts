@@ -9,7 +9,7 @@ import { Redis } from "ioredis";
 import type { KeyChoice } from "../../src/load/key-choice.ts";
 import { Tally } from "../../src/load/tally.ts";
 import { removeDirectory, spawnServer, temporaryDirectory } from "../support/cleanup.ts";
-import { freePort } from "../support/servers.ts";
+import { freePort } from "../../test/harness/free-port.ts";
 import { CONNECTIONS, HOST } from "./depth-node.ts";
 import type { Limit } from "./limits.ts";
 import { keyOf, valueOf } from "./records.ts";

@@ -8,7 +8,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
-import { textOf } from "../../src/bun/control-group.ts";
+import { textOf } from "../../src/bun/memory/control-group.ts";
 
 export const MIB = 1024 * 1024;
 export const MEMORY_BYTES = 512 * MIB;

@@ -10,7 +10,7 @@ import * as path from "node:path";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { BunDisk } from "../../src/bun/disk.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { PUT_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
 import { LAST_LEVEL } from "../../src/storage/levels/levels.ts";
 import { loadManifest, Manifest } from "../../src/storage/levels/manifest.ts";
@@ -23,8 +23,8 @@ import {
   type OpenStore,
   openStore,
   type World,
-} from "../../test/support/open-store.ts";
-import { StillClock } from "../../test/support/fakes/still-clock.ts";
+} from "../../test/harness/parts/open-store.ts";
+import { StillClock } from "../../test/harness/fakes/still-clock.ts";
 
 /** Medians. */
 export interface EditCost {

@@ -9,7 +9,8 @@ import { forEachConcurrently } from "../../src/cluster/pacing/for-each-concurren
 import { Tally } from "../../src/load/tally.ts";
 import type { ClusterSummary, LayoutSummary } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { asks, freePorts } from "../support/clusters.ts";
+import { asks } from "../support/clusters.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
 import { latencyText, printTable } from "../support/figures.ts";
 import { HOST, RealNode } from "./real-process.ts";
 
@@ -80,7 +81,7 @@ class Writers {
 /** Returns false if an acknowledged write cannot be read back. Throws if a step does not end. */
 export async function printRealCluster(restartsKilled: boolean): Promise<boolean> {
   const directory = temporaryDirectory("nodes");
-  const ports = await freePorts(NODES + 1);
+  const ports = freePorts(NODES + 1);
   const seeds = ports.slice(0, SEEDS).map(({ peer }) => `${HOST}:${peer}`);
   const start = (index: number): RealNode =>
     new RealNode({ name: `n${index + 1}`, directory, ports: ports[index]!, seeds });

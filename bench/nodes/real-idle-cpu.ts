@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterSummary } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { freePorts } from "../support/clusters.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
 import { printTable, rangeText } from "../support/figures.ts";
 import { partitionsFor } from "./measured-cluster.ts";
 import { MockMembers } from "./real-mocks.ts";
@@ -57,7 +57,7 @@ export async function printRealIdleCpu(rounds: number, seconds: number): Promise
 
 async function startIdler(members: number, directory: string): Promise<Idler> {
   const mocks = await MockMembers.start(members - 1, partitionsFor(members));
-  const [ports] = await freePorts(1);
+  const [ports] = freePorts(1);
   const node = new RealNode({
     name: `among${members}`,
     directory,

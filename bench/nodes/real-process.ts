@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { spawnServer } from "../support/cleanup.ts";
-import { type Ports, asks } from "../support/clusters.ts";
+import { type Ports } from "../../test/harness/free-port.ts";
+import { asks } from "../support/clusters.ts";
 
 export const HOST = "127.0.0.1";
 export const CLUSTER = "bench";

@@ -7,7 +7,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterSummary, Job } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { asks, freePorts } from "../support/clusters.ts";
+import { asks } from "../support/clusters.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
 import { inMs, printTable, rangeText } from "../support/figures.ts";
 import { MockMembers } from "./real-mocks.ts";
 import type { ProbedSecond } from "./real-probe.ts";
@@ -33,7 +34,7 @@ export async function printLargeView(options: ViewOptions): Promise<void> {
   const { others, rounds, seconds, profile } = options;
   const directory = temporaryDirectory("view");
   const mocks = await MockMembers.start(MEMBERS - 1, PARTITIONS);
-  const [ports] = await freePorts(1);
+  const [ports] = freePorts(1);
   const runtime = ["--preload", join(import.meta.dir, "real-probe.ts")];
   if (profile !== undefined) runtime.push("--cpu-prof", `--cpu-prof-dir=${profile}`);
   let startMs = Date.now();

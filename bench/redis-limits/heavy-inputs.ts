@@ -1,6 +1,6 @@
-/** What the inputs of test/redis/heavy-scripts.ts and heavy-commands.ts cost a node that has a memory limit. */
-import * as commands from "../../test/redis/heavy-commands.ts";
-import * as scripts from "../../test/redis/heavy-scripts.ts";
+/** What the inputs of test/harness/inputs/heavy-scripts.ts and heavy-commands.ts cost a node that has a memory limit. */
+import * as commands from "../../test/harness/inputs/heavy-commands.ts";
+import * as scripts from "../../test/harness/inputs/heavy-scripts.ts";
 import { inMs, median, printTable, rangeText } from "../support/figures.ts";
 import { Bystander, type Peaks } from "./bystander.ts";
 import { type Outline, RespClient, type Words } from "./resp-client.ts";

@@ -1,5 +1,5 @@
 /** The latency of one client's commands on a sorted set of 100,000 members. */
-import { hutch } from "../../test/e2e/node-process.ts";
+import { hutch } from "../../test/harness/node-process.ts";
 import { inMs, median, printTable, rangeText } from "../support/figures.ts";
 import { RespClient, type Words } from "./resp-client.ts";
 import { oneNode, redisServer, rowsOf, type Target, threeNodes } from "./targets.ts";

@@ -1,8 +1,9 @@
 /** The servers that are measured, each with its port for Redis. */
-import { ClusterProcess } from "../../test/e2e/node-process.ts";
-import { untilAllUp } from "../../test/support/cluster-eyes.ts";
+import { ClusterProcess } from "../../test/harness/node-process.ts";
+import { untilAllUp } from "../../test/harness/cluster-eyes.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { freePort, startHutch, startRedis } from "../support/servers.ts";
+import { freePort } from "../../test/harness/free-port.ts";
+import { startHutch, startRedis } from "../support/servers.ts";
 
 export interface Target {
   readonly name: string;

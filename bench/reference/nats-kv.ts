@@ -5,7 +5,8 @@
 import { join } from "node:path";
 import type { Target } from "../../src/load/lane.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
-import { Processes, type StoreCluster, freePorts } from "../support/clusters.ts";
+import { Processes, type StoreCluster } from "../support/clusters.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
 import { CallLoad } from "../support/call-load.ts";
 import { type Caller, type Done, Wire } from "../support/caller.ts";
 
@@ -74,7 +75,7 @@ export type Servers = Pick<StoreCluster, "targets" | "load" | "cpuSeconds" | "st
 
 export async function startNatsCluster(): Promise<Servers> {
   const directory = temporaryDirectory("nats");
-  const ports = await freePorts(3);
+  const ports = freePorts(3);
   const routes = ports.map(({ peer }) => `nats://${HOST}:${peer}`);
   const commands = ports.map(({ client }, index) => [
     ...[

@@ -12,6 +12,7 @@ import { type Cluster, complaintAboutAcks, urlOf } from "../support/clusters.ts"
 import { idempotentProtocol } from "../support/idempotent-protocol.ts";
 import { type Comparison, type Pair, SIDES, SIDE_NAMES } from "./comparison.ts";
 import { VALUE_BYTES, closedLoop, fill, writeEachKey } from "./loads.ts";
+import { until } from "../../test/harness/until.ts";
 
 /** Those of `put` for a key that the handle has not read, with those that `fetch` adds. */
 const CLIENT_HEADERS = [
@@ -69,15 +70,9 @@ async function failOver(
     const write = (at: number): Buffer => protocol.write(keys[at]!);
     await writeEachKey(cluster.targets.toSpliced(index, 1), { ...protocol, write }, keys.length);
     cluster.restart(index);
-    const deadlineMs = performance.now() + RETURN_MS_MAX;
-    while (
-      !(await cluster.isReady(index)) ||
-      (await complaintAboutAcks(cluster.targets, headers))
-    ) {
-      if (performance.now() > deadlineMs)
-        throw new Error(`Cannot restart n${index + 1}: not ready after ${RETURN_MS_MAX} ms`);
-      await Bun.sleep(50);
-    }
+    const complaint = async (): Promise<string | undefined> =>
+      (await cluster.isReady(index)) ? complaintAboutAcks(cluster.targets, headers) : "not ready";
+    await until(`n${index + 1} is back`, complaint, (why) => why === undefined, RETURN_MS_MAX);
   }
 }
 

@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { uniform } from "../../src/load/key-choice.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import { eachKeyOnce } from "../../src/load/workload.ts";
-import { type Cluster, freePorts, urlOf } from "../support/clusters.ts";
+import { type Cluster, urlOf } from "../support/clusters.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
 import { orderIn } from "../support/timed-rounds.ts";
 import { clientPuts } from "./client-puts.ts";
 import {
@@ -127,7 +128,7 @@ async function fiveNodes(comparison: Comparison): Promise<void> {
 
 async function oneNode(comparison: Comparison): Promise<void> {
   const { plan } = comparison;
-  const ports = (await freePorts(2)).map(({ client }) => client);
+  const ports = freePorts(2).map(({ client }) => client);
   const clusters = await Promise.all(
     both(SIDES, (side) => comparison.start(side, 1, ["--redis-port", String(ports[side])])),
   );

@@ -43,7 +43,6 @@ export function removeDirectory(directory: string): void {
 
 /** A child process that does not outlive this one. Its output goes to a file. */
 export function spawnServer(command: readonly string[], logFile: string): Bun.Subprocess {
-  arm();
   const log = Bun.file(logFile);
   const child = Bun.spawn([...command], {
     stdin: "ignore",
@@ -53,7 +52,12 @@ export function spawnServer(command: readonly string[], logFile: string): Bun.Su
     // Its own process group: a Ctrl-C is for the bench, which then ends its children.
     detached: true,
   });
+  killAtExit(child);
+  return child;
+}
+
+export function killAtExit(child: Bun.Subprocess): void {
+  arm();
   children.add(child);
   void child.exited.then(() => children.delete(child));
-  return child;
 }

@@ -4,7 +4,9 @@ import { join } from "node:path";
 import { makeAuthority, makeCertificate } from "../../src/cli/cluster/certificates.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { temporaryDirectory } from "./cleanup.ts";
-import { CHECKOUT, Processes, freePorts } from "./clusters.ts";
+import { startNodes } from "./clusters.ts";
+import type { ClusterProcess } from "../../test/harness/node-process.ts";
+import { eventually } from "../../test/harness/until.ts";
 
 const HOST = "127.0.0.1";
 
@@ -12,28 +14,19 @@ export interface ClientCluster {
   readonly urls: readonly string[];
   /** The path of the authority's certificate; "" over HTTP. */
   readonly ca: string;
-  readonly processes: Processes;
+  readonly processes: ClusterProcess;
 }
 
 export async function startClientCluster(protocol: "http" | "https"): Promise<ClientCluster> {
   const directory = temporaryDirectory(protocol);
   const [ca = "", cert, key] = protocol === "https" ? await writeCertificates(directory) : [];
-  const ports = await freePorts(3);
-  const seeds = ports.map(({ peer }) => `${HOST}:${peer}`).join();
-  const commands = ports.map(({ client, peer }, index) => [
-    ...[process.execPath, join(CHECKOUT, "src", "cli", "main.ts"), "serve"],
-    ...["--node-id", `n${index + 1}`, "--seeds", seeds, "--preset", "local"],
-    ...["--listen", `${HOST}:${client}`, "--peer", `${HOST}:${peer}`],
-    ...["--data-dir", join(directory, `n${index + 1}`), "--log-level", "warn"],
-    ...(ca === "" ? [] : [`--tls-cert=${cert}`, `--tls-key=${key}`]),
-  ]);
-  const processes = new Processes(directory, commands);
-  const urls = ports.map(({ client }) => `${protocol}://${HOST}:${client}`);
+  const tls = protocol === "https";
+  const args = tls ? [`--tls-cert=${cert}`, `--tls-key=${key}`] : [];
+  const processes = await startNodes(3, directory, { args, tls });
+  const { urls } = processes;
   for (const url of urls) {
     const probes = new HutchClient({ urls: [url], ca, consistency: "ALL" }).bucket("bench-probe");
-    await processes.until("the hutch cluster", () =>
-      probes.put("key", 1).then(() => undefined, String),
-    );
+    await eventually(() => probes.put("key", 1));
   }
   return { urls, ca, processes };
 }

@@ -1,20 +1,22 @@
 /**
- * Clusters on this machine as child processes, each with a directory of its own: hutch through `serve --seeds`, etcd with static members. One interface for both, so
+ * Clusters on this machine as child processes, each with a directory of its own: hutch through the harness, etcd with static members. One interface for both, so
  * that the same load runs on either.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeDirectory, spawnServer, temporaryDirectory } from "./cleanup.ts";
+import { killAtExit, removeDirectory, spawnServer, temporaryDirectory } from "./cleanup.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { type Protocol, hutchProtocol } from "../../src/load/protocol.ts";
 import { Load } from "../../src/load/load-generator.ts";
 import { CallLoad, type StoreLoad } from "./call-load.ts";
 import { etcdClient } from "./etcd-client.ts";
 import type { RunningLoad } from "./run-load.ts";
+import { type Ports, freePorts } from "../../test/harness/free-port.ts";
+import { type ClusterOptions, ClusterProcess } from "../../test/harness/node-process.ts";
+import { until } from "../../test/harness/until.ts";
 
 const START_MS_MAX = 30_000;
 const STOP_MS_MAX = 10_000;
-const POLL_MS = 50;
 const PROBE_TIMEOUT_MS = 2000;
 const LOG_CHARS_SHOWN = 2000;
 /** `USER_HZ`, the unit of the times in `/proc`. */
@@ -47,34 +49,27 @@ export interface Cluster extends StoreCluster {
   metrics(): Promise<string[]>;
 }
 
-export interface Ports {
-  readonly client: number;
-  readonly peer: number;
+function cpuSecondsOf(children: readonly Bun.Subprocess[]): number {
+  let ticks = 0;
+  for (const { pid, exitCode, signalCode } of children) {
+    if (exitCode !== null || signalCode !== null) continue;
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
+    ticks += Number(fields[11]) + Number(fields[12]);
+  }
+  return ticks / TICKS_PER_SECOND;
 }
 
-/** Free for TCP, and the peer port for UDP too. All are held until the last is found, so that none comes twice. */
-export async function freePorts(nodeCount: number): Promise<Ports[]> {
-  const held: { stop(): void }[] = [];
-  const free = async (needsUdp: boolean): Promise<number> => {
-    const listener = Bun.listen({ hostname: HOST, port: 0, socket: { data: () => undefined } });
-    held.push({ stop: () => listener.stop(true) });
-    if (!needsUdp) return listener.port;
-    try {
-      const socket = await Bun.udpSocket({ hostname: HOST, port: listener.port });
-      held.push({ stop: () => socket.close() });
-      return listener.port;
-    } catch {
-      return free(true);
-    }
-  };
-  const ports: Ports[] = [];
-  for (let i = 0; i < nodeCount; i++)
-    ports.push({ client: await free(false), peer: await free(true) });
-  for (const { stop } of held) stop();
-  return ports;
+/** Ends the processes, by force after `STOP_MS_MAX`, and removes their directory. */
+async function stopAll(children: readonly Bun.Subprocess[], directory: string): Promise<void> {
+  for (const child of children) child.kill("SIGTERM");
+  const all = Promise.all(children.map((child) => child.exited));
+  await Promise.race([all, Bun.sleep(STOP_MS_MAX)]);
+  for (const child of children) child.kill("SIGKILL");
+  await all;
+  removeDirectory(directory);
 }
 
-/** The processes of one cluster, by the commands that start them. */
+/** The processes of another store's cluster, by the commands that start them. */
 export class Processes {
   readonly directory: string;
   readonly #commands: readonly (readonly string[])[];
@@ -99,13 +94,7 @@ export class Processes {
   }
 
   cpuSeconds(): number {
-    let ticks = 0;
-    for (const { pid, exitCode, signalCode } of this.#children) {
-      if (exitCode !== null || signalCode !== null) continue;
-      const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
-      ticks += Number(fields[11]) + Number(fields[12]);
-    }
-    return ticks / TICKS_PER_SECOND;
+    return cpuSecondsOf(this.#children);
   }
 
   async kill(index: number): Promise<void> {
@@ -119,14 +108,12 @@ export class Processes {
 
   /** Polls until `complaint` has none; a process that ends meanwhile is an error with what it said last. */
   async until(what: string, complaint: () => Promise<string | undefined>): Promise<void> {
-    const deadlineMs = performance.now() + START_MS_MAX;
-    for (let why = await complaint(); why !== undefined; why = await complaint()) {
+    const look = (): Promise<string | undefined> => {
       const ended = this.#children.findIndex((child) => child.exitCode !== null);
       if (ended >= 0) throw new Error(`Cannot start ${what}: it ended\n${this.#lastWords(ended)}`);
-      if (performance.now() > deadlineMs)
-        throw new Error(`Cannot start ${what}: ${why} after ${START_MS_MAX} ms`);
-      await Bun.sleep(POLL_MS);
-    }
+      return complaint();
+    };
+    await until(`${what} starts`, look, (why) => why === undefined, START_MS_MAX);
   }
 
   #lastWords(index: number): string {
@@ -134,12 +121,7 @@ export class Processes {
   }
 
   async stop(): Promise<void> {
-    for (const child of this.#children) child.kill("SIGTERM");
-    const all = Promise.all(this.#children.map((child) => child.exited));
-    await Promise.race([all, Bun.sleep(STOP_MS_MAX)]);
-    for (const child of this.#children) child.kill("SIGKILL");
-    await all;
-    removeDirectory(this.directory);
+    await stopAll(this.#children, this.directory);
   }
 }
 
@@ -158,6 +140,27 @@ async function metricsOf(targets: readonly Target[]): Promise<string[]> {
   return (await Promise.all(pages)).filter((page) => page !== undefined);
 }
 
+/** Nodes as the benches measure them: in one rack, and with the environment of the bench. */
+export function startNodes(
+  nodeCount: number,
+  directory: string,
+  options: ClusterOptions,
+): Promise<ClusterProcess> {
+  return ClusterProcess.start(nodeCount, directory, {
+    ...options,
+    args: ["--cluster", "bench", "--log-level", "warn", ...(options.args ?? [])],
+    hasRacks: false,
+    hasSeeds: nodeCount > 1,
+    environmentOf: () =>
+      Object.fromEntries(
+        Object.entries(process.env).flatMap(([name, value]) =>
+          value === undefined || name === "BUN_BE_BUN" ? [] : [[name, value]],
+        ),
+      ),
+    onSpawn: ({ child }) => killAtExit(child),
+  });
+}
+
 /**
  * @param nodeCount 1 starts a node without seeds
  * @param checkout whose program runs: that of this one, unless another version is to be compared
@@ -170,27 +173,11 @@ export async function startHutchCluster(
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Cluster> {
   const directory = temporaryDirectory("hutch");
-  const ports = await freePorts(nodeCount);
-  const seeds = ports.map(({ peer }) => `${HOST}:${peer}`).join(",");
-  const commands = ports.map(({ client, peer }, index) => [
-    process.execPath,
-    join(checkout, "src", "cli", "main.ts"),
-    "serve",
-    ...["--node-id", `n${index + 1}`, "--cluster", "bench", "--preset", "local"],
-    ...["--listen", `${HOST}:${client}`, "--peer", `${HOST}:${peer}`],
-    ...["--data-dir", join(directory, `n${index + 1}`), "--log-level", "warn"],
-    ...(nodeCount > 1 ? ["--seeds", seeds] : []),
-    ...args,
-  ]);
-  const targets = ports.map(({ client }) => ({ hostname: HOST, port: client }));
-  const processes = new Processes(directory, commands);
-  const isReady = async (index: number): Promise<boolean> =>
-    (await asks(`${urlOf(targets[index]!)}/readyz`))?.ok === true;
-  await processes.until("the hutch cluster", async () => {
-    for (let index = 0; index < nodeCount; index++)
-      if (!(await isReady(index))) return `n${index + 1} is not ready`;
-    return complaintAboutAcks(targets, headers);
-  });
+  const nodes = await startNodes(nodeCount, directory, { args, checkoutOf: () => checkout });
+  const targets = nodes.urls.map((url) => ({ hostname: HOST, port: Number(new URL(url).port) }));
+  const children = targets.map((_, index) => nodes.node(index).child);
+  const complaint = (): Promise<string | undefined> => complaintAboutAcks(targets, headers);
+  await until("the hutch cluster starts", complaint, (why) => why === undefined, START_MS_MAX);
   return {
     name: "hutch",
     targets,
@@ -200,14 +187,21 @@ export async function startHutchCluster(
         ...options,
         protocol: hutchProtocol(`bench/${keyPrefix}`.slice(0, -1), valueBytes),
       }),
-    cpuSeconds: () => processes.cpuSeconds(),
-    pid: (index) => processes.pid(index),
-    kill: (index) => processes.kill(index),
-    restart: (index) => processes.restart(index),
-    isReady,
-    dataDirectory: (index) => join(directory, `n${index + 1}`),
+    cpuSeconds: () => cpuSecondsOf(children),
+    pid: (index) => children[index]!.pid,
+    async kill(index) {
+      children[index]!.kill("SIGKILL");
+      await children[index]!.exited;
+    },
+    restart(index) {
+      // The caller measures the return through `isReady`, and may stop the node before that.
+      nodes.restart(index).catch((error) => process.stderr.write(`n${index + 1}: ${error}\n`));
+      children[index] = nodes.node(index).child;
+    },
+    isReady: async (index) => (await asks(`${nodes.url(index)}/readyz`))?.ok === true,
+    dataDirectory: (index) => nodes.dataDir(index),
     metrics: () => metricsOf(targets),
-    stop: () => processes.stop(),
+    stop: () => stopAll(children, directory),
   };
 }
 
@@ -236,7 +230,7 @@ const ETCD_QUOTA_BYTES = 8 * 1024 ** 3;
 
 export async function startEtcdCluster(nodeCount: number): Promise<StoreCluster> {
   const directory = temporaryDirectory("etcd");
-  const ports = await freePorts(nodeCount);
+  const ports = freePorts(nodeCount);
   const peerUrl = ({ peer }: Ports): string => `http://${HOST}:${peer}`;
   const members = ports.map((port, index) => `m${index + 1}=${peerUrl(port)}`).join(",");
   const commands = ports.map((port, index) => [

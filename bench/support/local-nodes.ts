@@ -1,6 +1,6 @@
 /** Nodes within this process, on its real disk and network: what they cost is what this process costs. */
 import { join } from "node:path";
-import { bindPeerPorts } from "../../src/bun/transport.ts";
+import { bindPeerPorts } from "../../src/bun/transport/transport.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { type Node, startNode } from "../../src/node.ts";

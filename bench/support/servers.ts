@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePort } from "../../test/harness/free-port.ts";
 
 export interface Server {
   readonly url: string;
@@ -15,17 +16,6 @@ export const PINNED = Bun.which("taskset") !== null;
 
 export function pinned(core: number, command: readonly string[]): string[] {
   return PINNED ? ["taskset", "-c", String(core), ...command] : [...command];
-}
-
-export function freePort(): number {
-  const listener = Bun.listen({
-    hostname: "127.0.0.1",
-    port: 0,
-    socket: { data: () => undefined },
-  });
-  const { port } = listener;
-  listener.stop(true);
-  return port;
 }
 
 async function start(

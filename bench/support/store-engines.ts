@@ -8,7 +8,7 @@ import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { DataDirectory } from "../../src/storage/data-directory.ts";
 import { Store, WriteBatch } from "../../src/storage/store.ts";
-import { DEFAULT_STORE_OPTIONS } from "../../test/support/open-store.ts";
+import { DEFAULT_STORE_OPTIONS } from "../../test/harness/parts/open-store.ts";
 
 export interface Engine {
   /** One batch without waiting for the disk. */

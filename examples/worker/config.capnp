@@ -15,8 +15,8 @@ const config :Workerd.Config = (
     )),
     (name = "hutch", worker = (
       modules = [
-        (name = "workers.js", esModule = embed "../../scripts/plain/workers.js"),
-        (name = "client.js", esModule = embed "../../scripts/plain/client.js"),
+        (name = "workers.js", esModule = embed "../../scripts/built-client/workers.js"),
+        (name = "client.js", esModule = embed "../../scripts/built-client/client.js"),
       ],
       bindings = [
         (name = "HUTCH_URL", fromEnvironment = "HUTCH_URL"),

@@ -18,7 +18,7 @@ const root = join(import.meta.dir, "..", "..");
 const source = join(root, "src");
 /** `hutch/dev` on Bun. */
 const DEV = "cli/dev/start.ts";
-/** As in a checkout: `workerd` is told the paths of these files. */
+/** The package has the built client once, at the released path that configurations of `workerd` embed. */
 const PLAIN_FOLDER = "scripts/plain";
 
 /** Fills `folder`, which is emptied first. Rejects with what the bundler complains of. */

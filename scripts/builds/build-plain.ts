@@ -6,21 +6,27 @@
  *   dev.js                            `hutch/dev` on Node
  *   types/client/index.d.ts           and the declarations that it leads to, each from its own source; so for the others
  *
- *   bun scripts/builds/build-plain.ts       makes `scripts/plain` anew
+ *   bun scripts/builds/build-plain.ts       makes `scripts/built-client` anew
  *
  * That folder is committed, since an installation from git builds nothing: `test/tidy.test.ts` holds that it is current. Lines stay lines there, so that
  * changes merge as those of the sources do. Declarations come from one source at a time, which works because exports say their types; where one does not,
  * the build fails.
  */
 
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import { isolatedDeclarationSync } from "oxc-transform";
 import { BundleSources } from "./build-sources.ts";
 
 const source = join(import.meta.dir, "..", "..", "src");
-export const PLAIN = join(import.meta.dir, "..", "plain");
+export const PLAIN = join(import.meta.dir, "..", "built-client");
+/**
+ * Configurations of `workerd` embed these files of an installation by their released paths (docs/from-redis.md). They
+ * are copies, because npm drops symbolic links and `workerd` loads no file that its configuration does not name.
+ */
+export const WORKERD_FOLDER = join(import.meta.dir, "..", "plain");
+const WORKERD_FILES = ["client.js", "workers.js"];
 
 /** Names of the files, what each is made of, and for whom: what browsers, Workers, Deno, Node and Bun have in common, or Node. */
 const ENTRIES = {
@@ -97,4 +103,9 @@ function writeDeclarations(folder: string): Set<string> {
   return files;
 }
 
-if (import.meta.main) sources.record(await buildPlain(PLAIN));
+if (import.meta.main) {
+  const inputs = await buildPlain(PLAIN);
+  mkdirSync(WORKERD_FOLDER, { recursive: true });
+  for (const name of WORKERD_FILES) copyFileSync(join(PLAIN, name), join(WORKERD_FOLDER, name));
+  sources.record(inputs);
+}

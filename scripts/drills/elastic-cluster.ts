@@ -18,12 +18,12 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { removeDirectory, temporaryDirectory } from "../../bench/support/cleanup.ts";
-import { ElasticDrill, rateOf, type StepRow } from "../../test/support/drills/elastic-drill.ts";
-import { verdict } from "../../test/support/drills/elastic-verdict.ts";
-import { GrowingCluster } from "../../test/support/growing-cluster.ts";
-import { deleteRecords, writeRecords } from "../../test/support/drills/ledger-batches.ts";
-import { LedgerLoad } from "../../test/support/drills/ledger-load.ts";
-import { RecordLedger } from "../../test/support/drills/record-ledger.ts";
+import { ElasticDrill, rateOf, type StepRow } from "../../test/harness/drills/elastic-drill.ts";
+import { verdict } from "../../test/harness/drills/elastic-verdict.ts";
+import { GrowingCluster } from "../../test/harness/drills/growing-cluster.ts";
+import { deleteRecords, writeRecords } from "../../test/harness/drills/ledger-batches.ts";
+import { LedgerLoad } from "../../test/harness/drills/ledger-load.ts";
+import { RecordLedger } from "../../test/harness/drills/record-ledger.ts";
 
 const { values } = parseArgs({
   options: {

@@ -11,7 +11,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { freePort } from "../../test/e2e/node-process.ts";
+import { freePort } from "../../test/harness/free-port.ts";
 
 const root = join(import.meta.dir, "..", "..");
 const TOOLS = ["node", "npm", "npx", "git", "sh", "env"];

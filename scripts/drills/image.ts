@@ -12,7 +12,8 @@ import { join } from "node:path";
 import { debianRoot } from "./debian-root.ts";
 import { Container, type ImageConfig } from "./image/container.ts";
 import { DOCKERFILE, instructions } from "./image/dockerfile.ts";
-import { cannotRun, condaPrograms, eventually, ROOT, run } from "./programs.ts";
+import { cannotRun, condaPrograms, ROOT, run } from "./programs.ts";
+import { eventually } from "../../test/harness/until.ts";
 
 const missing = ["buildah", "runc", "debootstrap"].filter((name) => Bun.which(name) === null);
 if (missing.length > 0) cannotRun(`it needs \`apt-get install ${missing.join(" ")}\``);

@@ -15,12 +15,12 @@
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
-import { type ClusterProcess, withCluster } from "../../test/e2e/node-process.ts";
-import { type Blow, drill, unequalKeys } from "../../test/support/drills/cluster-drill.ts";
-import { nameOf, untilAllUp, untilNoHints } from "../../test/support/cluster-eyes.ts";
-import { ClusterLoad, type Unusual } from "../../test/support/drills/cluster-load.ts";
-import { NETWORK_FAULTS, networkFault } from "../../test/support/drills/network-faults.ts";
-import { PeerRelay } from "../../test/support/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../../test/harness/node-process.ts";
+import { type Blow, drill, unequalKeys } from "../../test/harness/drills/cluster-drill.ts";
+import { nameOf, untilAllUp, untilNoHints } from "../../test/harness/cluster-eyes.ts";
+import { ClusterLoad, type Unusual } from "../../test/harness/drills/cluster-load.ts";
+import { NETWORK_FAULTS, networkFault } from "../../test/harness/drills/network-faults.ts";
+import { PeerRelay } from "../../test/harness/drills/peer-relay.ts";
 
 const { values } = parseArgs({
   options: {

@@ -18,7 +18,8 @@ import { join } from "node:path";
 import type { PodSpec } from "kubernetes-types/core/v1.d.ts";
 import { StatefulSet } from "../../src/cli/scale/kubernetes-api.ts";
 import { ControlPlane } from "./kubernetes/control-plane.ts";
-import { cannotRun, condaPrograms, eventually, ROOT, run } from "./programs.ts";
+import { cannotRun, condaPrograms, ROOT, run } from "./programs.ts";
+import { eventually } from "../../test/harness/until.ts";
 
 /** Of the nodes, the backup and the autoscaler. */
 const POD_COUNT = 5;

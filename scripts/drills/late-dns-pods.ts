@@ -4,8 +4,8 @@
  */
 import { mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "../../test/nemesis/command.ts";
-import { addressOf, entering, nodeOf } from "../../test/nemesis/namespaces.ts";
+import { run } from "../../test/harness/nemesis/command.ts";
+import { addressOf, entering, nodeOf } from "../../test/harness/nemesis/namespaces.ts";
 
 export const POD_COUNT = 3;
 export const ROOT = join(import.meta.dir, "../..");

@@ -11,10 +11,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { attempt } from "../../test/nemesis/command.ts";
-import { entering, hubOf, makeRoutedNamespaces, nodeOf } from "../../test/nemesis/namespaces.ts";
+import { attempt } from "../../test/harness/nemesis/command.ts";
+import {
+  entering,
+  hubOf,
+  makeRoutedNamespaces,
+  nodeOf,
+} from "../../test/harness/nemesis/namespaces.ts";
 import { POD_COUNT, Pods, ROOT } from "./late-dns-pods.ts";
 import { cannotRun } from "./programs.ts";
+import { until } from "../../test/harness/until.ts";
 
 const REQUEST_EVERY_MS = 100;
 const REQUEST_MS_MAX = 10_000;
@@ -71,11 +77,13 @@ class Clients {
   }
 
   async untilReady(pod: number): Promise<void> {
-    const endMs = performance.now() + lateMs + READY_MS_MAX;
-    while ((await this.status(pod, "GET", "/readyz")) !== 200) {
-      if (performance.now() > endMs) throw new Error(`hutch-${pod} does not become ready`);
-      await Bun.sleep(REQUEST_EVERY_MS);
-    }
+    await until(
+      `hutch-${pod} is ready`,
+      () => this.status(pod, "GET", "/readyz"),
+      (status) => status === 200,
+      lateMs + READY_MS_MAX,
+      REQUEST_EVERY_MS,
+    );
     this.endpoints.add(pod);
   }
 

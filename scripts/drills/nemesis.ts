@@ -28,21 +28,21 @@ import {
   abilitiesOfThisMachine,
   describeAbilities,
   whyWithout,
-} from "../../test/nemesis/abilities.ts";
-import { loadHistory } from "../../test/nemesis/history-file.ts";
-import { withJanitor } from "../../test/nemesis/janitor.ts";
-import { judgeHistory } from "../../test/nemesis/judge.ts";
-import { entering, hubOf, makeNamespaces } from "../../test/nemesis/namespaces.ts";
+} from "../../test/harness/nemesis/abilities.ts";
+import { loadHistory } from "../../test/harness/nemesis/history-file.ts";
+import { withJanitor } from "../../test/harness/nemesis/janitor.ts";
+import { judgeHistory } from "../../test/harness/nemesis/judge.ts";
+import { entering, hubOf, makeNamespaces } from "../../test/harness/nemesis/namespaces.ts";
 import {
   type FaultKind,
   FAULT_KINDS,
   NODES,
   describeFault,
   drawPlan,
-} from "../../test/nemesis/plan.ts";
-import { reportOf } from "../../test/nemesis/report.ts";
-import { type RunOptions, runNemesis } from "../../test/nemesis/run.ts";
-import { makeDirectory, runNameOf, sweep } from "../../test/nemesis/scratch.ts";
+} from "../../test/harness/nemesis/plan.ts";
+import { reportOf } from "../../test/harness/nemesis/report.ts";
+import { type RunOptions, runNemesis } from "../../test/harness/nemesis/run.ts";
+import { makeDirectory, runNameOf, sweep } from "../../test/harness/nemesis/scratch.ts";
 
 const MINUTE_MS = 60_000;
 const SEED_MAX = 1_000_000;

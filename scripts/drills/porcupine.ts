@@ -1,27 +1,27 @@
 /**
- * The checker of registers against one of others: Porcupine, in Go (`bun scripts/drills/porcupine.ts --source DIR`).
+ * The checker of registers against one of others: Porcupine, in Go (`bun run drill:porcupine`).
  *
- *   --source DIR       a checkout of github.com/anishathalye/porcupine; nothing is downloaded
+ *   --source DIR       a checkout of github.com/anishathalye/porcupine; without it, Go downloads the module
  *   --histories 10000  random small histories that both judge, and up to six calls of each also by trying every order
  *   --seed 1           where they begin
- *   --history FILE     judges the keys of one recorded history instead (`test/nemesis/history-lines.ts`)
+ *   --history FILE     judges the keys of one recorded history instead (`test/harness/nemesis/history-lines.ts`)
  *   --registers FILE   the same with the calls on a strong bucket, as `bun run nemesis` keeps them
  *
- * Exits with 1 where they disagree. Without Go or the checkout it says so and exits with 69: nothing was compared then.
+ * Exits with 1 where they disagree. Without Go or Porcupine it says so and exits with 69: nothing was compared then.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { Prng } from "../../src/base/prng.ts";
-import { historyFromLines } from "../../test/nemesis/history-lines.ts";
+import { historyFromLines } from "../../test/harness/nemesis/history-lines.ts";
 import { linearize } from "../../src/checkers/linearizable.ts";
 import { type RegisterCall, registersOf } from "../../src/checkers/register.ts";
-import { hasOrder, randomRegister } from "../../test/support/models/random-registers.ts";
+import { hasOrder, randomRegister } from "../../test/harness/inputs/random-registers.ts";
 
 const { values } = parseArgs({
   options: {
-    source: { type: "string", default: "" },
+    source: { type: "string" },
     histories: { type: "string", default: "10000" },
     seed: { type: "string", default: "1" },
     history: { type: "string" },
@@ -32,6 +32,8 @@ const { values } = parseArgs({
 /** Trying every order of more calls would take too long. */
 const BRUTE_FORCE_CALLS_MAX = 6;
 const CALLS_MAX = 14;
+const MODULE = "github.com/anishathalye/porcupine@v1.0.0";
+const DOWNLOAD_MS_MAX = 120_000;
 
 /** Name of the register -> its calls. */
 type Registers = ReadonlyMap<string, readonly RegisterCall[]>;
@@ -88,6 +90,16 @@ function linesOf(key: string, call: RegisterCall): string[] {
   ];
 }
 
+/** Returns the folder of Porcupine in Go's module cache. */
+function downloaded(): string {
+  const { success, stdout, stderr } = Bun.spawnSync(["go", "mod", "download", "-json", MODULE], {
+    timeout: DOWNLOAD_MS_MAX,
+  });
+  // The nightly run shows one line as the reason.
+  if (!success) skip(`Go cannot download ${MODULE}: ${stderr}${stdout}`.replace(/\s+/g, " "));
+  return (JSON.parse(stdout.toString()) as { Dir: string }).Dir;
+}
+
 /** What Porcupine says of each register. */
 function askPorcupine(source: string, lines: readonly string[]): Map<string, boolean> {
   const directory = mkdtempSync(join(tmpdir(), "hutch-porcupine-"));
@@ -121,7 +133,8 @@ function askPorcupine(source: string, lines: readonly string[]): Map<string, boo
 }
 
 if (Bun.which("go") === null) skip("there is no Go on this machine");
-if (!existsSync(join(values.source, "go.mod")))
+const source = values.source ?? downloaded();
+if (!existsSync(join(source, "go.mod")))
   skip("want --source with a checkout of github.com/anishathalye/porcupine");
 
 const { registers, lines } =
@@ -130,7 +143,7 @@ const { registers, lines } =
     : values.history !== undefined
       ? recorded(values.history)
       : drawn();
-const verdicts = askPorcupine(values.source, lines);
+const verdicts = askPorcupine(source, lines);
 let linearizable = 0;
 let tried = 0;
 let disagreed = 0;

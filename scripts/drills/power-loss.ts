@@ -11,14 +11,11 @@
  * Prints what it did as a table; exits with 1 and the seed at the first loss, with 69 where the machine cannot.
  */
 import { parseArgs } from "node:util";
-import { PowerLossDisk, sweepPowerLossDisks } from "../../test/nemesis/power-loss-disk.ts";
-import { SyncFaults } from "../../test/nemesis/sync-faults.ts";
-import { powerLossClusterRun } from "../../test/support/scenarios/power-loss-cluster-run.ts";
-import { powerLossRun } from "../../test/support/scenarios/power-loss-run.ts";
-import {
-  type SyncFaultRunResult,
-  syncFaultRun,
-} from "../../test/support/scenarios/sync-fault-run.ts";
+import { PowerLossDisk, sweepPowerLossDisks } from "../../test/harness/nemesis/power-loss-disk.ts";
+import { SyncFaults } from "../../test/harness/nemesis/sync-faults.ts";
+import { powerLossClusterRun } from "../../test/harness/drills/power-loss-cluster-run.ts";
+import { powerLossRun } from "../../test/harness/drills/power-loss-run.ts";
+import { type SyncFaultRunResult, syncFaultRun } from "../../test/harness/drills/sync-fault-run.ts";
 
 const { values } = parseArgs({
   options: {

@@ -11,8 +11,6 @@ export const CACHE: string = join(
 /** `EX_UNAVAILABLE`, which tells a drill that could not run from one that failed. */
 const CANNOT_RUN = 69;
 const RUN_MS_MAX = 20 * 60_000;
-const WAIT_MS_MAX = 120_000;
-const POLL_MS = 250;
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -37,16 +35,6 @@ export async function run(words: readonly string[], options: RunOptions = {}): P
   throw new Error(
     `${words.join(" ")} ended with ${child.exitCode ?? child.signalCode}:\n${stdout}${stderr}`,
   );
-}
-
-/** Repeats `attempt` while it throws, and rejects with its last error after `WAIT_MS_MAX`. */
-export async function eventually<Result>(attempt: () => Promise<Result>): Promise<Result> {
-  for (const endMs = performance.now() + WAIT_MS_MAX; performance.now() < endMs;) {
-    const [outcome] = await Promise.allSettled([attempt()]);
-    if (outcome.status === "fulfilled") return outcome.value;
-    await Bun.sleep(POLL_MS);
-  }
-  return attempt();
 }
 
 /** Installs packages of conda-forge into the user's cache unless `programs` are there, and returns their folder. */

@@ -8,8 +8,9 @@
  * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework and php-redis.
  */
 import { join } from "node:path";
-import { ClusterProcess, freePort, withDirectory } from "../../test/e2e/node-process.ts";
-import { untilAllUp } from "../../test/support/cluster-eyes.ts";
+import { ClusterProcess, withDirectory } from "../../test/harness/node-process.ts";
+import { freePort } from "../../test/harness/free-port.ts";
+import { untilAllUp } from "../../test/harness/cluster-eyes.ts";
 
 const FOLDER = join(import.meta.dir, "redis-applications");
 const PROGRAM_MS_MAX = 120_000;

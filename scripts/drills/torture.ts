@@ -13,9 +13,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import "../../src/bun/native-kernels.ts";
-import { crashRun } from "../../test/support/scenarios/crash-run.ts";
-import type { CrashRunOptions } from "../../test/support/scenarios/crash-run.ts";
-import { killRun } from "../../test/support/scenarios/kill-run.ts";
+import { crashRun } from "../../test/harness/drills/crash-run.ts";
+import type { CrashRunOptions } from "../../test/harness/drills/crash-run.ts";
+import { killRun } from "../../test/harness/drills/kill-run.ts";
 
 const { values } = parseArgs({
   options: {

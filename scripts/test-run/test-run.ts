@@ -2,7 +2,7 @@
  * Runs checks and batches of tests side by side, prints a line for each that ends, and closes with what
  * was skipped, what failed, and the line `N passed, N failed`.
  *
- * A lane runs one process after the other, with ports of its own (`test/e2e/node-process.ts`). Most lanes
+ * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes
  * take the batches that compute, the longest first. One more lane takes those that mostly wait. A batch
  * that runs alone follows the lanes and the checks. Every step runs even if another has failed, so that one
  * run shows all errors.

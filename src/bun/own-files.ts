@@ -22,7 +22,10 @@ const EXTENSION = import.meta.url.endsWith(".ts") ? ".ts" : ".js";
 export const isExecutable = `${import.meta.dir}/`.startsWith(EMBEDDED_ROOT);
 
 /** Paths below `src` of the files that are loaded by their address. Builds make them entry points. */
-export const LOADED_BY_ADDRESS = ["bun/worker-main.ts", "cli/serve/storage-jobs.ts"] as const;
+export const LOADED_BY_ADDRESS = [
+  "bun/workers/worker-main.ts",
+  "cli/serve/storage-jobs.ts",
+] as const;
 
 /** The program; an executable is started by its own name instead. */
 export const MAIN = "cli/main.ts";

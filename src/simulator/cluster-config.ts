@@ -4,7 +4,7 @@
  */
 import { type Config, SEEDS_MAX, type SettingKey } from "../config.ts";
 import { loadConfig } from "../config/load-config.ts";
-import type { NodePorts } from "../node-ports.ts";
+import type { NodePorts } from "../node/node-ports.ts";
 import type { PeerPorts } from "../ports/transport.ts";
 import type { SimClockOptions } from "../simulated-world/clock.ts";
 import type { SimNode, SimWorld } from "../simulated-world/world.ts";

@@ -6,7 +6,7 @@ import { serveControl } from "../../src/cli/cluster/cluster-control.ts";
 import { travelsReadable } from "../../src/cli/console/credentials.ts";
 import { writeSecretFile } from "../../src/cli/console/key-file.ts";
 import { createToken } from "../../src/cli/admin/token.ts";
-import { hutch, withDirectory } from "../e2e/node-process.ts";
+import { hutch, withDirectory } from "../harness/node-process.ts";
 
 test("the socket of a cluster is its owner's alone from its first moment, also in a directory of all", async () => {
   await withDirectory(async (directory) => {

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { showTokenFile, type TokenEntry } from "../../src/http/tokens/token-file.ts";
 import { writeSecretFile } from "../../src/cli/console/key-file.ts";
-import { NodeProcess } from "../e2e/node-process.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 
 export const tokenOf = (id: string): string => `hutch_secret-of-${id}`;
 export const bearer = (id: string) => ({ Authorization: `Bearer ${tokenOf(id)}` });

@@ -1,7 +1,8 @@
 /** A node that is not ready yet has a port already, and nobody knows who knocks. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { freePort, startCommand, withDirectory } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { startCommand, withDirectory } from "../harness/node-process.ts";
 import { sendRaw } from "./closed-node.ts";
 
 setDefaultTimeout(20_000);

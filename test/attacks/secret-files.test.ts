@@ -3,10 +3,11 @@ import { expect, test } from "bun:test";
 import { chmodSync, closeSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { AuditFile } from "../../src/bun/audit-file.ts";
+import { AuditFile } from "../../src/bun/logger/audit-file.ts";
 import { writeSecretFile } from "../../src/cli/console/key-file.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { freePort, hutch, NodeProcess, withDirectory } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 const SECRET = "the secret\n";
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { HAS_S3_SERVER } from "../support/s3-server.ts";
+import { HAS_S3_SERVER } from "../harness/s3-server.ts";
 import {
   backupsIn,
   counts,
@@ -11,8 +11,8 @@ import {
   MANIFEST,
   Site,
   type Store,
-  until,
 } from "./fixture.ts";
+import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
 
 setDefaultTimeout(120_000);

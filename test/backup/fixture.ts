@@ -7,22 +7,21 @@ import { join, relative } from "node:path";
 import {
   ClusterProcess,
   type Finished,
-  freePort,
   hutch,
   NodeProcess,
   startCommand,
-} from "../e2e/node-process.ts";
+} from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 import { type Ask, askWith, jsonBody } from "../released/cluster.ts";
 import { CHUNKED_BYTES, compressible } from "../released/kinds.ts";
-import { S3Server } from "../support/s3-server.ts";
+import { S3Server } from "../harness/s3-server.ts";
 import { Gate } from "./gate.ts";
+import { until } from "../harness/until.ts";
 
 export const MANIFEST = "snapshot.json";
 /** The properties of a bucket that splits large values into chunks. */
 export const LARGE = { valueBytesMax: "64MiB" };
 
-const WAIT_MS_MAX = 60_000;
-const POLL_MS = 100;
 /** An export costs far more than other polls, and collection takes ten seconds. */
 export const EXPORT_POLL_MS = 1000;
 /** Every listing, export and restore does work for each partition. */
@@ -85,18 +84,6 @@ export const COLLECTING: readonly string[] = [
   ...["--request-timeout-max", "8s", "--hint-ttl", "1s", "--drift-max", "500ms"],
   ...["--gc-delay", "10s"],
 ];
-
-export async function until(
-  what: string,
-  holds: () => boolean | Promise<boolean>,
-  pollMs = POLL_MS,
-): Promise<void> {
-  const deadline = Date.now() + WAIT_MS_MAX;
-  while (!(await holds())) {
-    if (Date.now() > deadline) throw new Error(`gave up waiting until ${what}`);
-    await Bun.sleep(pollMs);
-  }
-}
 
 /** Fails with the output of the command where its exit code is another one. */
 export function expectExit<Run extends Finished>(run: Run, exitCode: number): Run {
@@ -228,9 +215,15 @@ export class Store {
   }
 
   /** Waits until garbage collection has left only `remaining` records in the bucket. */
-  untilCollected(bucket: string, remaining = 0): Promise<void> {
+  async untilCollected(bucket: string, remaining = 0): Promise<void> {
     const isCollected = async () => (await this.exported(bucket)).length === remaining;
-    return until(`the tombstones of ${bucket} are collected`, isCollected, EXPORT_POLL_MS);
+    await until(
+      `the tombstones of ${bucket} are collected`,
+      isCollected,
+      Boolean,
+      undefined,
+      EXPORT_POLL_MS,
+    );
   }
 
   /** The value of each key from a listing, which is much faster than `contents` for many small keys. */

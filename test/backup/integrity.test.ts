@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sliced } from "../support/long-run.ts";
-import { HAS_S3_SERVER, WHY_NO_S3 } from "../support/s3-server.ts";
+import { HAS_S3_SERVER, WHY_NO_S3 } from "../harness/s3-server.ts";
 import {
   counts,
   expectExit,
@@ -14,11 +14,11 @@ import {
   MANIFEST,
   Site,
   type Store,
-  until,
   verify,
 } from "./fixture.ts";
+import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
-import { testUnless } from "../support/skips.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const PAUSE_MS = 4000;
 const PROGRESS = "snapshot.hutch-progress";

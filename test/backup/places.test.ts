@@ -13,8 +13,8 @@ import {
   storedNamesOf,
   writeSavedFile,
 } from "../../src/cli/backup/saved-file.ts";
-import { HAS_S3_SERVER, S3Server, WHY_NO_S3 } from "../support/s3-server.ts";
-import { describeUnless } from "../support/skips.ts";
+import { HAS_S3_SERVER, S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
+import { describeUnless } from "../harness/skips.ts";
 
 const directory = fs.mkdtempSync(join(tmpdir(), "hutch-places-"));
 let s3;

@@ -8,9 +8,10 @@ import {
 } from "../../src/cli/backup/report-backup.ts";
 import type { Options } from "../../src/cli/console/option-values.ts";
 import type { BackupKind } from "../../src/quorum/administration.ts";
-import { freePort, hutch, NodeProcess, withCluster, withDirectory } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";
 import { checkOut, hasHistoryOf } from "../released/program.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 
 /** A release that does not record backups. */
 const RELEASE = "1f0a7ed";

@@ -12,8 +12,8 @@ import {
   shown,
   Site,
   type Store,
-  until,
 } from "./fixture.ts";
+import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
 
 /** The properties of each kind of bucket, and the form that a value has in it. */
@@ -301,7 +301,7 @@ describe("after tombstones were collected", () => {
     expect(filesIn(site.stateHome)).not.toEqual({});
     const isCollected = async () =>
       (await target.exported("users")).every((line) => !line.startsWith('{"key":"a'));
-    await until("no dead key is left", isCollected, EXPORT_POLL_MS);
+    await until("no dead key is left", isCollected, Boolean, undefined, EXPORT_POLL_MS);
     expect((await gated.restore(place, args)).counts).toMatchObject({
       maybeDeleted: 0,
       deleted: 0,

@@ -5,11 +5,11 @@ import { S3Place } from "../../src/cli/backup/s3-place.ts";
 import { s3SettingsIn } from "../../src/cli/backup/s3-settings.ts";
 import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { sliced } from "../support/long-run.ts";
-import { pageText } from "../support/pages.ts";
+import { pageText } from "../harness/pages.ts";
 import { type Fault, S3Proxy, refusal } from "../support/s3-proxy.ts";
-import { S3Server, WHY_NO_S3 } from "../support/s3-server.ts";
+import { S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
 import { WHY_NO_SEAWEED, startSeaweed } from "../support/seaweed-server.ts";
-import { describeUnless } from "../support/skips.ts";
+import { describeUnless } from "../harness/skips.ts";
 import { testTls } from "../support/test-certificates.ts";
 import { Site, type Store, backupsIn, expectExit, expectFailure, verify } from "./fixture.ts";
 

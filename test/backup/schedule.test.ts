@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { YAML } from "bun";
-import { hutch, withDirectory, withNode } from "../e2e/node-process.ts";
-import { ROOT } from "../support/pages.ts";
+import { hutch, withDirectory, withNode } from "../harness/node-process.ts";
+import { ROOT } from "../harness/pages.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "ops", path), "utf8");
 

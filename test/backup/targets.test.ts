@@ -3,8 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hutch } from "../e2e/node-process.ts";
-import { WHY_NO_S3 } from "../support/s3-server.ts";
+import { hutch } from "../harness/node-process.ts";
+import { WHY_NO_S3 } from "../harness/s3-server.ts";
 import {
   backupsIn,
   expectExit,
@@ -16,7 +16,7 @@ import {
   verify,
 } from "./fixture.ts";
 import { midway } from "./gate.ts";
-import { testUnless } from "../support/skips.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const succeeds = (...words: string[]): boolean =>
   Bun.which(words[0]!) !== null && Bun.spawnSync(words).success;

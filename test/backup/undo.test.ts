@@ -1,7 +1,7 @@
 /** The ways back after a mistake: `--overwrite`, `--undelete` and `hutch import --mode write`. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { jsonBody } from "../released/cluster.ts";
-import { hutchProgram } from "../support/program.ts";
+import { hutchProgram } from "../harness/program.ts";
 import { type Contents, counts, expectExit, LARGE, large, Site, type Store } from "./fixture.ts";
 
 const DESCRIBED = { "Content-Type": "text/html", "Content-Encoding": "br", "X-Meta-Author": "Ann" };

@@ -4,8 +4,9 @@ import { rmSync } from "node:fs";
 import { jsonBody } from "../released/cluster.ts";
 import { writeKinds } from "../released/kinds.ts";
 import { sliced } from "../support/long-run.ts";
-import { HAS_S3_SERVER } from "../support/s3-server.ts";
-import { COLLECTING, expectExit, large, Site, type Store, until, verify } from "./fixture.ts";
+import { HAS_S3_SERVER } from "../harness/s3-server.ts";
+import { COLLECTING, expectExit, large, Site, type Store, verify } from "./fixture.ts";
+import { until } from "../harness/until.ts";
 
 const USERS = sliced(3000, 1100);
 const SESSIONS = 300;

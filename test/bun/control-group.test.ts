@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { controlGroupCores, controlGroupLimit } from "../../src/bun/control-group.ts";
+import { controlGroupCores, controlGroupLimit } from "../../src/bun/memory/control-group.ts";
 
 const MIB = 1024 ** 2;
 const NO_LIMIT_V1 = "9223372036854771712\n";

@@ -1,6 +1,9 @@
 import { expect } from "bun:test";
-import { DescriptorCounts, INLINE_DESCRIPTORS_MAX } from "../../src/bun/descriptor-counts.ts";
-import { testUnless } from "../support/skips.ts";
+import {
+  DescriptorCounts,
+  INLINE_DESCRIPTORS_MAX,
+} from "../../src/bun/meters/descriptor-counts.ts";
+import { testUnless } from "../harness/skips.ts";
 
 testUnless(process.platform === "linux" ? undefined : "needs Linux")(
   "few connections are counted at once, many in the background",

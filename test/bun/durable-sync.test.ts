@@ -4,9 +4,9 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { diskErrorOf } from "../../src/bun/disk-errors.ts";
-import { syncCallsOf } from "../../src/bun/durable-sync.ts";
-import { testUnless } from "../support/skips.ts";
+import { diskErrorOf } from "../../src/bun/disk/disk-errors.ts";
+import { syncCallsOf } from "../../src/bun/disk/durable-sync.ts";
+import { testUnless } from "../harness/skips.ts";
 
 /** Every other call is interrupted. */
 const SUBSTITUTE = `

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import * as os from "node:os";
-import { bindPeerPorts } from "../../src/bun/transport.ts";
+import { bindPeerPorts } from "../../src/bun/transport/transport.ts";
 
 test("a wildcard peer address is bound although a sandbox hides the interfaces", async () => {
   using _ = spyOn(os, "networkInterfaces").mockImplementation(() => {

@@ -1,7 +1,11 @@
 /** A new certificate on the HTTP port cuts nothing. */
 import { afterEach, expect, jest, test } from "bun:test";
 import { connect } from "node:tls";
-import { type HttpServer, OLD_LISTENERS_MAX, startHttpServer } from "../../src/bun/http-server.ts";
+import {
+  type HttpServer,
+  OLD_LISTENERS_MAX,
+  startHttpServer,
+} from "../../src/bun/socket/http-server.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { testTls } from "../support/test-certificates.ts";
 

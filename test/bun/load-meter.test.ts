@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { Histogram } from "../../src/base/metrics.ts";
-import { BunLoadMeter } from "../../src/bun/load-meter.ts";
-import type { MemoryGuard } from "../../src/bun/memory-guard.ts";
+import { BunLoadMeter } from "../../src/bun/meters/load-meter.ts";
+import type { MemoryGuard } from "../../src/bun/memory/memory-guard.ts";
 
 const memory = { heldBytes: 30, limitBytes: 120 } as MemoryGuard;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LogOutput } from "../../src/bun/log-output.ts";
+import { LogOutput } from "../../src/bun/logger/log-output.ts";
 
 /** A stream whose writes end when the test says so. */
 function stream() {

@@ -1,8 +1,9 @@
 /** Spans on their way to a collector that is busy, away, or says no: by the text of OTLP over HTTP. */
 import { expect, test } from "bun:test";
-import { OtlpTracer } from "../../src/bun/otlp-tracer.ts";
+import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { until } from "../harness/until.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -55,9 +56,7 @@ async function withCollector(answers, body, options = {}) {
   }
 }
 
-const until = async (isSo) => {
-  while (!isSo()) await Bun.sleep(1);
-};
+const untilExporter = (isSo) => until(`${isSo}`, isSo, Boolean, undefined, 1);
 const says =
   (status, body = "{}", headers = {}) =>
   () =>
@@ -74,10 +73,10 @@ test("429, 502, 503 and 504: the same spans again, after Retry-After or a pause 
   await withCollector(answers, async ({ requests, clock, tracer, send }) => {
     send("a", "b");
     for (let attempt = 1; attempt < answers.length; attempt++) {
-      await until(() => clock.pauses.length === attempt);
+      await untilExporter(() => clock.pauses.length === attempt);
       clock.advance(clock.pauses.at(-1));
     }
-    await until(() => tracer.counters.exported === 2);
+    await untilExporter(() => tracer.counters.exported === 2);
     expect(requests.map(({ names }) => names)).toEqual(answers.map(() => ["a", "b"]));
     expect(tracer.counters.dropped).toBe(0);
     const [first, second, third, asked, past] = clock.pauses;
@@ -99,7 +98,7 @@ test("an answer that never comes is one that is asked for again", async () => {
     const { port } = server;
     await server.stop(true);
     send("a");
-    await until(() => clock.pauses.length === 1);
+    await untilExporter(() => clock.pauses.length === 1);
     const back = Bun.serve({
       hostname: "127.0.0.1",
       port,
@@ -109,7 +108,7 @@ test("an answer that never comes is one that is asked for again", async () => {
       },
     });
     clock.advance(clock.pauses[0]);
-    await until(() => tracer.counters.exported === 1);
+    await untilExporter(() => tracer.counters.exported === 1);
     expect([requests, tracer.counters.dropped]).toEqual([["a"], 0]);
     await back.stop(true);
   });
@@ -120,9 +119,9 @@ test.each([400, 401, 404, 413, 500, 501, 302])(
   async (status) => {
     await withCollector([says(status), OK], async ({ requests, tracer, send }) => {
       send("a", "b");
-      await until(() => tracer.counters.dropped === 2);
+      await untilExporter(() => tracer.counters.dropped === 2);
       send("c");
-      await until(() => tracer.counters.exported === 1);
+      await untilExporter(() => tracer.counters.exported === 1);
       expect(requests.map(({ names }) => names)).toEqual([["a", "b"], ["c"]]);
     });
   },
@@ -142,7 +141,7 @@ test("what the collector rejected of a batch does not count as exported, and is 
   await withCollector(answers, async ({ requests, tracer, send }) => {
     for (let i = 1; i <= answers.length; i++) {
       send("a", "b", "c");
-      await until(() => tracer.counters.exported + tracer.counters.dropped === 3 * i);
+      await untilExporter(() => tracer.counters.exported + tracer.counters.dropped === 3 * i);
     }
     expect(tracer.counters).toEqual({ exported: 15, dropped: 3 });
     expect(requests).toHaveLength(answers.length);
@@ -154,13 +153,13 @@ test("memory is bounded: a collector that is away for long costs spans, and the 
   const answer = () => (isAway ? says(503)() : OK());
   await withCollector([answer], async ({ requests, clock, tracer, send }) => {
     send("first");
-    await until(() => clock.pauses.length === 1);
+    await untilExporter(() => clock.pauses.length === 1);
     send(...Array.from({ length: 10_000 }, () => "later"));
     // 4,096 wait behind the batch that is under way.
     expect(tracer.counters).toEqual({ exported: 0, dropped: 10_000 - 4096 });
     clock.advance(6 * MINUTE_MS);
     isAway = false;
-    await until(() => tracer.counters.exported === 4096);
+    await untilExporter(() => tracer.counters.exported === 4096);
     expect(tracer.counters.dropped).toBe(10_000 - 4096 + 1);
     expect(Math.max(...requests.map(({ names }) => names.length))).toBe(512);
   });
@@ -169,7 +168,7 @@ test("memory is bounded: a collector that is away for long costs spans, and the 
 test("a tracer that stops tries once more and ends, whatever the collector says", async () => {
   await withCollector([says(503)], async ({ requests, clock, tracer, send }) => {
     send("a");
-    await until(() => clock.pauses.length === 1);
+    await untilExporter(() => clock.pauses.length === 1);
     send("b");
     await tracer.stop();
     expect(tracer.counters).toEqual({ exported: 0, dropped: 2 });
@@ -186,7 +185,7 @@ test("headers for a hosted collector go with each request", async () => {
   const options = { headers: { "x-api-key": "secret" } };
   const body = async ({ requests, tracer, send }) => {
     send("a");
-    await until(() => tracer.counters.exported === 1);
+    await untilExporter(() => tracer.counters.exported === 1);
     expect(requests[0].headers.get("x-api-key")).toBe("secret");
     expect(requests[0].headers.get("content-type")).toBe("application/json");
   };

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { OtlpTracer } from "../../src/bun/otlp-tracer.ts";
+import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 
 const HOUR_MS = 3_600_000;
 const HOUR_NS = BigInt(HOUR_MS) * 1_000_000n;

@@ -1,8 +1,8 @@
 import { expect } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { BunDisk } from "../../src/bun/disk.ts";
-import { testUnless } from "../support/skips.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const BYTES = 1 << 20;
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
-import { RedisListener } from "../../src/bun/redis-listener.ts";
-import { freePort } from "../e2e/node-process.ts";
+import { RedisListener } from "../../src/bun/socket/redis-listener.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const LENGTH = 64 * 1024 * 1024;
 

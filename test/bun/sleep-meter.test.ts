@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { machineSleepMeter, SleepMeter } from "../../src/bun/sleep-meter.ts";
+import { machineSleepMeter, SleepMeter } from "../../src/bun/clock/sleep-meter.ts";
 
 function machineWithWholeSeconds() {
   const time = { monoMs: 700, sleptMs: 0, steppedMs: 0 };

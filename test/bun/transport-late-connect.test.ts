@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BunTransport } from "../../src/bun/transport.ts";
+import { BunTransport } from "../../src/bun/transport/transport.ts";
 import { silentLogger as logger } from "../../src/ports/logger.ts";
 
 const options = { hostname: "127.0.0.1", port: 0, logger };

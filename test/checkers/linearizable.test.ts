@@ -9,7 +9,7 @@ import {
   isLegal,
   randomChain,
   randomRegister,
-} from "../support/models/random-registers.ts";
+} from "../harness/inputs/random-registers.ts";
 import { A, B, Story, seen, version } from "../support/story.ts";
 
 /** `HUTCH_SEEDS=500` tries 10,000. */

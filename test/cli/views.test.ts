@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { type ExplainAnswer, explainLines } from "../../src/cli/keys/explain.ts";
+import type { ExplainAnswer } from "../../src/quorum/administration.ts";
+import { explainLines } from "../../src/cli/keys/explain.ts";
 import { hintsLines, nodesLines, statusLines } from "../../src/cli/admin/nodes.ts";
 import { ringLines, routeLines } from "../../src/cli/admin/ring.ts";
 import type { NodeSummary } from "../../src/quorum/administration.ts";

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
-import { ClusterProcess, hutch } from "../e2e/node-process.ts";
-import { ROOT } from "../support/pages.ts";
+import { ClusterProcess, hutch } from "../harness/node-process.ts";
+import { ROOT } from "../harness/pages.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-ensure-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { start } from "../../src/cli/dev/start.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { hutch } from "../e2e/node-process.ts";
+import { hutch } from "../harness/node-process.ts";
 
 test("the command asks first, and command and client delete only the prefix", async () => {
   await using node = await start();

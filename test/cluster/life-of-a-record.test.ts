@@ -7,8 +7,8 @@ import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/replica/idempotency.ts"
 import { addressOf, bucketPrefix, partitionBitsOf } from "../../src/ring/partition.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
-import { OneNode, codeOf } from "../support/one-node.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { OneNode, codeOf } from "../harness/parts/one-node.ts";
 
 test("compaction by itself forgets nothing but the memory of retries, however long the dead are dead", async () => {
   const clock = new ManualClock();

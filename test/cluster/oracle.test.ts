@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
-import { OneNode } from "../support/one-node.ts";
+import { OneNode } from "../harness/parts/one-node.ts";
 
 interface ModelKey {
   /** Current dots, in the order written. */

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { HutchError } from "../../src/base/errors.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { VALUE_BYTES_MAX } from "../../src/storage/store.ts";
-import { OneNode } from "../support/one-node.ts";
+import { OneNode } from "../harness/parts/one-node.ts";
 
 const LARGE_BYTES = 14 * 1024 * 1024;
 const FITTING = Math.floor(VALUE_BYTES_MAX / LARGE_BYTES);

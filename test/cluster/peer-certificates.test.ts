@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Stages } from "../../src/base/stages.ts";
-import { BunClock } from "../../src/bun/clock.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
@@ -17,7 +17,7 @@ import { encodeHello, type Hello, VERSIONS } from "../../src/cluster/peers/peer-
 import { PeerServer } from "../../src/cluster/peers/peer-server.ts";
 import type { Link, Transport } from "../../src/ports/transport.ts";
 import { bunPeers, quietLogger } from "../ports/bun-peers.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { A, answer, B } from "../support/peer-pair.ts";
 import { CountingRandom } from "../support/fakes/fake-kv.ts";
 import { testTls } from "../support/test-certificates.ts";

@@ -24,7 +24,7 @@ import { systemKey } from "../../src/cluster/keyspace/replica-store.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import { stateDigest } from "../../src/kernels/kernels.ts";
 import { DRIFT_MAX_MS, type ManyNode, ManyNodes } from "../support/many-nodes.ts";
-import { PUT } from "../support/one-node.ts";
+import { PUT } from "../harness/parts/one-node.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NodeProcess } from "../e2e/node-process.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 
 export interface Call {
   readonly headers?: Readonly<Record<string, string>>;
@@ -153,14 +153,4 @@ export function etagOf({ headers }: Answer): string {
   const etag = headers.get("ETag");
   expect(etag).toMatch(/^"[^"]+"$/);
   return etag ?? "";
-}
-
-/** Waits until `isTrue`, and gives up after a minute. */
-export async function eventually(isTrue: () => Promise<boolean>): Promise<boolean> {
-  const deadlineMs = performance.now() + 60_000;
-  while (performance.now() < deadlineMs) {
-    if (await isTrue()) return true;
-    await Bun.sleep(60);
-  }
-  return false;
 }

@@ -1,7 +1,8 @@
 /** Section 4 of the contract: bucket properties, views of the cluster, administration, on one node. */
 
 import { describe, expect, test } from "bun:test";
-import { contextOf, contractNode, eventually, expectProblem } from "./client.ts";
+import { contextOf, contractNode, expectProblem } from "./client.ts";
+import { until } from "../harness/until.ts";
 const { call, json } = contractNode();
 
 const put = (path: string, body: string, headers: Record<string, string> = {}) =>
@@ -170,7 +171,7 @@ describe("administration", () => {
       const job = () => call("GET", `/v1/admin/jobs/${id}`);
       expect((await job()).json).toMatchObject({ id, kind: work });
       const isDone = async () => (await job()).json.state !== "running";
-      expect(await eventually(isDone)).toBe(true);
+      await until("the job is done", isDone);
       const done = (await job()).json;
       expect([work, done.state, done.detail]).toEqual([work, "done", done.detail]);
       expect(done).toHaveProperty("progress");
@@ -211,7 +212,7 @@ describe("the last thing: draining", () => {
     const drain = await call("POST", "/v1/admin/drain");
     expect([200, 202]).toContain(drain.status);
     const isNotReady = async () => (await call("GET", "/readyz")).status === 503;
-    expect(await eventually(isNotReady)).toBe(true);
+    await until("the node is not ready", isNotReady);
     expect((await call("GET", "/healthz")).status).toBe(200);
     const answer = await call("GET", "/readyz");
     expect(answer.headers.get("Retry-After")).toBeTruthy();

@@ -2,7 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { NodeProcess, withDirectory } from "../e2e/node-process.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 test("after kill -9 and a restart values, contexts, sessions, properties and idempotency keys hold", async () => {
   await withDirectory(async (directory) => {

@@ -1,7 +1,8 @@
 /** Section 2 of the contract: the request headers of one key, and their query twins. */
 
 import { describe, expect, test } from "bun:test";
-import { contractNode, eventually, expectProblem } from "./client.ts";
+import { contractNode, expectProblem } from "./client.ts";
+import { until } from "../harness/until.ts";
 const { call } = contractNode();
 
 describe("request headers", () => {
@@ -153,12 +154,8 @@ describe("request headers", () => {
   test("a key expires, is gone from listings and exports, and a PUT follows it", async () => {
     await call("PUT", "/v1/kv/soon/k?ttl=1", { body: "x" });
     await call("PUT", "/v1/kv/soon/l?ttl=1s", { body: "x" });
-    expect(await eventually(async () => (await call("GET", "/v1/kv/soon/l")).status === 404)).toBe(
-      true,
-    );
-    expect(await eventually(async () => (await call("GET", "/v1/kv/soon/k")).status === 404)).toBe(
-      true,
-    );
+    await until("the key expires", async () => (await call("GET", "/v1/kv/soon/l")).status === 404);
+    await until("the key expires", async () => (await call("GET", "/v1/kv/soon/k")).status === 404);
     expect((await call("GET", "/v1/kv/soon")).json.keys).toEqual([]);
     const matched = await call("PUT", "/v1/kv/soon/k", { headers: { "If-Match": "*" }, body: "n" });
     expectProblem(matched, 412, "precondition-failed");

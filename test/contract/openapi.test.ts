@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { OPERATIONS } from "../../src/http/openapi-operations.ts";
 import { openApiDocument } from "../../src/http/openapi.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { ClusterProcess } from "../e2e/node-process.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
 import { fixture } from "../http/fixture.ts";
 import { OpenApiChecker } from "../support/models/openapi-checker.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 
 const SIBLINGS = { accept: "application/vnd.hutch.siblings+json" };
 const LINES = { accept: "application/x-ndjson" };

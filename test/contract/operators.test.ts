@@ -1,7 +1,8 @@
 /** What operators ask of a node: its live events, its pages, and its snapshots. */
 
 import { describe, expect, test } from "bun:test";
-import { type Answer, contractNode, eventually, expectProblem } from "./client.ts";
+import { type Answer, contractNode, expectProblem } from "./client.ts";
+import { until } from "../harness/until.ts";
 const { call, json } = contractNode();
 
 describe("GET /v1/admin/live", () => {
@@ -68,7 +69,7 @@ describe("snapshots", () => {
     expect([taken.status, taken.json.name]).toEqual([202, "daily"]);
     expect(taken.headers.get("Location")).toBe(`/v1/admin/jobs/${taken.json.id}`);
     const job = async () => (await call("GET", taken.headers.get("Location")!)).json.state;
-    expect(await eventually(async () => (await job()) === "done")).toBe(true);
+    await until("the job is done", async () => (await job()) === "done");
     const { snapshots } = (await call("GET", "/v1/admin/snapshots")).json;
     expect(snapshots).toEqual([
       {
@@ -89,7 +90,7 @@ describe("snapshots", () => {
   test("without a name it is called after its time", async () => {
     const { json: taken } = await call("POST", "/v1/admin/snapshot");
     expect(taken.name).toMatch(/^\d{4}-\d\d-\d\dt[\d.-]+z$/);
-    expect(await eventually(async () => (await names()).includes(taken.name))).toBe(true);
+    await until("the snapshot is listed", async () => (await names()).includes(taken.name));
   });
 
   test("a name that means something to a file system is refused, and nothing is taken or removed", async () => {

@@ -1,14 +1,8 @@
 /** Contexts, siblings and `lww` on one node: what a token covers, and the ways to read more than one value. */
 
 import { beforeAll, describe, expect, test } from "bun:test";
-import {
-  type Answer,
-  contextOf,
-  contractNode,
-  etagOf,
-  eventually,
-  expectProblem,
-} from "./client.ts";
+import { type Answer, contextOf, contractNode, etagOf, expectProblem } from "./client.ts";
+import { until } from "../harness/until.ts";
 const { call, json } = contractNode();
 
 beforeAll(async () => {
@@ -292,7 +286,7 @@ describe("siblings", () => {
     await put(expiring, "stays");
     await put(expiring, "goes", { "X-TTL": "1" });
     const isGone = async () => (await values(expiring)).includes("(deleted)");
-    expect(await eventually(isGone)).toBe(true);
+    await until("the key is gone", isGone);
     const after = await call("GET", expiring);
     expect([after.status, after.headers.get("X-Siblings")]).toEqual([300, "2"]);
   });

@@ -1,7 +1,8 @@
 /** A key that is read again and again: every answer is as true as the first one, whatever changed in between. */
 
 import { expect, test } from "bun:test";
-import { type Answer, contextOf, contractNode, eventually, expectProblem } from "./client.ts";
+import { type Answer, contextOf, contractNode, expectProblem } from "./client.ts";
+import { until } from "../harness/until.ts";
 const { call, json } = contractNode();
 
 let keyCount = 0;
@@ -65,7 +66,7 @@ test("siblings are seen by the next read, and what resolves them", async () => {
 
 test("a key that is read all the time still expires", async () => {
   const path = await warm("warm", "short", { "X-TTL": "1" });
-  expect(await eventually(async () => (await call("GET", path)).status === 404)).toBe(true);
+  await until("the key expires", async () => (await call("GET", path)).status === 404);
 });
 
 test("every header and query of the request still counts", async () => {

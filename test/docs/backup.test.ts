@@ -1,9 +1,9 @@
 /** docs/backup.md: its commands in their order, against a real S3 server or, without one, a directory. */
 import { expect } from "bun:test";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { HAS_S3_SERVER, S3Server } from "../harness/s3-server.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 testUnless(WHY_NO_WALK)(

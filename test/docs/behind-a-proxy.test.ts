@@ -7,10 +7,12 @@ import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/hutch-client.ts";
-import { ClusterProcess, freePort } from "../e2e/node-process.ts";
-import { until, untilAllUp } from "../support/cluster-eyes.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 
 const NAME = "hutch.example";

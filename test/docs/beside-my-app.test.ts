@@ -5,10 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { YAML } from "bun";
 import { loadConfig } from "../../src/config/load-config.ts";
-import { freePort, NodeProcess } from "../e2e/node-process.ts";
-import { until } from "../support/cluster-eyes.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { NodeProcess } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 
 const blocks = blocksOf(pageText("docs/beside-my-app.md"));
 const textsIn = (language) =>

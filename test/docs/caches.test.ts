@@ -1,8 +1,8 @@
 /** docs/caches.md, on a cluster of three: its commands in their order. */
 import { expect } from "bun:test";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { IMAGES, drawings } from "../../scripts/manual/draw-concepts.ts";
-import { pageText } from "../support/pages.ts";
+import { pageText } from "../harness/pages.ts";
 
 test.each([...drawings()])(
   "docs/images/%s is what `bun scripts/manual/draw-concepts.ts` draws",

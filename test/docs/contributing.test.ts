@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { pageText, ROOT } from "../support/pages.ts";
+import { pageText, ROOT } from "../harness/pages.ts";
 
 const text = pageText("CONTRIBUTING.md");
 const found = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name!);

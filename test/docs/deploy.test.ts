@@ -3,15 +3,21 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { attempt as orNothing } from "../../src/base/errors.ts";
-import { freePort } from "../e2e/node-process.ts";
-import { whyNoRoutedNamespaces } from "../nemesis/abilities.ts";
-import { attempt, type Ran } from "../nemesis/command.ts";
-import { addressOf, entering, hubOf, makeRoutedNamespaces, nodeOf } from "../nemesis/namespaces.ts";
-import { directoryOf, makeDirectory, removeRun, runNameOf } from "../nemesis/scratch.ts";
-import { deployCommands } from "../support/deploy-page.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
+import { freePort } from "../harness/free-port.ts";
+import { whyNoRoutedNamespaces } from "../harness/nemesis/abilities.ts";
+import { attempt, type Ran } from "../harness/nemesis/command.ts";
+import {
+  addressOf,
+  entering,
+  hubOf,
+  makeRoutedNamespaces,
+  nodeOf,
+} from "../harness/nemesis/namespaces.ts";
+import { directoryOf, makeDirectory, removeRun, runNameOf } from "../harness/nemesis/scratch.ts";
+import { deployCommands } from "../harness/drills/deploy-page.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
-import { testUnless } from "../support/skips.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const WAIT_MS = 45_000;
 const install = deployCommands("Install");

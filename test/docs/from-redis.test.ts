@@ -13,9 +13,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NodeProcess } from "../e2e/node-process.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { hutchInShell } from "../support/program.ts";
+import { NodeProcess } from "../harness/node-process.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { hutchInShell } from "../harness/program.ts";
 
 const blocks = blocksOf(pageText("docs/from-redis.md"));
 const textsIn = (wanted) =>

@@ -2,9 +2,9 @@
 import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 const CLUSTER = `

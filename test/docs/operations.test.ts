@@ -1,8 +1,8 @@
 /** docs/operations.md: its commands in their order on one cluster, and a section for every alert. */
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
-import { withDirectory } from "../e2e/node-process.ts";
-import { anchorsOf, blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { anchorsOf, blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */

@@ -1,7 +1,7 @@
 /** What counts as the same, and what does not, when a page is held against a run. */
 import { describe, expect, test } from "bun:test";
 import { compare } from "../support/page-words.ts";
-import { blocksOf, stepsOf } from "../support/pages.ts";
+import { blocksOf, stepsOf } from "../harness/pages.ts";
 
 const isSame = (page: string, run: string, command = "curl x"): boolean =>
   compare(command, page.split("\n"), run).difference === "";

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { hutch } from "../e2e/node-process.ts";
-import { anchorsOf, blocksOf, pageText, proseOf, ROOT } from "../support/pages.ts";
+import { hutch } from "../harness/node-process.ts";
+import { anchorsOf, blocksOf, pageText, proseOf, ROOT } from "../harness/pages.ts";
 
 /** Which tests run the blocks of which page. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {

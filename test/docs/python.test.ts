@@ -1,8 +1,9 @@
 /** docs/python.md, run by real Python on a cluster of three. */
 import { expect } from "bun:test";
-import { freePort, withCluster } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { withCluster } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const python = Bun.which(process.env["HUTCH_PYTHON"] ?? "python3");
 const canRun = python !== null && Bun.spawnSync([python, "-c", "import requests"]).success;

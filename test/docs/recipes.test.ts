@@ -9,7 +9,7 @@ import { findUser, setEmail } from "../../examples/shop/email.ts";
 import { type DevNode, start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 
 const text = pageText("docs/recipes.md");

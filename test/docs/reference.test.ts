@@ -7,7 +7,7 @@ import { BUCKET_BODY, N_MAX } from "../../src/http/admin/bucket-routes.ts";
 import { LIST_LIMIT_MAX, LIST_QUERY } from "../../src/http/keys/list-routes.ts";
 import { openApiDocument } from "../../src/http/openapi.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { pageText, ROOT } from "../support/pages.ts";
+import { pageText, ROOT } from "../harness/pages.ts";
 
 test.each(Object.entries(GENERATED_PAGES))("%s is what `bun run docs` writes", (path, generate) => {
   expect(pageText(path)).toBe(generate());

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { EXAMPLES } from "../../scripts/manual/rest-examples.ts";
 import { restPage } from "../../scripts/manual/rest-doc.ts";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 describe("docs/rest.md", () => {

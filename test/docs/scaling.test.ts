@@ -1,9 +1,9 @@
 /** docs/scaling.md: its commands in their order. */
 import { expect } from "bun:test";
 import { SPAN_COUNT } from "../../src/cluster/scale/adviser.ts";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 testUnless(WHY_NO_WALK)("docs/scaling.md", async () => {

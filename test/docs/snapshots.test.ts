@@ -1,8 +1,8 @@
 /** docs/snapshots.md: its commands in their order, on one cluster that is lost and restored. */
 import { expect } from "bun:test";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 testUnless(WHY_NO_WALK)(

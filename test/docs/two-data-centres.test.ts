@@ -1,8 +1,8 @@
 /** docs/two-data-centres.md: its commands in their order, on the two clusters that it starts. */
 import { expect, setDefaultTimeout } from "bun:test";
-import { withDirectory } from "../e2e/node-process.ts";
-import { blocksOf, pageText } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { blocksOf, pageText } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { Walk, WHY_NO_WALK } from "../support/walk.ts";
 
 /** Six nodes start and stop here, on a machine that may be busy. */

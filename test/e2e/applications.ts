@@ -1,9 +1,17 @@
 /** What people write who have installed hutch, in the folder where they did, in each runtime that they may have. */
 import { expect } from "bun:test";
-import { mkdirSync, readdirSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../support/pages.ts";
-import { NodeProcess } from "./node-process.ts";
+import { ROOT } from "../harness/pages.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 import type { OtherMachine } from "./other-machine.ts";
 
 const APPLICATION = `
@@ -109,6 +117,9 @@ export async function clientWorksIn(
 
 /** `hutch/workers`, `hutch/next` and `hutch/unstorage`, with the client's own classes. */
 export async function adaptersWorkIn(machine: OtherMachine, runtime: string): Promise<void> {
+  // Configurations of workerd embed these released paths.
+  for (const name of ["client.js", "workers.js"])
+    expect(existsSync(join(machine.home, "node_modules/hutch/scripts/plain", name))).toBe(true);
   const data = join(machine.home, "data");
   const node = await NodeProcess.start(data, { args: ["--partitions", "16"] });
   try {

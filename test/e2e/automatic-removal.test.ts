@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { explain, put, until, untilAllUp } from "../support/cluster-eyes.ts";
-import { type ClusterProcess, hutch, withCluster, withDirectory } from "./node-process.ts";
+import { explain, put, untilAllUp } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { type ClusterProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, at) => `k${at}`);
 const REMAINING = [0, 1, 2];

@@ -3,8 +3,9 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ScaleSummary } from "../../src/quorum/scaling.ts";
-import { until } from "../support/cluster-eyes.ts";
-import { freePort, hutch, startCommand, withDirectory } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, startCommand, withDirectory } from "../harness/node-process.ts";
 
 /** Nodes join and leave, and a calm of half a minute passes, on a machine that may be busy. */
 setDefaultTimeout(240_000);

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
-import { describeUnless } from "../support/skips.ts";
-import { NodeProcess } from "./node-process.ts";
+import { describeUnless } from "../harness/skips.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 
 /** A whole program and a browser start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -3,10 +3,11 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 import { noBrowser, startBrowser } from "../ui/browser.ts";
-import { describeUnless } from "../support/skips.ts";
-import { freePort, hutch, NodeProcess } from "./node-process.ts";
+import { describeUnless } from "../harness/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess } from "../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -36,7 +37,7 @@ describeUnless(noBrowser)("a page with hutch/client", () => {
     const bytes = Buffer.alloc(FILE_BYTES, "Moving colours. ");
     bytes.writeUInt32LE(7, FILE_BYTES / 2);
     writeFileSync(film, bytes);
-    const client = Bun.file(join(ROOT, "scripts", "plain", "client.js"));
+    const client = Bun.file(join(ROOT, "scripts", "built-client", "client.js"));
     site = Bun.serve({
       hostname: "127.0.0.1",
       port: Number(new URL(origin).port),

@@ -7,10 +7,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
-import { describeUnless } from "../support/skips.ts";
-import { freePort, NodeProcess } from "./node-process.ts";
+import { describeUnless } from "../harness/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { allBuckets } from "../../src/cli/backup/bucket-list.ts";
 import { unionOfNodeLists } from "../../src/cli/backup/node-bucket-lists.ts";
 import { checkOut, hasHistoryOf } from "../released/program.ts";
-import { put, until, untilAllUp, untilSeen } from "../support/cluster-eyes.ts";
-import { ROOT } from "../support/pages.ts";
-import { NodeProcess, hutch, withCluster, withDirectory } from "./node-process.ts";
+import { put, untilAllUp, untilSeen } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { ROOT } from "../harness/pages.ts";
+import { NodeProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 

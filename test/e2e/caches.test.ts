@@ -5,8 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { HutchClient } from "../../src/client/index.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterProcess, NodeProcess, freePort } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ClusterProcess, NodeProcess } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

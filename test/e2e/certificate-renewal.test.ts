@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { Redis } from "ioredis";
 import { makeAuthority, makeCertificate } from "../../src/cli/cluster/certificates.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { until } from "../support/cluster-eyes.ts";
-import { NodeProcess, freePort, hutch, withDirectory } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { NodeProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const DAY_MS = 86_400_000;
 const old = makeAuthority("hutch", Date.now() - 3645 * DAY_MS);

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { chmodSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { NodeProcess } from "./node-process.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 import { cloneAsItStands, OtherMachine } from "./other-machine.ts";
 
 /** Dependencies are installed here, on a machine that may be busy. */

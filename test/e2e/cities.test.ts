@@ -4,7 +4,8 @@ import { CITY_COUNT, cityRecords } from "../../examples/cities.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { keyPath } from "../../src/client/client.ts";
 import { sliced } from "../support/long-run.ts";
-import { NodeProcess, freePort, withDirectory } from "./node-process.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const example = join(import.meta.dir, "..", "..", "examples", "cities.ts");
 /** Of all: from Andorra to beyond Switzerland, whose cities are queried. */

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NodeProcess } from "./node-process.ts";
+import { NodeProcess } from "../harness/node-process.ts";
 
 export const RUNTIMES = ["node", "bun"] as const;
 export type Runtime = (typeof RUNTIMES)[number];

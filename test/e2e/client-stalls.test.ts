@@ -2,9 +2,9 @@
 import { afterAll, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
-import { untilAllUp } from "../support/cluster-eyes.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { sharedNode, testScenes } from "./client-runner.ts";
-import { ClusterProcess } from "./node-process.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
 
 const clusters: ClusterProcess[] = [];
 afterAll(() => Promise.all(clusters.map((cluster) => cluster.stop())));

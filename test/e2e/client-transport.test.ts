@@ -2,11 +2,12 @@
 import { afterAll, beforeAll, describe, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../support/cluster-eyes.ts";
-import { describeUnless, lacking } from "../support/skips.ts";
+import { until } from "../harness/until.ts";
+import { describeUnless, lacking } from "../harness/skips.ts";
 import { testTls } from "../support/test-certificates.ts";
 import { sharedNode, testScenes } from "./client-runner.ts";
-import { NodeProcess, freePort } from "./node-process.ts";
+import { NodeProcess } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const node = sharedNode();
 const tls = testTls("127.0.0.1");

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Samples } from "../samples/application.ts";
-import { until } from "../support/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
 import { sharedNode } from "./client-runner.ts";
-import { freePort } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const CONFIG = `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
@@ -14,8 +14,8 @@ const config :Workerd.Config = (
     (name = "app", worker = (
       modules = [
         (name = "worker", esModule = embed "worker.js"),
-        (name = "workers.js", esModule = embed "../../scripts/plain/workers.js"),
-        (name = "client.js", esModule = embed "../../scripts/plain/client.js"),
+        (name = "workers.js", esModule = embed "../../scripts/built-client/workers.js"),
+        (name = "client.js", esModule = embed "../../scripts/built-client/client.js"),
       ],
       bindings = [(name = "NODE", fromEnvironment = "NODE"), (name = "FLAKY", fromEnvironment = "FLAKY")],
       compatibilityDate = "2026-12-01",

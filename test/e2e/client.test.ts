@@ -3,7 +3,7 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

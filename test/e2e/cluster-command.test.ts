@@ -3,15 +3,16 @@ import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { chmodSync, copyFileSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { recall } from "../../src/cli/cluster/cluster-memory.ts";
-import { type NodeLine, until } from "../support/cluster-eyes.ts";
+import { type NodeLine } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
 import {
   NodeProcess,
-  freePort,
   hutch,
   startCommand,
   withDirectory,
   withNode,
-} from "./node-process.ts";
+} from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

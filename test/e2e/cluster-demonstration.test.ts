@@ -8,13 +8,13 @@ import {
   put,
   routeOf,
   type Sibling,
-  until,
   untilAllUp,
   untilNoHints,
   untilSeen,
-} from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+} from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../src/base/prng.ts";
-import { drill, mintersByLoad, unequalKeys } from "../support/drills/cluster-drill.ts";
+import { drill, mintersByLoad, unequalKeys } from "../harness/drills/cluster-drill.ts";
 import {
   indexOf,
   nameOf,
@@ -13,12 +13,12 @@ import {
   untilAllUp,
   untilNoHints,
   untilSeen,
-} from "../support/cluster-eyes.ts";
-import { ClusterLoad, type Unusual } from "../support/drills/cluster-load.ts";
+} from "../harness/cluster-eyes.ts";
+import { ClusterLoad, type Unusual } from "../harness/drills/cluster-load.ts";
 import { sliced } from "../support/long-run.ts";
-import { networkFault } from "../support/drills/network-faults.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { ClusterProcess, withCluster } from "./node-process.ts";
+import { networkFault } from "../harness/drills/network-faults.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -12,13 +12,14 @@ import {
   put,
   routeOf,
   statesSeenBy,
-  until,
   untilAllUp,
   untilNoHints,
   untilSeen,
-} from "../support/cluster-eyes.ts";
-import { ClusterLoad } from "../support/drills/cluster-load.ts";
-import { ClusterProcess, freePort, hutch, startCommand } from "./node-process.ts";
+} from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { ClusterLoad } from "../harness/drills/cluster-load.ts";
+import { ClusterProcess, hutch, startCommand } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

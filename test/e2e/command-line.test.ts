@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
 import type { BenchReport } from "../../src/cli/bench/bench-report.ts";
-import { NodeProcess, freePort, hutch, runInTerminal, startCommand } from "./node-process.ts";
+import { NodeProcess, hutch, runInTerminal, startCommand } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

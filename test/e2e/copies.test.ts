@@ -3,8 +3,9 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { checkOut, hasHistoryOf } from "../released/program.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterProcess, freePort, hutch, withDirectory } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 setDefaultTimeout(120_000);
 

@@ -1,31 +1,20 @@
 /** `hutch serve --cores`: a lone node gets a neighbour on its machine, one dies and is back, all stop with one signal. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { type NodeLine, put } from "../support/cluster-eyes.ts";
-import { NodeProcess, freePort, startCommand, withDirectory } from "./node-process.ts";
+import { type NodeLine, put } from "../harness/cluster-eyes.ts";
+import { NodeProcess, startCommand, withDirectory } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { until } from "../harness/until.ts";
 
 setDefaultTimeout(120_000);
-
-/** For the shared address and those behind it, and for as many peers. */
-function freePorts(): { port: number; peer: number } {
-  const port = freePort();
-  for (;;) {
-    const peer = freePort();
-    if (Math.abs(peer - port) > 3) return { port, peer };
-  }
-}
 
 async function answer(url: string): Promise<string> {
   const response = await fetch(url, { headers: { Connection: "close" } });
   return `${response.status} ${await response.text()} of ${response.headers.get("X-Node")}`;
 }
 
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await Bun.sleep(20);
-}
-
 test("a lone node's data are those of the first of two; both answer one address; one that dies is started again", async () => {
   await withDirectory(async (directory) => {
-    const { port, peer } = freePorts();
+    const [port, peer] = [freePort(), freePort()];
     const common = ["--preset", "local", "--partitions", "16", "--peer", `127.0.0.1:${peer}`];
     const alone = await NodeProcess.start(directory, { port, args: common });
     expect((await put(alone.key("b", "old"), "kept")).status).toBe(204);
@@ -38,14 +27,19 @@ test("a lone node's data are those of the first of two; both answer one address;
       expect(screen).toContain(`is ready on http://127.0.0.1:${port}, 2 nodes, data in`);
       expect(screen).toContain(`n1-2  http://127.0.0.1:${port + 2}  peers 127.0.0.1:${peer + 1}`);
       const heard = new Set<string>();
-      await until(async () => heard.add(await answer(alone.key("b", "old"))).size === 2);
+      await until(
+        "both nodes answer",
+        async () => heard.add(await answer(alone.key("b", "old"))).size === 2,
+      );
       expect([...heard].sort()).toEqual(["200 kept of n1", "200 kept of n1-2"]);
 
       // The ring knew the lone node by another host.
       const nodes = async (): Promise<readonly NodeLine[]> =>
         ((await (await fetch(`${alone.url}/v1/cluster/layout`)).json()) as { nodes: NodeLine[] })
           .nodes;
-      await until(async () => (await nodes()).every(({ zone }) => zone.host === "n1"));
+      await until("the nodes share a host", async () =>
+        (await nodes()).every(({ zone }) => zone.host === "n1"),
+      );
 
       // Whichever node answers lists the jobs of both, unless one is named.
       const flush = await fetch(`${alone.url}/v1/admin/flush?node=n1-2`, { method: "POST" });
@@ -65,7 +59,10 @@ test("a lone node's data are those of the first of two; both answer one address;
       expect(await jobsAt(1)).not.toContain(id);
       expect(await machine.untilNoted("node_starts_again")).toContain('"nodeId":"n1-2"');
       const revived = `http://127.0.0.1:${port + 2}/v1/kv/b/old`;
-      await until(async () => (await answer(revived).catch(() => "")) === "200 kept of n1-2");
+      await until(
+        "the node is back",
+        async () => (await answer(revived).catch(() => "")) === "200 kept of n1-2",
+      );
       expect(await machine.end("SIGTERM")).toBe(0);
     } finally {
       await machine.end("SIGKILL");
@@ -75,7 +72,7 @@ test("a lone node's data are those of the first of two; both answer one address;
 
 test("a node that starts in another rack than the layout has logs the command that moves it", async () => {
   await withDirectory(async (directory) => {
-    const { port, peer } = freePorts();
+    const [port, peer] = [freePort(), freePort()];
     const line = ["serve", "--data-dir", directory, "--listen", `127.0.0.1:${port}`];
     line.push("--preset", "local", "--partitions", "16", "--peer", `127.0.0.1:${peer}`);
     const warningsIn = async (rack: string): Promise<string[]> => {

@@ -10,8 +10,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page, Request } from "playwright-core";
-import { put, until, untilAllUp } from "../support/cluster-eyes.ts";
-import { describeUnless, testUnless } from "../support/skips.ts";
+import { put, untilAllUp } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { describeUnless, testUnless } from "../harness/skips.ts";
 import {
   isBrowserRequired,
   noBrowser,
@@ -23,7 +24,7 @@ import {
 } from "../ui/browser.ts";
 import { takeScreenshots } from "../ui/screenshots.ts";
 import { seedDashboard } from "../ui/seed.ts";
-import { ClusterProcess, hutch, NodeProcess } from "./node-process.ts";
+import { ClusterProcess, hutch, NodeProcess } from "../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

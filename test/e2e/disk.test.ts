@@ -13,9 +13,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "../support/cluster-eyes.ts";
-import { lacking, testUnless } from "../support/skips.ts";
-import { hutch, NodeProcess } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
+import { hutch, NodeProcess } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 

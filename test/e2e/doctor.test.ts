@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { writeKeyFile } from "../../src/cli/console/key-file.ts";
 import { closedNode, entry, tokenOf } from "../attacks/closed-node.ts";
-import { hutch, withDirectory } from "./node-process.ts";
+import { hutch, withDirectory } from "../harness/node-process.ts";
 
 test("doctor tells findings by its exit code, and its file has no secret, key or value", async () => {
   await withDirectory(async (directory) => {

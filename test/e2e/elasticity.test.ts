@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ElasticDrill } from "../support/drills/elastic-drill.ts";
-import { verdict } from "../support/drills/elastic-verdict.ts";
-import { GrowingCluster } from "../support/growing-cluster.ts";
-import { deleteRecords, writeRecords } from "../support/drills/ledger-batches.ts";
-import { LedgerLoad } from "../support/drills/ledger-load.ts";
-import { RecordLedger } from "../support/drills/record-ledger.ts";
-import { hutch } from "./node-process.ts";
+import { ElasticDrill } from "../harness/drills/elastic-drill.ts";
+import { verdict } from "../harness/drills/elastic-verdict.ts";
+import { GrowingCluster } from "../harness/drills/growing-cluster.ts";
+import { deleteRecords, writeRecords } from "../harness/drills/ledger-batches.ts";
+import { LedgerLoad } from "../harness/drills/ledger-load.ts";
+import { RecordLedger } from "../harness/drills/record-ledger.ts";
+import { hutch } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

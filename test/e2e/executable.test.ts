@@ -6,8 +6,8 @@ import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { buildExecutable } from "../../scripts/builds/build-executable.ts";
 import { licenceTexts } from "../../scripts/builds/licences.ts";
-import { type NodeLine } from "../support/cluster-eyes.ts";
-import { freePort } from "./node-process.ts";
+import { type NodeLine } from "../harness/cluster-eyes.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

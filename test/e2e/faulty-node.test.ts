@@ -1,15 +1,16 @@
 /** Three real nodes, one of which accepts no connections (healthy majority). */
 import { expect, test } from "bun:test";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
 const ALL = { "X-Consistency": "ALL", "X-Timeout": "10s" };
 
-/** The test's timeout bounds the wait. */
 async function untilText(url: string, wanted: string): Promise<void> {
-  while (!(await (await fetch(url)).text()).includes(wanted)) await Bun.sleep(50);
+  const look = async (): Promise<string> => (await fetch(url)).text();
+  await until(`${url} says "${wanted}"`, look, (text) => text.includes(wanted));
 }
 
 test("a node restarts beside one that cannot be called, with 256 partitions and a bucket of two replicas", async () => {

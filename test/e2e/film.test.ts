@@ -9,9 +9,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { filmsApp } from "../../examples/films.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { describeUnless, lacking } from "../support/skips.ts";
+import { describeUnless, lacking } from "../harness/skips.ts";
 import { noBrowser, startBrowser } from "../ui/browser.ts";
-import { ClusterProcess, freePort, hutch } from "./node-process.ts";
+import { ClusterProcess, hutch } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Whole programs and a browser start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

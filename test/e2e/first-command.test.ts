@@ -3,7 +3,8 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, hutch, startCommand, withDirectory } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, startCommand, withDirectory } from "../harness/node-process.ts";
 
 const MAIN = join(import.meta.dir, "../../src/cli/main.ts");
 

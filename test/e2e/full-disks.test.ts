@@ -4,9 +4,11 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until, untilAllUp } from "../support/cluster-eyes.ts";
-import { testUnless } from "../support/skips.ts";
-import { type ClusterProcess, NodeProcess, freePort, hutch, withCluster } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { testUnless } from "../harness/skips.ts";
+import { type ClusterProcess, NodeProcess, hutch, withCluster } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 setDefaultTimeout(240_000);
 

@@ -1,9 +1,10 @@
 /** One key that everybody reads through all nodes at once, which share their reads of it, while it is written and nodes are killed and cut off: nobody is shown less than was acknowledged when he asked. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { RealWorld } from "../nemesis/real-world.ts";
-import { nameOf, until, untilAllUp } from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+import { RealWorld } from "../harness/nemesis/real-world.ts";
+import { nameOf, untilAllUp } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

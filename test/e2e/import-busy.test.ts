@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { expectExit, Site } from "../backup/fixture.ts";
-import { ClusterProcess } from "./node-process.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
 
 const KEY_COUNT = 3000;
 const TEST_MS_MAX = 300_000;

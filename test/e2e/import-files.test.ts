@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NodeProcess, hutch } from "./node-process.ts";
+import { NodeProcess, hutch } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -5,9 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { start } from "../../src/cli/dev/start.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
-import { ROOT } from "../support/pages.ts";
-import { lacking, testUnless } from "../support/skips.ts";
-import { freePort, withDirectory } from "./node-process.ts";
+import { ROOT } from "../harness/pages.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { withDirectory } from "../harness/node-process.ts";
 
 const home = mkdtempSync(join(tmpdir(), "hutch-application-"));
 const HUTCH = join(home, "node_modules", "hutch", "hutch");

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { killRun } from "../support/scenarios/kill-run.ts";
+import { killRun } from "../harness/drills/kill-run.ts";
 import { sliced } from "../support/long-run.ts";
 
 test.each(sliced<("group" | "always")[]>(["group", "always"], ["group"]))(

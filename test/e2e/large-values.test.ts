@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
-import { describeUnless, lacking } from "../support/skips.ts";
-import { ClusterProcess, hutch } from "./node-process.ts";
+import { describeUnless, lacking } from "../harness/skips.ts";
+import { ClusterProcess, hutch } from "../harness/node-process.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

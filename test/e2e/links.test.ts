@@ -2,7 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, hutch, NodeProcess, withDirectory } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 

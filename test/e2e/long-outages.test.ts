@@ -1,15 +1,9 @@
 /** Real nodes go through outages that last longer than `gc-delay`, and keep every acknowledged write. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import {
-  indexOf,
-  routeOf,
-  until,
-  untilAllUp,
-  untilNoHints,
-  untilSeen,
-} from "../support/cluster-eyes.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+import { indexOf, routeOf, untilAllUp, untilNoHints, untilSeen } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 setDefaultTimeout(180_000);
 

@@ -1,7 +1,7 @@
 /** Limits are for what is new: whatever was stored before one was lowered is read, changed, exported and deleted as ever. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { NodeProcess, withDirectory } from "./node-process.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 

@@ -1,7 +1,7 @@
 /** A node with little memory refuses large bodies before they fill it, through whichever door they come. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { type NodeProcess, hutch, withNode } from "./node-process.ts";
+import { type NodeProcess, hutch, withNode } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 

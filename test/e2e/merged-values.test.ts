@@ -1,11 +1,12 @@
 /** Carts that many fill at once through all nodes, of which some are killed and cut off (`merging-clients.ts`): nothing is lost, nothing comes back, nothing counts twice. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
-import { RealWorld } from "../nemesis/real-world.ts";
-import { nameOf, until, untilAllUp, untilNoHints } from "../support/cluster-eyes.ts";
+import { RealWorld } from "../harness/nemesis/real-world.ts";
+import { nameOf, untilAllUp, untilNoHints } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
 import { MergingClients } from "../support/merging-clients.ts";
-import { PeerRelay } from "../support/drills/peer-relay.ts";
-import { type ClusterProcess, withCluster } from "./node-process.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
+import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

@@ -9,9 +9,9 @@ import { join } from "node:path";
 import worker from "../../examples/edge-worker.ts";
 import { cartsApp } from "../../examples/hono-carts.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { blocksOf, pageText, ROOT } from "../support/pages.ts";
-import { ClusterProcess, hutch } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { ClusterProcess, hutch } from "../harness/node-process.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);

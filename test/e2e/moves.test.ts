@@ -1,7 +1,8 @@
 /** Real nodes that restart on other peer ports. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { freePort, NodeProcess, withDirectory } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 test(
   "nodes that move one after the other find each other, and a third one joins them",

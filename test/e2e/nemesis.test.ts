@@ -3,9 +3,9 @@ import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { abilitiesOfThisMachine } from "../nemesis/abilities.ts";
-import { leftoversOf, runNameOf } from "../nemesis/scratch.ts";
-import { testUnless } from "../support/skips.ts";
+import { abilitiesOfThisMachine } from "../harness/nemesis/abilities.ts";
+import { leftoversOf, runNameOf } from "../harness/nemesis/scratch.ts";
+import { testUnless } from "../harness/skips.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(300_000);

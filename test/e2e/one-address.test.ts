@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startBalancer } from "../support/drills/balancer.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterProcess, type Finished, hutch } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ClusterProcess, type Finished, hutch } from "../harness/node-process.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 let directory: string;

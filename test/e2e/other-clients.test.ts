@@ -7,8 +7,8 @@ import { Ratelimit } from "@upstash/ratelimit";
 import { Redis } from "@upstash/redis";
 import { createStorage } from "unstorage";
 import httpDriver from "unstorage/drivers/http";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterProcess } from "./node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-redis-"));
 let cluster: ClusterProcess;

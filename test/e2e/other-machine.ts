@@ -3,8 +3,8 @@ import { expect } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ROOT } from "../support/pages.ts";
-import { freePort } from "./node-process.ts";
+import { ROOT } from "../harness/pages.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** What every system brings. */
 const SYSTEM = ["sh", "env", "readlink", "mkdir", "ln", "find", "uname", "sed", "basename", "rm"];

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { buildPackage, packPackage } from "../../scripts/builds/build-package.ts";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { OtherMachine, useAll } from "./other-machine.ts";
 

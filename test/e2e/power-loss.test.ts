@@ -3,10 +3,10 @@
  * Where that is impossible these tests are skipped, and the simulated disk covers the same faults (`torture`).
  */
 import { afterAll, expect, test } from "bun:test";
-import { PowerLossDisk, sweepPowerLossDisks } from "../nemesis/power-loss-disk.ts";
-import { powerLossClusterRun } from "../support/scenarios/power-loss-cluster-run.ts";
-import { powerLossRun } from "../support/scenarios/power-loss-run.ts";
-import { describeUnless } from "../support/skips.ts";
+import { PowerLossDisk, sweepPowerLossDisks } from "../harness/nemesis/power-loss-disk.ts";
+import { powerLossClusterRun } from "../harness/drills/power-loss-cluster-run.ts";
+import { powerLossRun } from "../harness/drills/power-loss-run.ts";
+import { describeUnless } from "../harness/skips.ts";
 
 describeUnless(PowerLossDisk.available())("a real file system", () => {
   afterAll(() => void sweepPowerLossDisks());

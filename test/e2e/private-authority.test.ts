@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { testAuthority } from "../support/test-certificates.ts";
-import { NodeProcess, freePort, hutch } from "./node-process.ts";
-import { testUnless } from "../support/skips.ts";
+import { NodeProcess, hutch } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const APPLICATION = join(import.meta.dir, "../fixtures/tls-application.mjs");
 const directory = mkdtempSync(join(tmpdir(), "hutch-authority-"));

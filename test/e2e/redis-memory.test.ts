@@ -8,10 +8,11 @@ import {
   REFUSED_PREFIX,
   fillingCommands,
   heavyInputs,
-} from "../redis/heavy-commands.ts";
+} from "../harness/inputs/heavy-commands.ts";
 import { errorsOf } from "../support/raw-redis.ts";
-import { NodeProcess, freePort, withNode } from "./node-process.ts";
-import { GREEDY_SCRIPTS } from "../redis/heavy-scripts.ts";
+import { NodeProcess, withNode } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { GREEDY_SCRIPTS } from "../harness/inputs/heavy-scripts.ts";
 
 const KEY_COUNT = 80;
 const SET_COUNT = 20;

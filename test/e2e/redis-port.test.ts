@@ -14,9 +14,10 @@ import { Redis } from "ioredis";
 import Keyv from "keyv";
 import { RedisStore as RateLimitStore } from "rate-limit-redis";
 import { createClient } from "redis";
-import { NodeProcess, freePort, hutch } from "./node-process.ts";
+import { NodeProcess, hutch } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 import { Redis as Upstash } from "@upstash/redis";
-import { until } from "../support/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-redis-port-"));
 const port = freePort();

@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import manifest from "../../package.json" with { type: "json" };
 import { RUNTIME_SETTINGS, runtimeSettingsOf } from "../../src/cli/serve/runtime-settings.ts";
-import { NodeProcess, withDirectory } from "./node-process.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 const environmentOf = (pid) =>
   Object.fromEntries(

@@ -17,7 +17,7 @@ import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { NodeProcess, hutch, startCommand } from "./node-process.ts";
+import { NodeProcess, hutch, startCommand } from "../harness/node-process.ts";
 
 const RECORD_COUNT = 4000;
 let directory = "";

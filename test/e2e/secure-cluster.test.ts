@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { bunPeers } from "../ports/bun-peers.ts";
 import { Heard, bytesOf } from "../ports/peer-world.ts";
 import { testTls } from "../support/test-certificates.ts";
-import { freePort, hutch, startCommand } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, startCommand } from "../harness/node-process.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-secure-"));
 const security = join(directory, "security");

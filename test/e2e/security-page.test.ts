@@ -2,8 +2,9 @@
 import { expect, test } from "bun:test";
 import { chmodSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, withDirectory } from "./node-process.ts";
-import { hutchInShell } from "../support/program.ts";
+import { freePort } from "../harness/free-port.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { hutchInShell } from "../harness/program.ts";
 
 const root = join(import.meta.dir, "../..");
 const page = readFileSync(join(root, "docs/security.md"), "utf8");

@@ -3,7 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { NodeProcess, freePort, hutch, withDirectory } from "./node-process.ts";
+import { NodeProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { until } from "../harness/until.ts";
 
 /** Self-signed, for localhost and 127.0.0.1, until 2126. */
 const fixtures = join(import.meta.dir, "../fixtures/tls");
@@ -51,11 +53,6 @@ async function withClosedNode(body: (closed: Closed) => Promise<void>): Promise<
   });
 }
 
-/** The node reads its files in its own time after a signal. */
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await Bun.sleep(20);
-}
-
 describe("a node with auth-tokens", () => {
   test("asks everybody but probes for a token, and holds each to its place", async () => {
     await withClosedNode(async ({ node, tokens, ops, app, audit, send }) => {
@@ -87,7 +84,10 @@ describe("a node with auth-tokens", () => {
       // Withdrawn, and the node told.
       expect((await hutch(["token", "revoke", "app", "--file", tokens])).exitCode).toBe(0);
       node.child.kill("SIGHUP");
-      await until(async () => (await send("/v1/kv/users/eu/a", app)).status === 401);
+      await until(
+        "the token is refused",
+        async () => (await send("/v1/kv/users/eu/a", app)).status === 401,
+      );
       expect((await send("/v1/kv/users/eu/a", ops)).status).toBe(200);
 
       // A file that cannot be used changes nothing.
@@ -204,7 +204,10 @@ describe("a node with tls-cert", () => {
 
         use(2);
         node.child.kill("SIGHUP");
-        await until(async () => (await handshake(node.url, "TLSv1.3")) === "two");
+        await until(
+          "the new certificate is served",
+          async () => (await handshake(node.url, "TLSv1.3")) === "two",
+        );
         expect((await hutch(["get", "demo/k", ...ca(2)])).stdout).toBe("v");
         // A key of another certificate is refused and the old pair stays.
         copyFileSync(pem("key-1"), key);

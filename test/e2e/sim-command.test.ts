@@ -6,8 +6,8 @@ import { buildProgram } from "../../src/cli/program.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { type Fault, readPlan, writePlan } from "../../src/simulator/plan.ts";
 import { DEFAULT_WORKLOAD } from "../../src/simulator/workload.ts";
-import type { Finished } from "./node-process.ts";
-import { hutch, runInTerminal, withDirectory } from "./node-process.ts";
+import type { Finished } from "../harness/node-process.ts";
+import { hutch, runInTerminal, withDirectory } from "../harness/node-process.ts";
 
 /** Runs take their time on a machine that may be busy. */
 setDefaultTimeout(180_000);

@@ -3,9 +3,10 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodesSeenBy, until, untilAllUp } from "../support/cluster-eyes.ts";
-import { ClusterLoad } from "../support/drills/cluster-load.ts";
-import { ClusterProcess, hutch } from "./node-process.ts";
+import { nodesSeenBy, untilAllUp } from "../harness/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
+import { ClusterLoad } from "../harness/drills/cluster-load.ts";
+import { ClusterProcess, hutch } from "../harness/node-process.ts";
 
 const ALL = [0, 1, 2];
 let directory = "";

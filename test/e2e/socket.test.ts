@@ -13,10 +13,11 @@ import {
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bindSocketFile } from "../../src/bun/socket-file.ts";
+import { bindSocketFile } from "../../src/bun/socket/socket-file.ts";
 import { connectBeside } from "../../src/cli/console/connect.ts";
-import { lacking, testUnless } from "../support/skips.ts";
-import { freePort, hutch, NodeProcess, startCommand } from "./node-process.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, startCommand } from "../harness/node-process.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-socket-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

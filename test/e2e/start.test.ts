@@ -3,12 +3,12 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "no
 import { join } from "node:path";
 import {
   NodeProcess,
-  freePort,
   hutch,
   startCommand,
   withDirectory,
   withNode,
-} from "./node-process.ts";
+} from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** `hutch serve` with data in `directory`, where it is not expected to stay up. */
 function serve(directory: string, ...args: readonly string[]) {

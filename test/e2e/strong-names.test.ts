@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Archive } from "../../examples/lease.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { sliced } from "../support/long-run.ts";
-import { ROOT } from "../support/pages.ts";
-import { ClusterProcess } from "./node-process.ts";
+import { ROOT } from "../harness/pages.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
 
 const CLIENTS = 100;
 const NAMES = sliced(12, 6);

@@ -2,8 +2,9 @@
 
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { hutchProgram } from "../support/program.ts";
-import { freePort, hutch, NodeProcess, withDirectory } from "./node-process.ts";
+import { hutchProgram } from "../harness/program.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 const main = join(import.meta.dir, "..", "..", "src", "cli", "main.ts");
 const program = hutchProgram();

@@ -3,10 +3,10 @@
  * Where calls cannot be intercepted these tests are skipped, and the simulated disk covers the same faults.
  */
 import { expect, test } from "bun:test";
-import { SyncFaults } from "../nemesis/sync-faults.ts";
-import { syncFaultRun } from "../support/scenarios/sync-fault-run.ts";
-import { describeUnless } from "../support/skips.ts";
-import { NodeProcess, withDirectory } from "./node-process.ts";
+import { SyncFaults } from "../harness/nemesis/sync-faults.ts";
+import { syncFaultRun } from "../harness/drills/sync-fault-run.ts";
+import { describeUnless } from "../harness/skips.ts";
+import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 
 interface Patient {
   readonly node: NodeProcess;

@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { ROOT } from "../support/pages.ts";
-import { withDirectory } from "./node-process.ts";
+import { ROOT } from "../harness/pages.ts";
+import { withDirectory } from "../harness/node-process.ts";
 
 type Files = Readonly<Record<string, string>>;
 

@@ -6,7 +6,8 @@ import {
   NodeProcess,
   withCluster,
   withDirectory,
-} from "./node-process.ts";
+} from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 
 interface Span {
   readonly traceId: string;
@@ -54,10 +55,6 @@ function startCollector() {
   return { spans, headers, url, stop: () => server.stop(true) };
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(20);
-}
-
 const isOf = (trace: string) => (span: Span) => span.traceId === trace;
 const traced = (trace: string, flags = "01") => ({
   traceparent: `00-${trace}-${CALLER}-${flags}`,
@@ -69,13 +66,15 @@ async function checkTree(cluster: ClusterProcess, spans: readonly Span[]): Promi
   const headers = { "X-Consistency": "ALL", ...traced(TRACE) };
   const key = cluster.key(0, "demo", "secret-name");
   expect((await fetch(key, { method: "PUT", body: "v", headers })).status).toBe(204);
-  await until(() =>
+  await until("the spans arrive", () =>
     spans.filter(isOf(TRACE)).some(({ name }) => name === "PUT /v1/kv/{bucket}/{key}"),
   );
   await until(
+    "the spans arrive",
     () => spans.filter(isOf(TRACE)).filter(({ name }) => name === "answer merge").length === 2,
   );
   await until(
+    "the spans arrive",
     () => spans.filter(isOf(TRACE)).filter(({ name }) => name === "peer merge").length === 2,
   );
   const own = spans.filter(isOf(TRACE));
@@ -116,7 +115,7 @@ async function checkUntraced(cluster: ClusterProcess, spans: readonly Span[]): P
   for (const each of headers)
     expect((await fetch(cluster.key(0, "demo", "a"), { headers: each })).status).toBe(404);
   await fetch(cluster.key(0, "demo", "a"), { headers: traced(last) });
-  await until(() => spans.some(isOf(last)));
+  await until("the spans arrive", () => spans.some(isOf(last)));
   const since = spans
     .slice(before)
     .filter((span) => span.traceId !== last && span.traceId !== TRACE);

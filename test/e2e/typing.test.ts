@@ -1,6 +1,7 @@
 /** What a person meets who types: the line with what to type instead, and the exit code. */
 import { expect, test } from "bun:test";
-import { freePort, hutch, withNode } from "./node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, withNode } from "../harness/node-process.ts";
 
 test("a slip is one sentence and one line to copy, and ends with 64", async () => {
   expect(await hutch(["ls", "demo"])).toEqual({

@@ -9,9 +9,11 @@ import { askWith } from "../released/cluster.ts";
 import { contentsOf } from "../released/contents.ts";
 import { writeKinds } from "../released/kinds.ts";
 import { keysIn, readsOf, sendTo } from "../released/reads.ts";
-import { until, untilAllUp } from "../support/cluster-eyes.ts";
-import { HAS_S3_SERVER, S3Server } from "../support/s3-server.ts";
-import { ClusterProcess, type Finished, freePort, hutch, startCommand } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { HAS_S3_SERVER, S3Server } from "../harness/s3-server.ts";
+import { ClusterProcess, type Finished, hutch, startCommand } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const NODES = ["n1", "n2", "n3"];
 /** Writes go on during an upload, but leave the processor to it. */

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "n
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hutchInShell } from "../support/program.ts";
-import { NodeProcess, hutch, runInTerminal, startCommand } from "./node-process.ts";
+import { hutchInShell } from "../harness/program.ts";
+import { NodeProcess, hutch, runInTerminal, startCommand } from "../harness/node-process.ts";
 
 const FILM_BYTES = 6 * 1024 * 1024;
 const film = Buffer.alloc(FILM_BYTES);

@@ -3,13 +3,13 @@ import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import {
   NodeProcess,
-  freePort,
   hutch,
   runInTerminal,
   startCommand,
   withDirectory,
   withNode,
-} from "./node-process.ts";
+} from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const VIEWS = [["status"], ["ring"], ["ring", "--key", "demo/k"], ["nodes"], ["explain", "demo/k"]];
 

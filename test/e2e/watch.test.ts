@@ -1,7 +1,7 @@
 /** A watcher of a bucket is told of every change, whichever node dies meanwhile. */
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 import {
   NodeProcess,
@@ -9,7 +9,7 @@ import {
   withCluster,
   withDirectory,
   withNode,
-} from "./node-process.ts";
+} from "../harness/node-process.ts";
 
 test("a watch goes on when the node that tells it is killed, and so does one with the marker of a change", async () => {
   await withCluster(3, async (cluster) => {

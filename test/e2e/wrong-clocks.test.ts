@@ -3,11 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "bun:test";
 import { writeKeyFile } from "../../src/cli/console/key-file.ts";
-import { clockEnvironment, faketimePath } from "../nemesis/abilities.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { testUnless } from "../support/skips.ts";
+import { clockEnvironment, faketimePath } from "../harness/nemesis/abilities.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { testUnless } from "../harness/skips.ts";
 import { testTls } from "../support/test-certificates.ts";
-import { ClusterProcess, hutch, withDirectory } from "./node-process.ts";
+import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 
 const HOUR_MS = 3_600_000;
 const TIMEOUT_MS = 120_000;
@@ -15,10 +16,14 @@ const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
 const faketime = faketimePath();
 const test = testUnless(faketime === undefined ? "needs libfaketime" : undefined);
 
-/** Polls until the response of `url` matches. The test's timeout bounds the wait. */
-async function until(url: string, pattern: RegExp): Promise<void> {
+/** Polls until the response of `url` matches. */
+async function untilMatches(url: string, pattern: RegExp): Promise<void> {
   const ask = async (): Promise<string> => (await fetch(url)).text();
-  while (!pattern.test(await ask().catch(() => ""))) await Bun.sleep(20);
+  await until(
+    `${url} matches ${pattern}`,
+    () => ask().catch(() => ""),
+    (text) => pattern.test(text),
+  );
 }
 
 async function writeSessions(cluster: ClusterProcess, via: number, value: string): Promise<void> {
@@ -47,15 +52,15 @@ async function bootsWrong(offsetMs: number, offset: string, hasKey: boolean): Pr
       isWrong = true;
       // This process never becomes ready.
       const started = cluster.restart(2).catch(() => undefined);
-      await until(`${cluster.url(2)}/readyz`, new RegExp(`${offset} the majority`));
+      await untilMatches(`${cluster.url(2)}/readyz`, new RegExp(`${offset} the majority`));
       const refused = await fetch(cluster.key(2, "sessions", "k0"), { method: "PUT", body: "x" });
       expect([refused.status, (await refused.json()).code]).toEqual([503, "clock-skew"]);
-      await until(`${cluster.url(2)}/metrics`, /^hutch_clock_skew_seconds -?7[12]\d\d/m);
+      await untilMatches(`${cluster.url(2)}/metrics`, /^hutch_clock_skew_seconds -?7[12]\d\d/m);
       await writeSessions(cluster, 0, "while wrong");
 
       // With a key, the other nodes read the clock only at their next spot check.
       const url = cluster.url(hasKey ? 2 : 0);
-      await until(`${url}/v1/cluster/findings`, /clock-wrong/);
+      await untilMatches(`${url}/v1/cluster/findings`, /clock-wrong/);
       for (const command of ["doctor", "status"]) {
         const { stdout } = await hutch([command, "--url", url]);
         expect(stdout.replaceAll(/\s+/g, " ")).toContain(`n3 is ${offset} the majority`);

@@ -7,8 +7,8 @@ import { uniform } from "../../src/load/key-choice.ts";
 import { Load } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import { only } from "../../bench/support/run-load.ts";
-import { until } from "../support/cluster-eyes.ts";
-import { withCluster, withDirectory } from "./node-process.ts";
+import { until } from "../harness/until.ts";
+import { withCluster, withDirectory } from "../harness/node-process.ts";
 
 const PROBE = join(import.meta.dir, "young-collection.fixture.ts");
 const KEYS = 10_000;

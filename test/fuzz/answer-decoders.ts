@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { base64url, concatBytes, utf8 } from "../../src/base/bytes.ts";
 import { PROCESS_CODES, REST_CODES } from "../../src/base/errors.ts";
-import { parseCollectorAnswer } from "../../src/bun/otlp-json.ts";
+import { parseCollectorAnswer } from "../../src/bun/tracer/otlp-json.ts";
 import { RequestError } from "../../src/client/errors.ts";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { samplesIn } from "../../src/cli/admin/top.ts";
@@ -404,7 +404,7 @@ const page: readonly Decoder[] = [
 const collector: readonly Decoder[] = [
   decoder({
     name: "answer of a trace collector",
-    covers: ["bun/otlp-json.ts parseCollectorAnswer"],
+    covers: ["bun/tracer/otlp-json.ts parseCollectorAnswer"],
     valid: fc
       .oneof(
         fc.record({

@@ -34,7 +34,7 @@ import {
   arbitraryPayload,
   arbitraryRecord,
 } from "../support/models/arbitrary-record.ts";
-import { PUT } from "../support/one-node.ts";
+import { PUT } from "../harness/parts/one-node.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
 const CLUSTER = new Uint8Array(16).fill(7);

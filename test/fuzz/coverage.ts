@@ -24,7 +24,8 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "http/keys/redis-subscribe.ts": "asks `JSON.parse` whether a message is JSON",
   "http/keys/deletion-routes.ts": "`JSON.parse` and a schema, on the response of another node",
   "http/findings/cluster-findings.ts": "`JSON.parse` and a schema, on the response of another node",
-  "bun/transport-stripes.ts StripeReader": "interleaves streams by offset, and interprets no byte",
+  "bun/transport/transport-stripes.ts StripeReader":
+    "interleaves streams by offset, and interprets no byte",
   "cli/init/deployment.ts": "`JSON.parse` of its own file, and `parseMachines`; `test/cli/init`",
   "cli/init/secrets.ts readSecrets": "files, by `parseKeyFile` and `parseTokenFile`",
   "base/byte-reader.ts": "every row reads through it",

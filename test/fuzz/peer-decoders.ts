@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
-import { MessageReader, framesOf } from "../../src/bun/peer-frames.ts";
-import { parsePeerAddress } from "../../src/bun/peer-address.ts";
-import { decodeHello as decodeHelloText } from "../../src/bun/peer-http.ts";
+import { MessageReader, framesOf } from "../../src/bun/transport/peer-frames.ts";
+import { parsePeerAddress } from "../../src/bun/transport/peer-address.ts";
+import { decodeHello as decodeHelloText } from "../../src/bun/transport/peer-http.ts";
 import {
   decodeReply,
   encodeReply,
@@ -102,7 +102,7 @@ const link: readonly Decoder[] = [
   }),
   decoder({
     name: "hello as text",
-    covers: ["bun/peer-http.ts decodeHello"],
+    covers: ["bun/transport/peer-http.ts decodeHello"],
     valid: hello.map((one) => utf8(protocol.encodeHello(one).toBase64({ alphabet: "base64url" }))),
     decode: (input) => decodeHelloText(Buffer.from(input).toString("latin1"), 4096) ?? REFUSED,
     refusals: [],
@@ -121,14 +121,14 @@ const link: readonly Decoder[] = [
   }),
   decoder({
     name: "peer address",
-    covers: ["bun/peer-address.ts parsePeerAddress"],
+    covers: ["bun/transport/peer-address.ts parsePeerAddress"],
     valid: fc.constantFrom("127.0.0.1:7101", "[::1]:7101", "localhost:1").map(utf8),
     decode: (input) => parsePeerAddress(Buffer.from(input).toString("latin1")) ?? REFUSED,
     refusals: [],
   }),
   decoder({
     name: "stream of messages",
-    covers: ["bun/peer-frames.ts MessageReader"],
+    covers: ["bun/transport/peer-frames.ts MessageReader"],
     valid: fc.array(bytes, { maxLength: 4 }).map((messages) => concatBytes(...framesOf(messages))),
     decode: messagesIn,
     encode: (messages: Uint8Array[]) => concatBytes(...framesOf(messages)),

@@ -29,7 +29,7 @@ import {
   type RefusedLink,
   type Transport,
 } from "../../src/ports/transport.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { KeptDatagrams, keyOf } from "../support/sealed-pair.ts";
 import { type Decoder, decoder, encoded, isBeginning, REFUSED, settled } from "./decoder.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { MemberRecord } from "../../src/gossip/member.ts";
 import { sliced } from "../support/long-run.ts";
-import { GossipRun, type GossipRunOptions, idOf, recordOf } from "./gossip-run.ts";
+import { GossipRun, type GossipRunOptions, idOf, recordOf } from "../harness/parts/gossip-run.ts";
 
 const SEEDS = sliced([1, 2, 3], [1]);
 const ALL_UP = "+++++ +++++ +++++ +++++ +++++";

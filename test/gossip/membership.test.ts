@@ -12,7 +12,7 @@ import {
 import type { Effects } from "../../src/gossip/effects.ts";
 import { CANDIDATES_MAX } from "../../src/gossip/unknown-nodes.ts";
 import { encodeUpdate, type Update } from "../../src/gossip/update.ts";
-import { addressOf, CLUSTER_ID, idOf, recordOf } from "./gossip-run.ts";
+import { addressOf, CLUSTER_ID, idOf, recordOf } from "../harness/parts/gossip-run.ts";
 
 const WALL_MS = 1_767_225_600_000;
 const DAY_INCARNATIONS = 86_400 * REFUTATIONS;

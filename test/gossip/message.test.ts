@@ -21,7 +21,7 @@ import {
   RECORD_BYTES_MAX,
   type Update,
 } from "../../src/gossip/update.ts";
-import { CLUSTER_ID, recordOf } from "./gossip-run.ts";
+import { CLUSTER_ID, recordOf } from "../harness/parts/gossip-run.ts";
 
 const id = fc.uint8Array({ minLength: 8, maxLength: 8 }).map((bytes) => bytes.toHex());
 const u32 = fc.integer({ min: 0, max: 0xffffffff });

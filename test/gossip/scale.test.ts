@@ -1,7 +1,7 @@
 /** A small slice of `bench/gossip.ts`: what must not grow with the cluster. */
 import { expect, test } from "bun:test";
 import { MESSAGE_BYTES_MAX } from "../../src/gossip/message.ts";
-import { GossipRun, idOf } from "./gossip-run.ts";
+import { GossipRun, idOf } from "../harness/parts/gossip-run.ts";
 
 function bytesPerNodeSecond(nodes: number): number {
   const run = new GossipRun({ seed: 5, nodes, intervalMs: 1000, loss: 0.01 });

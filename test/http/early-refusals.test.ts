@@ -3,13 +3,13 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunClock } from "../../src/bun/clock.ts";
-import { type HttpServer, startHttpServer } from "../../src/bun/http-server.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
+import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 
 const clock = new BunClock();
 const kv = new FakeKv(clock);

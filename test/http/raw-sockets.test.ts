@@ -5,8 +5,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { Metrics } from "../../src/base/metrics.ts";
-import { BunClock } from "../../src/bun/clock.ts";
-import { type HttpServer, startHttpServer } from "../../src/bun/http-server.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
+import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";

@@ -1,7 +1,7 @@
 /** A connection that moves is not silent, in either direction: what is sent or taken at twice the least rate arrives, what stands still does not. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { BunClock } from "../../src/bun/clock.ts";
-import { type HttpServer, startHttpServer } from "../../src/bun/http-server.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
+import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { History, type Operation } from "../../src/checkers/history.ts";
-import { historyFromLines, historyToLines } from "./history-lines.ts";
+import { historyFromLines, historyToLines } from "../harness/nemesis/history-lines.ts";
 import { A, B, BLIND, LWW, PLAIN, Story, seen, version } from "../support/story.ts";
 
 interface Line {

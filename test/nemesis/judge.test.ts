@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Explanation } from "../../src/checkers/calm.ts";
 import { type Attempt, History, type Operation, type Seen } from "../../src/checkers/history.ts";
-import { loadHistory, saveHistory } from "./history-file.ts";
-import { type Evidence, SCHEDULING_MS, judge, judgeHistory } from "./judge.ts";
-import { BUCKETS } from "./load.ts";
-import type { Machine } from "./machine.ts";
+import { loadHistory, saveHistory } from "../harness/nemesis/history-file.ts";
+import { type Evidence, SCHEDULING_MS, judge, judgeHistory } from "../harness/nemesis/judge.ts";
+import { BUCKETS } from "../harness/nemesis/load.ts";
+import type { Machine } from "../harness/nemesis/machine.ts";
 
 const PLAIN = BUCKETS[0]!;
 const NODE = "0000000000000001";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
-import { type LinkShape, ShapedLink } from "../support/drills/link-shape.ts";
+import { type LinkShape, ShapedLink } from "../harness/drills/link-shape.ts";
 
 const PACKET_BYTES = 100;
 const PACKETS = 2000;

@@ -2,8 +2,8 @@
  * Looks whether the network between namespaces fails as it is told to: run inside the hub by `namespaces.test.ts`, with the run's name, and prints what it
  * has seen as JSON. Two nodes, each an echo of datagrams and of connections that says who has asked.
  */
-import { NamespaceNetwork } from "./namespaces.ts";
-import { LOSS_CHANCE } from "./plan.ts";
+import { NamespaceNetwork } from "../harness/nemesis/namespaces.ts";
+import { LOSS_CHANCE } from "../harness/nemesis/plan.ts";
 
 const [name = "", relay = "", limits = ""] = process.argv.slice(2);
 const hasRelay = relay === "true";

@@ -1,7 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { SETTINGS } from "../../src/config.ts";
-import { cutPairs } from "./nemesis.ts";
-import { type Fault, FAULT_KINDS, NODES, describeFault, drawPlan } from "./plan.ts";
+import { cutPairs } from "../harness/nemesis/nemesis.ts";
+import {
+  type Fault,
+  FAULT_KINDS,
+  NODES,
+  describeFault,
+  drawPlan,
+} from "../harness/nemesis/plan.ts";
 
 const TEN_MINUTES_MS = 600_000;
 

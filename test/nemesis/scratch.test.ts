@@ -2,11 +2,18 @@
 import { afterEach, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { testUnless } from "../support/skips.ts";
-import { whyNoRoutedNamespaces } from "./abilities.ts";
-import { run } from "./command.ts";
-import { PowerLossDisk } from "./power-loss-disk.ts";
-import { directoryOf, leftoversOf, makeDirectory, removeRun, runNameOf, sweep } from "./scratch.ts";
+import { testUnless } from "../harness/skips.ts";
+import { whyNoRoutedNamespaces } from "../harness/nemesis/abilities.ts";
+import { run } from "../harness/nemesis/command.ts";
+import { PowerLossDisk } from "../harness/nemesis/power-loss-disk.ts";
+import {
+  directoryOf,
+  leftoversOf,
+  makeDirectory,
+  removeRun,
+  runNameOf,
+  sweep,
+} from "../harness/nemesis/scratch.ts";
 
 setDefaultTimeout(120_000);
 

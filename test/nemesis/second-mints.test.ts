@@ -2,8 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { checkCausality } from "../../src/checkers/causality.ts";
 import { DotBook, nameDots } from "../../src/checkers/dots.ts";
 import { History, type Operation, type Seen } from "../../src/checkers/history.ts";
-import { BUCKETS } from "./load.ts";
-import { forgetSecondMints } from "./second-mints.ts";
+import { BUCKETS } from "../harness/nemesis/load.ts";
+import { forgetSecondMints } from "../harness/nemesis/second-mints.ts";
 
 const A = "000000000000000a";
 const B = "000000000000000b";

@@ -9,7 +9,7 @@ import { instructions } from "../../scripts/drills/image/dockerfile.ts";
 import { EXIT } from "../../src/cli/console/exit-codes.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { settingValues } from "../support/serve-arguments.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const ops = join(repository, "ops");
@@ -31,7 +31,9 @@ describe("the Dockerfile", () => {
     const version = manifest.packageManager.replace("bun@", "");
     expect(all[0]).toEqual(["FROM", `docker.io/oven/bun:${version}-slim AS build`]);
     expect(all.some(([, rest]) => rest === "bun run build:executable")).toBe(true);
-    expect(manifest.scripts["build:executable"]).toBe("bun scripts/builds/build-executable.ts");
+    expect(manifest.scripts["build:executable"]).toBe(
+      "scripts/run.sh scripts/builds/build-executable.ts",
+    );
     const ignored = read("docker", "Dockerfile.dockerignore").split("\n");
     expect(ignored[0]).toBe("*");
     for (const line of ignored.filter((each) => each.startsWith("!")))

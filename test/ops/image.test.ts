@@ -6,9 +6,10 @@ import { expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { inContext, instructions } from "../../scripts/drills/image/dockerfile.ts";
-import { freePort, withDirectory } from "../e2e/node-process.ts";
-import { until } from "../support/cluster-eyes.ts";
-import { pageText, ROOT } from "../support/pages.ts";
+import { freePort } from "../harness/free-port.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { pageText, ROOT } from "../harness/pages.ts";
 
 const all = instructions();
 const stageStart = all.findLastIndex(([name]) => name === "FROM");

@@ -14,8 +14,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { withDirectory } from "../e2e/node-process.ts";
-import { pageText } from "../support/pages.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { pageText } from "../harness/pages.ts";
 
 const root = join(import.meta.dir, "..", "..");
 const page = readFileSync(join(root, "docs", "install.md"), "utf8");

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { YAML } from "bun";
-import { hutch, NodeProcess, withCluster, withDirectory } from "../e2e/node-process.ts";
-import { pageText } from "../support/pages.ts";
+import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";
+import { pageText } from "../harness/pages.ts";
 import { testTls } from "../support/test-certificates.ts";
 
 const read = (path: string): any => YAML.parse(pageText(`ops/kubernetes/${path}`));

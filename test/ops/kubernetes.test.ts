@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { YAML } from "bun";
 import { buildProgram } from "../../src/cli/program.ts";
 import { settingValues } from "../support/serve-arguments.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const folder = join(repository, "ops", "kubernetes");

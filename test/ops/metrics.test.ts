@@ -6,7 +6,7 @@ import { Metrics } from "../../src/base/metrics.ts";
 import { fixture } from "../http/fixture.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const root = join(import.meta.dir, "..", "..");

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withDirectory } from "../e2e/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
-import { ROOT } from "../support/pages.ts";
-import { lacking, testUnless } from "../support/skips.ts";
+import { ROOT } from "../harness/pages.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 import { metricsText } from "../../src/base/exposition.ts";
 
 const RULES = join(ROOT, "ops/prometheus/rules.yml");

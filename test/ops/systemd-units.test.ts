@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withDirectory } from "../e2e/node-process.ts";
-import { ROOT } from "../support/pages.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { ROOT } from "../harness/pages.ts";
 
 const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
 const UNITS = ["hutch-backup.service", "hutch-backup.timer"];

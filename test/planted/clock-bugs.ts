@@ -68,7 +68,7 @@ export const CLOCKS: readonly PlantedBug[] = [
   bug(
     "clocks-compared-after-start",
     "A node builds its mechanisms before it compares its clock.",
-    ["cluster-bootstrap.ts", "await this.#clocks.compare();", "{}"],
+    ["node/cluster-bootstrap.ts", "await this.#clocks.compare();", "{}"],
     "wrong clocks",
   ),
   bug(

@@ -13,7 +13,7 @@ import { runClient } from "../support/scenarios/client-run.ts";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
 import { runCopies } from "../support/scenarios/copies-run.ts";
 import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
-import { crashRun, type CrashRunOptions } from "../support/scenarios/crash-run.ts";
+import { crashRun, type CrashRunOptions } from "../harness/drills/crash-run.ts";
 import { runDamagedIndex } from "../support/scenarios/damaged-index-run.ts";
 import { runDeletions } from "../support/scenarios/deletion-run.ts";
 import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";

@@ -1,7 +1,7 @@
 /** The real network on loopback, as the suites of the network ask for it. */
 import type { LogFields, Logger } from "../../src/ports/logger.ts";
-import { bindPeerPorts, type BoundPeerPorts } from "../../src/bun/transport.ts";
-import type { PeerTls } from "../../src/bun/peer-tls.ts";
+import { bindPeerPorts, type BoundPeerPorts } from "../../src/bun/transport/transport.ts";
+import type { PeerTls } from "../../src/bun/transport/peer-tls.ts";
 import type { PeerWorld } from "./peer-world.ts";
 
 const PATIENCE_MS = 60_000;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { BunClock } from "../../src/bun/clock.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 

@@ -1,7 +1,7 @@
 /** What only real sockets do to datagrams. */
 import { afterAll, describe, expect, test } from "bun:test";
 import * as dgram from "node:dgram";
-import type { BoundPeerPorts } from "../../src/bun/transport.ts";
+import type { BoundPeerPorts } from "../../src/bun/transport/transport.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { bytesOf } from "./peer-world.ts";
 

@@ -1,12 +1,12 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";
-import { BunDisk } from "../../src/bun/disk.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { DiskError, type Disk, type DiskFile } from "../../src/ports/disk.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { diskSuite } from "./disk.suite.ts";
 import { utf8 } from "./support.ts";
-import { testUnless } from "../support/skips.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const base = fs.mkdtempSync(`${os.tmpdir()}/hutch-disk-`);
 let made = 0;
@@ -81,7 +81,7 @@ describe("BunDisk alone", () => {
   test("another process is refused while this one holds the lock, and gets it afterwards", () => {
     const disk = fresh();
     const script = `
-      import { BunDisk } from ${JSON.stringify(`${import.meta.dir}/../../src/bun/disk.ts`)};
+      import { BunDisk } from ${JSON.stringify(`${import.meta.dir}/../../src/bun/disk/disk.ts`)};
       try { new BunDisk(${JSON.stringify(disk.root)}).lock("LOCK", "child"); console.log("got it"); }
       catch (thrown) { console.log(thrown.kind, thrown.message); }`;
     const child = (): string =>
@@ -168,7 +168,7 @@ describe("BunDisk alone", () => {
 
   test("no descriptors left is `too-many-files`, and it recovers", () => {
     const script = `
-      import { BunDisk } from ${JSON.stringify(`${import.meta.dir}/../../src/bun/disk.ts`)};
+      import { BunDisk } from ${JSON.stringify(`${import.meta.dir}/../../src/bun/disk/disk.ts`)};
       const disk = new BunDisk(${JSON.stringify(fresh().root)});
       const files = []; let kind = "none";
       try { for (let i = 0; i < 200; i++) files.push(disk.create("f" + i)); } catch (thrown) { kind = thrown.kind; }

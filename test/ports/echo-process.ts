@@ -1,7 +1,9 @@
 /** A node in a process of its own that echoes what links bring, to be stopped, killed and measured. */
 import * as fs from "node:fs";
 
-const TRANSPORT = JSON.stringify(new URL("../../src/bun/transport.ts", import.meta.url).href);
+const TRANSPORT = JSON.stringify(
+  new URL("../../src/bun/transport/transport.ts", import.meta.url).href,
+);
 const ECHO = `
   import { bindPeerPorts } from ${TRANSPORT};
   const quiet = () => undefined;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { createBunLogger, type BunLoggerOptions } from "../../src/bun/logger.ts";
+import { createBunLogger, type BunLoggerOptions } from "../../src/bun/logger/logger.ts";
 import type { Logger } from "../../src/ports/logger.ts";
 
 function lines(options: BunLoggerOptions, say: (logger: Logger) => void): string[] {
@@ -27,7 +27,7 @@ describe("createBunLogger", () => {
   });
 
   test("stderr that is no terminal gets json", () => {
-    const path = JSON.stringify(new URL("../../src/bun/logger.ts", import.meta.url).href);
+    const path = JSON.stringify(new URL("../../src/bun/logger/logger.ts", import.meta.url).href);
     const script = `import { createBunLogger } from ${path}; createBunLogger().info("started", { port: 1 });`;
     const child = Bun.spawnSync([process.execPath, "-e", script]);
     expect(child.stdout.toString()).toBe("");

@@ -1,8 +1,8 @@
 /** Names instead of numbers, up to real sockets. */
 import { afterAll, describe, expect, test } from "bun:test";
-import { PeerAddresses } from "../../src/bun/peer-address.ts";
-import { isHostName, PeerNames, type Resolve } from "../../src/bun/peer-names.ts";
-import { bindPeerPorts } from "../../src/bun/transport.ts";
+import { PeerAddresses } from "../../src/bun/transport/peer-address.ts";
+import { isHostName, PeerNames, type Resolve } from "../../src/bun/transport/peer-names.ts";
+import { bindPeerPorts } from "../../src/bun/transport/transport.ts";
 import { bunPeers, quietLogger } from "./bun-peers.ts";
 import { bytesOf } from "./peer-world.ts";
 

@@ -1,7 +1,7 @@
 import { heapStats } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
-import { framesOf, MessageReader } from "../../src/bun/peer-frames.ts";
-import { formatPeerAddress, parsePeerAddress } from "../../src/bun/peer-address.ts";
+import { framesOf, MessageReader } from "../../src/bun/transport/peer-frames.ts";
+import { formatPeerAddress, parsePeerAddress } from "../../src/bun/transport/peer-address.ts";
 import { MESSAGE_BYTES_MAX } from "../../src/ports/transport.ts";
 import { Prng } from "../../src/base/prng.ts";
 

@@ -6,7 +6,7 @@ import { MESSAGE_BYTES_MAX } from "../../src/ports/transport.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { echoProcess, stopEchoProcesses } from "./echo-process.ts";
 import { bytesOf, Heard } from "./peer-world.ts";
-import { freePort } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const peers = bunPeers();
 afterAll(() => peers.closeAll());
@@ -267,7 +267,7 @@ describe("BunTransport and broken peers", () => {
 /** A process that opens a link, says one word and then listens. */
 function callerOf(address: string): string {
   return `
-    import { bindPeerPorts } from ${JSON.stringify(new URL("../../src/bun/transport.ts", import.meta.url).href)};
+    import { bindPeerPorts } from ${JSON.stringify(new URL("../../src/bun/transport/transport.ts", import.meta.url).href)};
     const quiet = () => undefined;
     const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet };
     const { transport } = await bindPeerPorts({ hostname: "127.0.0.1", port: 0, logger });

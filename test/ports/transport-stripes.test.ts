@@ -4,15 +4,15 @@ import { randomBytes as nodeRandomBytes } from "node:crypto";
 import { once } from "node:events";
 import * as http2 from "node:http2";
 import type { AddressInfo } from "node:net";
-import { framesOf, MessageReader } from "../../src/bun/peer-frames.ts";
+import { framesOf, MessageReader } from "../../src/bun/transport/peer-frames.ts";
 import {
   CAN_SEND_STRIPES,
   STRIPE_BYTES,
   STRIPED_STREAMS,
-} from "../../src/bun/transport-stripes.ts";
+} from "../../src/bun/transport/transport-stripes.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { bytesOf, Heard } from "./peer-world.ts";
-import { testUnless } from "../support/skips.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const MIB = 2 ** 20;
 const OFFER = { "hutch-stripes": "1" };

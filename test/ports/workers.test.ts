@@ -1,8 +1,8 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";
-import { BunDisk } from "../../src/bun/disk.ts";
-import { BunWorkers } from "../../src/bun/workers.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
+import { BunWorkers } from "../../src/bun/workers/workers.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { testJobs } from "./job-table.ts";
 import { workersSuite } from "./workers.suite.ts";
@@ -98,8 +98,8 @@ describe("BunWorkers alone", () => {
     const { disk } = bunWorkers();
     const at = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
     const script = `
-      import { BunDisk } from ${at("../../src/bun/disk.ts")};
-      import { BunWorkers } from ${at("../../src/bun/workers.ts")};
+      import { BunDisk } from ${at("../../src/bun/disk/disk.ts")};
+      import { BunWorkers } from ${at("../../src/bun/workers/workers.ts")};
       import { testJobs } from ${at("./job-table.ts")};
       const workers = new BunWorkers({ disk: new BunDisk(${JSON.stringify(disk.root)}), jobs: testJobs,
         jobsModule: ${JSON.stringify(jobsModule)}, jobsExport: "testJobs" });

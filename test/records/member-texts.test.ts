@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { type Steps, entryTexts, memberTexts } from "../../src/records/member-texts.ts";
+import type { Steps } from "../../src/records/json-walk.ts";
+import { entryTexts, memberTexts } from "../../src/records/member-texts.ts";
 
 const MIB = 1024 * 1024;
 

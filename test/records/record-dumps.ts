@@ -9,6 +9,7 @@
 import { copyFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { RedisServer } from "../redis/redis-server.ts";
+import { freePort } from "../harness/free-port.ts";
 
 const LATER_MS = String(Date.UTC(2100, 0, 1));
 /** Longer than `hash-max-listpack-value`, so that the hash is no listpack. */
@@ -50,13 +51,15 @@ const COMMANDS: readonly string[] = [
 /** Older servers take it for an entry with a bad id. */
 const IDEMPOTENT_ADD = "XADD stream IDMP producer id * a 3";
 
-function freePort(): string {
-  using listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-  return String(listener.port);
-}
-
 async function record(program: string, isCluster: boolean): Promise<void> {
-  const ports = ["--bind", "127.0.0.1", "--port", freePort(), "--cluster-port", freePort()];
+  const ports = [
+    "--bind",
+    "127.0.0.1",
+    "--port",
+    `${freePort()}`,
+    "--cluster-port",
+    `${freePort()}`,
+  ];
   const options = isCluster ? ["--cluster-enabled", "yes", ...ports] : [];
   const server = (await RedisServer.start(program, options))!;
   const ask = async (command: string, allowed = /^-ERR unknown command/): Promise<string> => {

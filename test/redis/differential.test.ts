@@ -9,7 +9,7 @@ import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 import { randomCommand } from "./random-command.ts";
 import { RedisServer } from "./redis-server.ts";
-import { describeUnless, lacking } from "../support/skips.ts";
+import { describeUnless, lacking } from "../harness/skips.ts";
 
 type Words = readonly string[];
 

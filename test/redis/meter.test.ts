@@ -7,7 +7,7 @@ import { LIBRARIES, ScriptRun } from "../../src/redis/lua/script-run.ts";
 import { LuaError, type LuaFunction, LuaTable, type LuaValue } from "../../src/redis/lua/values.ts";
 import { Abandoned, Meter, USUAL_WORK_MAX } from "../../src/redis/limits/meter.ts";
 import { Failure, OK, type Reply } from "../../src/redis/reply.ts";
-import { HEAVY_COMMANDS, HEAVY_SCRIPTS, HEAVY_SETUP } from "./heavy-scripts.ts";
+import { HEAVY_COMMANDS, HEAVY_SCRIPTS, HEAVY_SETUP } from "../harness/inputs/heavy-scripts.ts";
 import { TestKeys } from "./test-keys.ts";
 
 const messageOf = (reply: Reply) => (reply instanceof Failure ? reply.text : "no failure");

@@ -4,7 +4,7 @@
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hutchInShell } from "../support/program.ts";
+import { hutchInShell } from "../harness/program.ts";
 import type { ReleasedCluster } from "./cluster.ts";
 
 export type Shape = string | readonly Shape[] | { readonly [member: string]: Shape };

@@ -4,9 +4,9 @@
  */
 import { expect, test } from "bun:test";
 import { basename, join } from "node:path";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ROOT } from "../support/pages.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { RELEASES } from "./releases.ts";
 

@@ -1,9 +1,9 @@
 /** Release 1f0a7ed beside this program in one cluster: the two exchange their bucket tables. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ROOT } from "../support/pages.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 
 const RELEASE = "1f0a7ed";

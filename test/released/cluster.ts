@@ -4,7 +4,8 @@
  */
 import { chmodSync, cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, hutch, NodeProcess, withDirectory } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess, withDirectory } from "../harness/node-process.ts";
 import type { Send } from "./reads.ts";
 
 export const NODES = ["n1", "n2", "n3"] as const;

@@ -8,7 +8,8 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as Hutch from "../../src/index.ts";
-import { freePort, hutch, NodeProcess } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess } from "../harness/node-process.ts";
 import {
   type Ask,
   askWith,

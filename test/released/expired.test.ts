@@ -1,10 +1,10 @@
 /** Expired values in a cluster with a member of release 0.2.0, which neither trims them nor merges their tombstones. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { until } from "../backup/fixture.ts";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ROOT } from "../support/pages.ts";
+import { until } from "../harness/until.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 
 const RELEASE = "f7d7dc4";

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { ROOT } from "../support/pages.ts";
-import { testUnless } from "../support/skips.ts";
+import { ROOT } from "../harness/pages.ts";
+import { testUnless } from "../harness/skips.ts";
 import { WHY_NO_WALK } from "../support/walk.ts";
 import { type Answer, answersOf, lossesOf, type Printed, printedBy, shapeOf } from "./answers.ts";
 import { ReleasedCluster } from "./cluster.ts";

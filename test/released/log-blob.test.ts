@@ -5,7 +5,7 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import type { recover } from "../../src/storage/recovery.ts";
 import type { StorePorts } from "../../src/storage/store.ts";
-import { withDirectory } from "../e2e/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { OPTIONS, streamingStore, worldOn } from "../storage/blobs/streaming-store.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { BEFORE_FORMAT_5 } from "./releases.ts";

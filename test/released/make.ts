@@ -24,7 +24,7 @@
  */
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { withDirectory } from "../e2e/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { answersOf, printedBy } from "./answers.ts";
 import { ReleasedCluster } from "./cluster.ts";
 import { makeData } from "./data-maker.ts";

@@ -1,10 +1,11 @@
 /** A rolling upgrade from each release while one member is down for longer than `gc-delay`, and others hold its hints. */
 import { expect, test } from "bun:test";
 import { basename, join } from "node:path";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { until, untilAllUp } from "../support/cluster-eyes.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { sliced } from "../support/long-run.ts";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { RELEASES } from "./releases.ts";
 

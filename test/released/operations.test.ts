@@ -2,10 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { BunDisk } from "../../src/bun/disk.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
-import { hutch, withDirectory } from "../e2e/node-process.ts";
+import { hutch, withDirectory } from "../harness/node-process.ts";
 import { NODES } from "./cluster.ts";
 import { isWhole, OpenedCluster } from "./opened.ts";
 import { KEPT_KEYS, MEMBERS, type Operations } from "./operations.ts";

@@ -9,15 +9,16 @@
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, hutch, NodeProcess } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { hutch, NodeProcess } from "../harness/node-process.ts";
 import { type Ask, askWith, jsonBody, NODES } from "./cluster.ts";
 import { sendTo } from "./reads.ts";
+import { until } from "../harness/until.ts";
 
 export const MEMBERS = ["n1", "n2", "n3", "n4"] as const;
 export const KEPT_KEYS = 20;
 const DOOMED_KEYS = 300;
 const FIRST_PEER_PORT = 11_711;
-const POLL_MS = 50;
 const WAIT_MS_MAX = 120_000;
 const SMALL_FILES = { "memtable-bytes": "16KiB", "disk-reserve": "1MiB" };
 const EARLY_COLLECTION = {
@@ -60,12 +61,8 @@ async function run(checkout: string, directory: string, args: readonly string[])
   if (exitCode !== 0) throw new Error(`hutch ${args.join(" ")}: ${stderr}`);
 }
 
-async function until(ask: Ask, path: string, isSo: (text: string) => boolean): Promise<void> {
-  for (const endMs = Date.now() + WAIT_MS_MAX; ; await Bun.sleep(POLL_MS)) {
-    const text = await (await ask(`GET ${path}`)).text();
-    if (isSo(text)) return;
-    if (Date.now() > endMs) throw new Error(`${path} stays ${text}`);
-  }
+async function untilAnswer(ask: Ask, path: string, isSo: (text: string) => boolean): Promise<void> {
+  await until(path, async () => (await ask(`GET ${path}`)).text(), isSo, WAIT_MS_MAX);
 }
 
 async function makeCollected(
@@ -81,7 +78,7 @@ async function makeCollected(
     const saved = await (await ask("GET /v1/backup/names?key=gone")).text();
     const savedMs = Date.now();
     await ask("DELETE /v1/kv/names/gone");
-    await until(ask, "/v1/export/names", (text) => text === "");
+    await untilAnswer(ask, "/v1/export/names", (text) => text === "");
     await ask("PUT /v1/kv/full/a", { body: "x".repeat(4096) });
     await ask("PUT /v1/buckets/full", jsonBody({ quotaBytes: 1 }));
     await ask("POST /v1/admin/backups/export");
@@ -135,7 +132,7 @@ async function makeAbsent(checkout: string, directory: string): Promise<Operatio
     for (let at = 0; at < DOOMED_KEYS; at++) await ask(`PUT /v1/kv/names/old/${at}`, write);
     await nodes[2]!.end("SIGKILL");
     await start(3);
-    await until(ask, "/v1/cluster/layout", (text) => {
+    await untilAnswer(ask, "/v1/cluster/layout", (text) => {
       const { passedOver, change } = JSON.parse(text) as { passedOver?: string[]; change: unknown };
       return passedOver !== undefined && change === null;
     });
@@ -179,7 +176,7 @@ async function makeRecovered(
   await running(async (ask) => {
     await ask("PUT /v1/kv/names/gone", { body: "x" });
     await ask("DELETE /v1/kv/names/gone");
-    await until(ask, "/v1/export/names", (text) => text === "");
+    await untilAnswer(ask, "/v1/export/names", (text) => text === "");
   });
   return { atMs: Date.now(), lostToken };
 }

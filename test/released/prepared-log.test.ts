@@ -1,11 +1,11 @@
 /** A killed node leaves prepared zeros at the end of its log; each release reads all of the log before them. */
 import { expect, test } from "bun:test";
 import { basename, join } from "node:path";
-import { BunDisk } from "../../src/bun/disk.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { ROOT } from "../support/pages.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { RELEASES } from "./releases.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { withDirectory } from "../e2e/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { hasHistoryOf } from "./program.ts";
 
 test("a missing release fails under CI in a full clone, and is a skip elsewhere", () =>

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 
 /** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
 const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];

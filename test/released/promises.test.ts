@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hutch, NodeProcess, withDirectory, withNode } from "../e2e/node-process.ts";
+import { hutch, NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 
 const RELEASE = "1f0a7ed";

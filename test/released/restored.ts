@@ -1,7 +1,7 @@
 /** Restores the backup of a release with the current `hutch snapshot restore`. */
 import { cpSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hutch, type NodeProcess, withDirectory, withNode } from "../e2e/node-process.ts";
+import { hutch, type NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 
 /** No release writes a file with this suffix. */
 const COMPRESSED = ".kept-gz";

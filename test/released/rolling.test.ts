@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
-import { ClusterProcess, withDirectory } from "../e2e/node-process.ts";
-import { untilAllUp } from "../support/cluster-eyes.ts";
-import { ROOT } from "../support/pages.ts";
+import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { ROOT } from "../harness/pages.ts";
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { BEFORE_FORMAT_5, RELEASES } from "./releases.ts";
 

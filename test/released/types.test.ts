@@ -6,9 +6,9 @@ import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { withDirectory } from "../e2e/node-process.ts";
+import { withDirectory } from "../harness/node-process.ts";
 import { sliced } from "../support/long-run.ts";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 import { RELEASES } from "./releases.ts";
 
 const BASE_OPTIONS = {

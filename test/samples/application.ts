@@ -2,9 +2,9 @@
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 import { whyMissing } from "../e2e/other-machine.ts";
-import { ROOT } from "../support/pages.ts";
+import { ROOT } from "../harness/pages.ts";
 
 const READY_MS_MAX = 20_000;
 /** A process can have names of its own where it may mount files. */

@@ -6,8 +6,10 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ClusterProcess, freePort } from "../e2e/node-process.ts";
-import { until, untilAllUp } from "../support/cluster-eyes.ts";
+import { ClusterProcess } from "../harness/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
+import { until } from "../harness/until.ts";
+import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { noNames, Samples } from "./application.ts";
 import { ChatUser } from "./chat.ts";
 

@@ -1,5 +1,5 @@
 /** A user of the sample `examples/chat`, at its terminal client. */
-import { until } from "../support/cluster-eyes.ts";
+import { until } from "../harness/until.ts";
 
 export class ChatUser {
   readonly #child: Bun.Subprocess<"pipe", "pipe", "inherit">;

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
-import { repair } from "../support/open-store.ts";
+import { repair } from "../harness/parts/open-store.ts";
 import { SMALL, expectWhole, formed, get, put } from "../support/sim-requests.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 /** `hutch repair --accept-loss` on the disk of a node that is down, whose log is damaged. */

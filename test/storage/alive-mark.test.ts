@@ -7,7 +7,7 @@ import type { DiskImage, Inode } from "../../src/simulated-world/disk-image.ts";
 import { ALIVE_EVERY_MS, AliveMark, lastAliveMs } from "../../src/storage/alive-mark.ts";
 import { ALIVE_FILE } from "../../src/storage/file-names.ts";
 import { settle } from "../support/many-nodes.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 function started(disk = new SimDisk({ seed: 1 })): {

@@ -10,10 +10,10 @@ import { RECORD_HEADER_BYTES } from "../../src/storage/log/log-format.ts";
 import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import type { StoreOptions } from "../../src/storage/store.ts";
-import { openStore, repair, SMALL_OPTIONS } from "../support/open-store.ts";
-import type { OpenStore, World } from "../support/open-store.ts";
+import { openStore, repair, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
+import type { OpenStore, World } from "../harness/parts/open-store.ts";
 import { damageOf } from "../support/disk-damage.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 const BIG_MEMTABLE: StoreOptions = {
   ...SMALL_OPTIONS,

@@ -6,7 +6,7 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { DataDirectory, readIdentity } from "../../src/storage/data-directory.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -10,9 +10,9 @@ import { loadManifest, Manifest } from "../../src/storage/levels/manifest.ts";
 import { EMPTY_STATE } from "../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import type { StoreOptions } from "../../src/storage/store.ts";
-import { openStore, SMALL_OPTIONS } from "../support/open-store.ts";
-import type { OpenStore, World } from "../support/open-store.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { openStore, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
+import type { OpenStore, World } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 /** The calls that take a descriptor on a real system, if only for a moment. */

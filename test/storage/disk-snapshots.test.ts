@@ -9,9 +9,9 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { checkedLine } from "../../src/storage/checked-line.ts";
 import { readSummary, SNAPSHOTS_MAX } from "../../src/storage/snapshot-files.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { type OpenStore, openStore, SMALL_OPTIONS } from "../support/open-store.ts";
+import { type OpenStore, openStore, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
 import { copyOfSnapshot } from "../support/snapshot-copy.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 /** Of the power-loss runs. */
 const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? 1);

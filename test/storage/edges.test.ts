@@ -21,11 +21,11 @@ import type { StoreOptions } from "../../src/storage/store.ts";
 import { propertiesOffset } from "../../src/storage/table/footer.ts";
 import { TableFile } from "../../src/storage/table/table-file.ts";
 import { damageOf } from "../support/disk-damage.ts";
-import { InlineWorkers } from "../support/fakes/inline-workers.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
-import { openStore, repair, SMALL_OPTIONS } from "../support/open-store.ts";
-import type { World } from "../support/open-store.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { InlineWorkers } from "../../src/bun/workers/inline-workers.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { openStore, repair, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
+import type { World } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 const BIG: StoreOptions = { ...SMALL_OPTIONS, memtableBytes: 1 << 20, walSegmentBytes: 1 << 20 };
 
@@ -48,11 +48,10 @@ class StuckFlushes implements Workers {
   flushes = 0;
 
   constructor(disk: Disk) {
-    this.inline = new InlineWorkers(
-      createStorageJobs(zstdCompression, keepEverything),
+    this.inline = new InlineWorkers(createStorageJobs(zstdCompression, keepEverything), {
       disk,
-      new StillClock(),
-    );
+      clock: new StillClock(),
+    });
   }
 
   prepare(): Promise<void> {

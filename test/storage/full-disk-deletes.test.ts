@@ -4,8 +4,8 @@ import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
-import { SMALL_OPTIONS, openStore } from "../support/open-store.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
 
 const KIB = 1024;
 const MEMTABLE_BYTES = 64 * KIB;

@@ -9,8 +9,13 @@ import { parseFileName } from "../../src/storage/file-names.ts";
 import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { type Damage, WriteBatch, lostRangeOf } from "../../src/storage/store.ts";
 import type { Snapshot, StoreOptions } from "../../src/storage/store.ts";
-import { type OpenStore, SMALL_OPTIONS, type World, openStore } from "../support/open-store.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import {
+  type OpenStore,
+  SMALL_OPTIONS,
+  type World,
+  openStore,
+} from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 import { bloomOffset } from "../../src/storage/table/footer.ts";
 import { TableFile } from "../../src/storage/table/table-file.ts";
 import { damageOf } from "../support/disk-damage.ts";

@@ -7,7 +7,7 @@ import { createStorageJobs, keepEverything } from "../../src/storage/jobs.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { runIngestion } from "../support/scenarios/ingest-run.ts";
-import { openStore } from "../support/open-store.ts";
+import { openStore } from "../harness/parts/open-store.ts";
 
 function emptyStore() {
   const world = new SimWorld(1, { jobs: createStorageJobs(zstdCompression, keepEverything) });

@@ -16,8 +16,8 @@ import {
 import { readWholeFile, scanLog } from "../../src/storage/log/log-scan.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
-import { openStore, repair } from "../support/open-store.ts";
-import { StillClock } from "../support/fakes/still-clock.ts";
+import { openStore, repair } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 const LATER = 9;
 const VERSION_AT = 8;

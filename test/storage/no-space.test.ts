@@ -15,7 +15,7 @@ import { createStorageJobs, keepEverything } from "../../src/storage/jobs.ts";
 import { loadManifest, Manifest } from "../../src/storage/levels/manifest.ts";
 import { EMPTY_STATE } from "../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { type OpenStore, openStore, SMALL_OPTIONS } from "../support/open-store.ts";
+import { type OpenStore, openStore, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
 
 const SYNCS = ["sync", "syncNow", "syncDirectory"] as const;
 /** What a failed call leaves is drawn. */

@@ -1,6 +1,6 @@
 /** Crash consistency of the store under the power-loss model; the long counts are in `bun run torture`. */
 import { expect, test } from "bun:test";
-import { crashRun } from "../support/scenarios/crash-run.ts";
+import { crashRun } from "../harness/drills/crash-run.ts";
 import { sliced } from "../support/long-run.ts";
 
 const LONG_MS = 300_000;

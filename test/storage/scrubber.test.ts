@@ -7,8 +7,8 @@ import { parseFileName } from "../../src/storage/file-names.ts";
 import { UNMAPPED_LOOK_MS } from "../../src/storage/scrubber.ts";
 import { type Damage, type ScrubProgress, WriteBatch } from "../../src/storage/store.ts";
 import type { StoreOptions } from "../../src/storage/store.ts";
-import { ManualClock } from "../support/fakes/manual-clock.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "../support/open-store.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
 import { damageOf } from "../support/disk-damage.ts";
 
 const INTERVAL_MS = 3_600_000;

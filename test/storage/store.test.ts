@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8, hex } from "../../src/base/bytes.ts";
-import { BunClock } from "../../src/bun/clock.ts";
-import { BunDisk } from "../../src/bun/disk.ts";
+import { BunClock } from "../../src/bun/clock/clock.ts";
+import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import type { Store } from "../../src/storage/store.ts";
 import { sliced } from "../support/long-run.ts";
-import { openStore, SMALL_OPTIONS } from "../support/open-store.ts";
+import { openStore, SMALL_OPTIONS } from "../harness/parts/open-store.ts";
 
 const root = mkdtempSync(join(tmpdir(), "hutch-store-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -7,8 +7,8 @@ import { LeaderRoute } from "../../src/cluster/strong/leader-route.ts";
 import { StrongCopy } from "../../src/cluster/strong/strong-copy.ts";
 import { emptyWrite } from "../../src/quorum/operation.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
-import { makeLocalNode } from "../support/local-node.ts";
-import { codeOf } from "../support/one-node.ts";
+import { makeLocalNode } from "../harness/parts/local-node.ts";
+import { codeOf } from "../harness/parts/one-node.ts";
 
 const OTHER = "00000000000000b2";
 

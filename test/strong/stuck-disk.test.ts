@@ -1,7 +1,7 @@
 /** A node whose disk hangs answers for strong keys in time, be it that it cannot tell. */
 import { afterEach, expect, test } from "bun:test";
 import { type ManyNode, ManyNodes } from "../support/many-nodes.ts";
-import { codeOf } from "../support/one-node.ts";
+import { codeOf } from "../harness/parts/one-node.ts";
 
 let cluster: ManyNodes;
 afterEach(() => {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Metrics } from "../../src/base/metrics.ts";
-import { OtlpTracer } from "../../src/bun/otlp-tracer.ts";
+import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { makeAuthority, makeCertificate } from "../../src/cli/cluster/certificates.ts";
 import { ClientSecurity } from "../../src/cli/console/client-security.ts";
@@ -13,7 +13,7 @@ import type { Config } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
 import { silentLogger as logger } from "../../src/ports/logger.ts";
-import { freePort } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 
 /** Calls `use` with the metrics of the node while it runs. */
 export async function withExportedMetrics<T>(

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import type { KeyPlace } from "../../src/cluster/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../src/cluster/node/local-node.ts";
-import type { NodePorts } from "../../src/node-ports.ts";
+import type { NodePorts } from "../../src/node/node-ports.ts";
 import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";

@@ -23,10 +23,10 @@ import type { Liveness, Member, NodeId } from "../../src/gossip/member.ts";
 import type { Layout } from "../../src/ring/layout.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
-import { makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./fakes/manual-clock.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./fakes/still-clock.ts";
+import { makeLocalNode } from "../harness/parts/local-node.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 export const SELF = "00000000000000a1";
 export const B = "00000000000000b2";

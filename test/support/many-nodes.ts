@@ -60,11 +60,11 @@ import {
 } from "../../src/ring/partition.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import type { Store } from "../../src/storage/store.ts";
-import { TestDirectory, makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./fakes/manual-clock.ts";
-import { GET, PUT, valuesOf } from "./one-node.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./fakes/still-clock.ts";
+import { TestDirectory, makeLocalNode } from "../harness/parts/local-node.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { GET, PUT, valuesOf } from "../harness/parts/one-node.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 export const Q = 16;
 export const HOUR_MS = 3_600_000;

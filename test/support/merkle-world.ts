@@ -8,10 +8,10 @@ import { bucketNameOf } from "../../src/ring/partition.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { type StoreOptions, WriteBatch, type Store } from "../../src/storage/store.ts";
 import { settled } from "./hint-world.ts";
-import { makeLocalNode } from "./local-node.ts";
-import { ManualClock } from "./fakes/manual-clock.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
-import { StillClock } from "./fakes/still-clock.ts";
+import { makeLocalNode } from "../harness/parts/local-node.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 
 export const Q = 16;
 export const ALL = Array.from({ length: Q }, (_, partition) => partition);

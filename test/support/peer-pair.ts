@@ -12,7 +12,7 @@ import { type Hello, VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../../src/cluster/peers/peer-server.ts";
 import { Prng } from "../../src/base/prng.ts";
 import type { LogFields, Logger } from "../../src/ports/logger.ts";
-import { ManualClock } from "./fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { MemoryNetwork } from "./fakes/memory-transport.ts";
 
 export const A = "aaaaaaaaaaaaaaaa";

@@ -9,7 +9,7 @@ import {
 } from "../../src/cluster/peers/sealed/sealed-datagrams.ts";
 import type { DatagramCounters, Datagrams } from "../../src/ports/transport.ts";
 import { quietLogger } from "../ports/bun-peers.ts";
-import { ManualClock } from "./fakes/manual-clock.ts";
+import { ManualClock } from "../harness/fakes/manual-clock.ts";
 
 /** A key that is the same in all runs. */
 export const keyOf = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
-import { freePort } from "../e2e/node-process.ts";
-import { until } from "./cluster-eyes.ts";
-import type { WhyNot } from "./skips.ts";
+import { freePort } from "../harness/free-port.ts";
+import { until } from "../harness/until.ts";
+import type { WhyNot } from "../harness/skips.ts";
 
 const WEED = Bun.which(process.env["HUTCH_WEED"] ?? "weed");
 export const WHY_NO_SEAWEED: WhyNot = WEED === null ? "needs weed of SeaweedFS 4" : undefined;

@@ -5,7 +5,7 @@ import type { Config, SettingKey } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
 import type { Node } from "../../src/node.ts";
-import type { NodePorts } from "../../src/node-ports.ts";
+import type { NodePorts } from "../../src/node/node-ports.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Compression } from "../../src/storage/table/compression.ts";

@@ -1,5 +1,5 @@
 /** Certificates of an authority that the tests of one process share. */
-import type { PeerTls } from "../../src/bun/peer-tls.ts";
+import type { PeerTls } from "../../src/bun/transport/peer-tls.ts";
 import {
   type Authority,
   type Certified,

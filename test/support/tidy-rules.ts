@@ -66,7 +66,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
     ],
     packages: ["diff", "preact", "preact/*", "uplot"],
   },
-  // Files beside it are parts of the composition root, which takes ports: it knows neither world.
+  // The composition root takes ports: it knows neither world.
   node: {
     folders: [
       ...["base", "kernels", "ports", "ring", "gossip", "quorum"],
@@ -149,6 +149,22 @@ export function importComplaints(source: SourceText): string[] {
       complaints.push(`${source.path}:${line}: ${folder} may not import "${specifier}"`);
   }
   return complaints;
+}
+
+/** The suites that `scripts/searches` runs with further seeds. */
+const SEARCHED_SUITES = /^test\/(?:fuzz|planted|simulator\/metamorphic)\//;
+
+/** Imports of tests, benches or scripts by the harness, and imports of other test code by benches and scripts. */
+export function harnessComplaints(source: SourceText): string[] {
+  const { path } = source;
+  if (!/^(?:test\/harness|bench|scripts)\//.test(path)) return [];
+  const closed = path.startsWith("test/") ? /^(?:test|bench|scripts)\// : /^test\//;
+  return importsOf(source).flatMap(({ specifier, line }) => {
+    const target = resolveImport(path, specifier) ?? "";
+    if (!closed.test(target) || target.startsWith("test/harness/")) return [];
+    if (path.startsWith("scripts/searches/") && SEARCHED_SUITES.test(target)) return [];
+    return [`${path}:${line}: may not import "${specifier}"; shared code belongs in test/harness`];
+  });
 }
 
 /** The path of a relative import from the root of the repository, or `undefined` for a package. */

@@ -11,11 +11,11 @@
 
 import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../e2e/node-process.ts";
+import { freePort } from "../harness/free-port.ts";
 import { compare } from "./page-words.ts";
-import { type Block, ROOT, stepsOf } from "./pages.ts";
-import { hutchInShell } from "./program.ts";
-import { lacking } from "./skips.ts";
+import { type Block, ROOT, stepsOf } from "../harness/pages.ts";
+import { hutchInShell } from "../harness/program.ts";
+import { lacking } from "../harness/skips.ts";
 
 const PORTS = 9;
 /** In an answer that a page leaves out, a refusal would be left out too. */

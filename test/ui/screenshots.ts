@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import type { ClusterProcess } from "../e2e/node-process.ts";
+import type { ClusterProcess } from "../harness/node-process.ts";
 import { watchedPage } from "./browser.ts";
 import { browseShop } from "./seed.ts";
 

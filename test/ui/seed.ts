@@ -1,7 +1,7 @@
 /** Data that look like somebody's, for pictures of the dashboard: carts, users, sessions, one conflict. */
 import { expect } from "bun:test";
-import type { ClusterProcess } from "../e2e/node-process.ts";
-import { put } from "../support/cluster-eyes.ts";
+import type { ClusterProcess } from "../harness/node-process.ts";
+import { put } from "../harness/cluster-eyes.ts";
 
 const NAMES = ["ada", "barbara", "edsger", "frances", "grace", "john", "leslie", "margaret"];
 

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { VERSION } from "../../../src/base/version.ts";
-import { deployCommands } from "../../../test/support/deploy-page.ts";
+import { deployCommands } from "../../../test/harness/drills/deploy-page.ts";
 import { Application, duringUpload } from "./application.ts";
 import type { Site } from "./site.ts";
-import { eventually } from "../programs.ts";
+import { eventually } from "../../../test/harness/until.ts";
 
 const [A, B, C, D, E] = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"] as const;
 const OPERATOR = ". deploy/operator/operator.env";

@@ -4,10 +4,10 @@
  */
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { attempt, run } from "../../../test/nemesis/command.ts";
-import { hubOf } from "../../../test/nemesis/namespaces.ts";
-import { directoryOf } from "../../../test/nemesis/scratch.ts";
-import { eventually } from "../programs.ts";
+import { attempt, run } from "../../../test/harness/nemesis/command.ts";
+import { hubOf } from "../../../test/harness/nemesis/namespaces.ts";
+import { directoryOf } from "../../../test/harness/nemesis/scratch.ts";
+import { eventually } from "../../../test/harness/until.ts";
 
 /** The exit code with which `systemd-nspawn --keep-unit` asks to be started again. */
 const EXIT_REBOOT = 133;

@@ -10,12 +10,12 @@
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { whyNoRoutedNamespaces } from "../../../test/nemesis/abilities.ts";
-import { attempt, type Ran, run } from "../../../test/nemesis/command.ts";
-import { entering, hubOf } from "../../../test/nemesis/namespaces.ts";
-import { makeDirectory, removeRun } from "../../../test/nemesis/scratch.ts";
+import { whyNoRoutedNamespaces } from "../../../test/harness/nemesis/abilities.ts";
+import { attempt, type Ran, run } from "../../../test/harness/nemesis/command.ts";
+import { entering, hubOf } from "../../../test/harness/nemesis/namespaces.ts";
+import { makeDirectory, removeRun } from "../../../test/harness/nemesis/scratch.ts";
 import { cgroupHierarchy, Machine } from "./machine.ts";
-import { eventually } from "../programs.ts";
+import { eventually } from "../../../test/harness/until.ts";
 
 const PACKAGES_BY_PROGRAM = {
   debootstrap: "debootstrap",

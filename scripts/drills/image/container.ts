@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, run } from "../programs.ts";
+import { eventually } from "../../../test/harness/until.ts";
+import { run } from "../programs.ts";
 
 /** The fields of Docker's image configuration that the Dockerfile sets. */
 export interface ImageConfig {

@@ -2,7 +2,9 @@
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, run } from "../programs.ts";
+import { eventually } from "../../../test/harness/until.ts";
+import { run } from "../programs.ts";
+import { freePort } from "../../../test/harness/free-port.ts";
 
 const LOG_TAIL_LENGTH = 2000;
 
@@ -13,7 +15,7 @@ export class ControlPlane implements AsyncDisposable {
   readonly kubeconfig: string;
   readonly #programs: string;
   readonly #directory: string;
-  readonly #ports = freePorts(3);
+  readonly #ports = [freePort(), freePort(), freePort()];
   readonly #children = new Map<string, Bun.Subprocess>();
 
   /** @param programs the folder of the executables */
@@ -110,14 +112,4 @@ export class ControlPlane implements AsyncDisposable {
   #at(path: string): string {
     return join(this.#directory, path);
   }
-}
-
-function freePorts(count: number): number[] {
-  const socket = { data: (): undefined => undefined };
-  const listeners = Array.from({ length: count }, () =>
-    Bun.listen({ hostname: "127.0.0.1", port: 0, socket }),
-  );
-  const ports = listeners.map(({ port }) => port);
-  for (const listener of listeners) listener.stop(true);
-  return ports;
 }

@@ -1,4 +1,4 @@
-// Reads histories as JSON lines (test/nemesis/history-lines.ts), one register for each key, and prints whether Porcupine
+// Reads histories as JSON lines (test/harness/nemesis/history-lines.ts), one register for each key, and prints whether Porcupine
 // (https://github.com/anishathalye/porcupine) finds each linearizable: `{"key":"b/k","isLinearizable":true}`.
 package main
 

@@ -14,7 +14,7 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
-import { BunDisk } from "../../bun/disk.ts";
+import { BunDisk } from "../../bun/disk/disk.ts";
 import { variableName } from "../../config.ts";
 import { type DiskLock, LockedError } from "../../ports/disk.ts";
 import { LOCK_FILE } from "../../storage/file-names.ts";

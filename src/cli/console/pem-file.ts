@@ -5,7 +5,7 @@
 
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { kindOfFile } from "../../base/secrets.ts";
-import { type Certificate, checkCertificate } from "../../bun/certificate.ts";
+import { type Certificate, checkCertificate } from "../../bun/socket/certificate.ts";
 import { readSecretFile, readTextFile } from "./key-file.ts";
 
 /** The start of an ASN.1 sequence, which PEM holds in base64: its tag, its length and its first element. */

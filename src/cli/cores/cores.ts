@@ -12,9 +12,9 @@
  */
 import { availableParallelism } from "node:os";
 import { HutchError } from "../../base/errors.ts";
-import { type HttpServer, startHttpServer } from "../../bun/http-server.ts";
-import { createBunLogger, writeToStandardError } from "../../bun/logger.ts";
-import { machineMemory } from "../../bun/memory-guard.ts";
+import { type HttpServer, startHttpServer } from "../../bun/socket/http-server.ts";
+import { createBunLogger, writeToStandardError } from "../../bun/logger/logger.ts";
+import { machineMemory } from "../../bun/memory/memory-guard.ts";
 import type { Config } from "../../config.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { NodePlan } from "../cluster/cluster-plan.ts";

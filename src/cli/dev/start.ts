@@ -3,9 +3,9 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startHttpServer } from "../../bun/http-server.ts";
-import { writeToStandardError } from "../../bun/logger.ts";
-import { RedisListener } from "../../bun/redis-listener.ts";
+import { startHttpServer } from "../../bun/socket/http-server.ts";
+import { writeToStandardError } from "../../bun/logger/logger.ts";
+import { RedisListener } from "../../bun/socket/redis-listener.ts";
 import { SETTINGS } from "../../config.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import { type Node, startNode } from "../../node.ts";

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import "../../bun/native-kernels.ts";
 import { messageOf } from "../../base/errors.ts";
-import { BunDisk } from "../../bun/disk.ts";
+import { BunDisk } from "../../bun/disk/disk.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { print } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";

@@ -8,7 +8,7 @@
 
 import { statSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
-import { createBunLogger } from "../../bun/logger.ts";
+import { createBunLogger } from "../../bun/logger/logger.ts";
 import { loadConfig } from "../../config/load-config.ts";
 import { DataDirectory, readIdentity } from "../../storage/data-directory.ts";
 import { repairStore } from "../../storage/repair.ts";

@@ -26,7 +26,7 @@ import {
 import { dirname } from "node:path";
 import { gzipSync } from "node:zlib";
 import { base64url, fromBase64url } from "../../base/bytes.ts";
-import { syncCalls } from "../../bun/durable-sync.ts";
+import { syncCalls } from "../../bun/disk/durable-sync.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
 import { Bookmark, type Subject } from "./bookmark.ts";

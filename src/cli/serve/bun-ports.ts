@@ -1,18 +1,18 @@
 /** The real ports of one node: the machine's clock, randomness, disk and threads. */
 
 import { zstdCompression } from "../../bun/compression.ts";
-import { BunClock } from "../../bun/clock.ts";
-import { BunDisk } from "../../bun/disk.ts";
-import { InlineWorkers } from "../../bun/inline-workers.ts";
-import { BunLoadMeter } from "../../bun/load-meter.ts";
-import { MemoryGuard } from "../../bun/memory-guard.ts";
+import { BunClock } from "../../bun/clock/clock.ts";
+import { BunDisk } from "../../bun/disk/disk.ts";
+import { InlineWorkers } from "../../bun/workers/inline-workers.ts";
+import { BunLoadMeter } from "../../bun/meters/load-meter.ts";
+import { MemoryGuard } from "../../bun/memory/memory-guard.ts";
 import { BunOutbound } from "../../bun/outbound.ts";
-import { BunProcessMeter, type ServerLoad } from "../../bun/process-meter.ts";
+import { BunProcessMeter, type ServerLoad } from "../../bun/meters/process-meter.ts";
 import "../../bun/native-kernels.ts";
 import { addressOf, hasWorkerFiles } from "../../bun/own-files.ts";
 import { BunRandom } from "../../bun/random.ts";
-import { BunWorkers } from "../../bun/workers.ts";
-import type { NodePorts } from "../../node-ports.ts";
+import { BunWorkers } from "../../bun/workers/workers.ts";
+import type { NodePorts } from "../../node/node-ports.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { PeerPorts } from "../../ports/transport.ts";

@@ -9,9 +9,9 @@ import {
   type SocketServer,
   startHttpServer,
   startSocketServer,
-} from "../../bun/http-server.ts";
+} from "../../bun/socket/http-server.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import type { ServerLoad } from "../../bun/process-meter.ts";
+import type { ServerLoad } from "../../bun/meters/process-meter.ts";
 import type { Address } from "../../config/setting-kinds.ts";
 import type { Config } from "../../config.ts";
 import { TypingMistake } from "../console/terminal.ts";

@@ -1,6 +1,6 @@
 /** The entry point of the client port: the node, or a placeholder until it is open. */
 import { HutchError } from "../../base/errors.ts";
-import type { RequestTimeouts } from "../../bun/http-server.ts";
+import type { RequestTimeouts } from "../../bun/socket/http-server.ts";
 import { problemDocument, problemHeaders } from "../../http/text/problem.ts";
 import type { Node } from "../../node.ts";
 

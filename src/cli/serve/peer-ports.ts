@@ -7,10 +7,10 @@
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { bunCipher } from "../../bun/cipher.ts";
-import { BunClock } from "../../bun/clock.ts";
+import { BunClock } from "../../bun/clock/clock.ts";
 import { BunRandom } from "../../bun/random.ts";
-import { checkPeerTls, namesIn, type PeerTls } from "../../bun/peer-tls.ts";
-import { bindPeerPorts, type BunTransport } from "../../bun/transport.ts";
+import { checkPeerTls, namesIn, type PeerTls } from "../../bun/transport/peer-tls.ts";
+import { bindPeerPorts, type BunTransport } from "../../bun/transport/transport.ts";
 import { KeyRing } from "../../cluster/peers/sealed/key-ring.ts";
 import { sealPeers } from "../../cluster/peers/sealed/sealed-peers.ts";
 import type { Config } from "../../config.ts";

@@ -1,6 +1,6 @@
 /** The port for clients of Redis, where one is asked for. Clients that come before the node is ready are told so. */
-import type { Certificate } from "../../bun/certificate.ts";
-import { RedisListener } from "../../bun/redis-listener.ts";
+import type { Certificate } from "../../bun/socket/certificate.ts";
+import { RedisListener } from "../../bun/socket/redis-listener.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Config } from "../../config.ts";

@@ -9,8 +9,8 @@
  */
 
 import { type HutchError, messageOf } from "../../base/errors.ts";
-import { createBunLogger } from "../../bun/logger.ts";
-import { OtlpTracer } from "../../bun/otlp-tracer.ts";
+import { createBunLogger } from "../../bun/logger/logger.ts";
+import { OtlpTracer } from "../../bun/tracer/otlp-tracer.ts";
 import type { Config } from "../../config.ts";
 import { type Node, startNode } from "../../node.ts";
 import type { Logger } from "../../ports/logger.ts";

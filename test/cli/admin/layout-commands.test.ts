@@ -1,7 +1,7 @@
 /** `hutch layout|leave|remove|replace|repair|hints` as processes, against the REST face over a node that only writes down what it is asked. */
 import { describe, expect, test } from "bun:test";
-import type { Finished } from "../../e2e/node-process.ts";
-import { hutch, runInTerminal } from "../../e2e/node-process.ts";
+import type { Finished } from "../../harness/node-process.ts";
+import { hutch, runInTerminal } from "../../harness/node-process.ts";
 import type { Fixture } from "../../http/fixture.ts";
 import { fixture } from "../../http/fixture.ts";
 import { layoutSummary } from "../../support/fakes/fake-layout.ts";

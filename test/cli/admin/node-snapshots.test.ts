@@ -1,6 +1,6 @@
 /** `hutch snapshot` where a node of the cluster says nothing, or stops doing so. */
 import { expect, test } from "bun:test";
-import { hutch } from "../../e2e/node-process.ts";
+import { hutch } from "../../harness/node-process.ts";
 
 const NODES = ["n1", "n2", "n3"];
 

@@ -1,7 +1,7 @@
 /** `hutch repair` on a node that has nobody to compare with. */
 import { expect, test } from "bun:test";
 import { start } from "../../../src/cli/dev/start.ts";
-import { hutch, withDirectory } from "../../e2e/node-process.ts";
+import { hutch, withDirectory } from "../../harness/node-process.ts";
 
 test("hutch repair --show says that a node alone has nothing to compare", async () => {
   await withDirectory(async (directory) => {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { start } from "../../../src/cli/dev/start.ts";
-import { hutch, withDirectory } from "../../e2e/node-process.ts";
+import { hutch, withDirectory } from "../../harness/node-process.ts";
 
 test("a bucket that cannot become what was saved keeps no other one from coming back", async () => {
   await withDirectory(async (directory) => {

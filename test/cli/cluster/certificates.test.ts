@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeAuthority, makeCertificate } from "../../../src/cli/cluster/certificates.ts";
-import { lacking, testUnless } from "../../support/skips.ts";
+import { lacking, testUnless } from "../../harness/skips.ts";
 
 const nowMs = Date.now();
 const authority = makeAuthority("hutch test authority", nowMs);

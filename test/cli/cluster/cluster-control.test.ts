@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { order, serveControl } from "../../../src/cli/cluster/cluster-control.ts";
-import { errorOf } from "../../support/one-node.ts";
-import { withDirectory } from "../../e2e/node-process.ts";
+import { errorOf } from "../../harness/parts/one-node.ts";
+import { withDirectory } from "../../harness/node-process.ts";
 
 /** The server closes a connection on which nothing is said for 10 s, unless it is told not to. */
 const SILENCE_MS = 14_000;

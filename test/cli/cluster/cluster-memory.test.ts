@@ -8,7 +8,7 @@ import {
   rememberNodes,
 } from "../../../src/cli/cluster/cluster-memory.ts";
 import { nodesAfterFailure } from "../../../src/cli/cluster/cluster.ts";
-import { withDirectory } from "../../e2e/node-process.ts";
+import { withDirectory } from "../../harness/node-process.ts";
 
 describe("what a local cluster remembers", () => {
   test("is kept together, and a broken file is none", async () => {

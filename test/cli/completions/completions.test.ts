@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { commandNodes, shortly } from "../../../src/cli/completions/command-tree.ts";
 import { completionScript } from "../../../src/cli/completions/completions.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
-import { lacking, testUnless } from "../../support/skips.ts";
+import { lacking, testUnless } from "../../harness/skips.ts";
 
 const SHELLS = ["bash", "zsh", "fish"];
 const nodes = commandNodes(buildProgram());

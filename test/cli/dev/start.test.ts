@@ -5,8 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { start } from "../../../src/cli/dev/start.ts";
 import { HutchClient, text } from "../../../src/client/index.ts";
-import { freePort, withDirectory } from "../../e2e/node-process.ts";
-import { ROOT } from "../../support/pages.ts";
+import { freePort } from "../../harness/free-port.ts";
+import { withDirectory } from "../../harness/node-process.ts";
+import { ROOT } from "../../harness/pages.ts";
 
 const bucketOf = ({ url }) => new HutchClient({ urls: [url] }).bucket("demo", { codec: text() });
 

@@ -18,7 +18,7 @@ import type { Options } from "../../../src/cli/console/option-values.ts";
 import { withSecretPaths } from "../../../src/cli/console/secret-paths.ts";
 import { init } from "../../../src/cli/init/init.ts";
 import { loadConfig } from "../../../src/config/load-config.ts";
-import { clientAddressOf } from "../../../src/node-config.ts";
+import { clientAddressOf } from "../../../src/node/node-config.ts";
 
 const machines = "a=10.0.0.1,b=10.0.0.2,c=10.0.0.3";
 let parent = "";

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hutch, runInTerminal, withDirectory } from "../../e2e/node-process.ts";
-import { hutchProgram } from "../../support/program.ts";
-import { testUnless } from "../../support/skips.ts";
+import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
+import { hutchProgram } from "../../harness/program.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 const HEADERS = { "X-Node": "n1", ETag: `"1"`, "X-Fencing-Token": "7" };
 const GONE = JSON.stringify({ code: "unavailable", retry: "safe", detail: "nobody is there" });

@@ -1,7 +1,7 @@
 /** `hutch list` on a node of its own. */
 import { expect, test } from "bun:test";
 import { start } from "../../../src/cli/dev/start.ts";
-import { hutch, withDirectory } from "../../e2e/node-process.ts";
+import { hutch, withDirectory } from "../../harness/node-process.ts";
 
 test("hutch list shows folders and keys that are not UTF-8 by their bytes", async () => {
   await withDirectory(async (directory) => {

@@ -1,6 +1,6 @@
 /** `hutch patch` on a node of its own. */
 import { expect, test } from "bun:test";
-import { hutch, NodeProcess, withDirectory } from "../../e2e/node-process.ts";
+import { hutch, NodeProcess, withDirectory } from "../../harness/node-process.ts";
 
 test("hutch patch prints the value after the change, nothing where none is left, and why it cannot", async () => {
   await withDirectory(async (directory) => {

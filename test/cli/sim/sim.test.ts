@@ -15,7 +15,6 @@ import {
   reportLine,
   replayOf,
   storyLines,
-  type Ending,
 } from "../../../src/cli/sim/sim-lines.ts";
 import { doJob, type Laboratory } from "../../../src/cli/sim/sim-job.ts";
 import { readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
@@ -92,7 +91,7 @@ function totalsOf(...reports: SimReport[]): SimTotals {
   return totals;
 }
 
-const ending = (totals: SimTotals, changes: Partial<Ending> = {}): Ending => ({
+const ending = (totals: SimTotals, changes: object = {}) => ({
   request: request({ seed: "42", seeds: "3", faults: "crash,torn", changes: "join" }),
   totals,
   elapsedMs: 2500,

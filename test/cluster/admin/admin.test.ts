@@ -7,15 +7,15 @@ import { SuspectStore } from "../../../src/cluster/tombstones/suspect-store.ts";
 import { Tombstones } from "../../../src/cluster/tombstones/tombstones.ts";
 import type { MemberRecord } from "../../../src/gossip/member.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { stateOf } from "../../support/scan-cluster.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { stateOf } from "../../harness/parts/scan-cluster.ts";
 import { AdminJobs } from "../../../src/cluster/admin/admin-jobs.ts";
 import type { AdminApi } from "../../../src/http/api/admin-api.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { keepEverything } from "../../../src/storage/jobs.ts";
-import { SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const self = {
   id: "0102030405060708",

@@ -12,7 +12,7 @@ import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import { planTransfers } from "../../../src/ring/transfer-plan.ts";
 import { FakeLayoutControl } from "../../support/fakes/fake-layout-control.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
 import { ManualClock } from "../../support/fakes/fake-kv.ts";
 
 const Q = 16;

@@ -16,7 +16,7 @@ import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import type { Liveness, Member } from "../../../src/gossip/member.ts";
 import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
 
 const Q = 16;
 const NAMES = ["n1", "n2", "n3"];

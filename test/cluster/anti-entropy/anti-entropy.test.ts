@@ -20,7 +20,7 @@ import {
 } from "../../../src/storage/store.ts";
 import { sliced } from "../../support/long-run.ts";
 import { type ManyNode, type ManyNodes, HOUR_MS, Q } from "../../support/many-nodes.ts";
-import { PUT } from "../../support/one-node.ts";
+import { PUT } from "../../harness/parts/one-node.ts";
 import { partOf, startRepairCluster } from "../../support/repair-cluster.ts";
 
 const PARTITIONS = Array.from({ length: Q }, (_, partition) => partition);

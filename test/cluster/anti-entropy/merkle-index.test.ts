@@ -35,7 +35,7 @@ import { MerkleForest } from "../../../src/merkle/merkle-forest.ts";
 import { WriteBatch, type Store, type Snapshot } from "../../../src/storage/store.ts";
 import { B, settled } from "../../support/hint-world.ts";
 import { ALL, MerkleWorld, Q, keyIn } from "../../support/merkle-world.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const expectExact = (world: MerkleWorld): void => expect(world.trees()).toBe(world.expected());
 const rootsOf = (world: MerkleWorld): string =>

@@ -2,8 +2,8 @@ import { expect, test } from "bun:test";
 import type { BucketProperties } from "../../../src/quorum/operation.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { OneNode, codeOf } from "../../support/one-node.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { OneNode, codeOf } from "../../harness/parts/one-node.ts";
 
 test("any bucket works at once with the defaults, and is listed after its first write, also after a restart", async () => {
   let node = await OneNode.start();

@@ -13,7 +13,7 @@ import { BUCKET_ENTRIES } from "../../../src/cluster/buckets/bucket-entry.ts";
 import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { OneNode, codeOf, errorOf } from "../../support/one-node.ts";
+import { OneNode, codeOf, errorOf } from "../../harness/parts/one-node.ts";
 
 let cluster: ManyNodes | undefined;
 afterEach(async () => {

@@ -14,7 +14,7 @@ import { OpenRuns } from "../../../src/redis/connection/open-runs.ts";
 import { KEY_CURSORS } from "../../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../../src/redis/scripts.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const EVERYTHING = {
   requirePrefix: () => undefined,

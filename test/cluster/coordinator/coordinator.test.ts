@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { GET, ONE, OneNode, codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
+import { GET, ONE, OneNode, codeOf, errorOf, valuesOf } from "../../harness/parts/one-node.ts";
 
 /** A store whose syncs end when the test says so. */
 class SlowSync implements Store {

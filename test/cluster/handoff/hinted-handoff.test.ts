@@ -18,7 +18,7 @@ import {
   settled,
   stateOf,
 } from "../../support/hint-world.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const LATEST_START_MS = DELAY_MS * 1.2 + 1000;
 const TIMEOUT = new PeerError("unknown", "timeout", B);

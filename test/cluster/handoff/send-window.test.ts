@@ -5,7 +5,7 @@ import {
   WINDOW_COUNT_MIN,
 } from "../../../src/cluster/handoff/send-window.ts";
 import { settled } from "../../support/hint-world.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 /** How many records are sent in each round trip, where the round trips take these times. */
 async function sizesOf(roundTripsMs: readonly number[]): Promise<number[]> {

@@ -14,11 +14,11 @@ import type { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { parseFileName } from "../../../src/storage/file-names.ts";
 import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { keyIn } from "../../support/merkle-world.ts";
-import { ZONE, nodeId, randomLayout, viewOf } from "../../support/scan-cluster.ts";
+import { ZONE, nodeId, randomLayout, viewOf } from "../../harness/parts/scan-cluster.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 
 const Q = 16;

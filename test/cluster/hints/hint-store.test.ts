@@ -30,7 +30,7 @@ import {
   stateOf,
   textOf,
 } from "../../support/hint-world.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const MIB = 1024 * 1024;
 const only = (world: HintWorld, target = B): Record =>

@@ -4,7 +4,7 @@ import { CorruptionError } from "../../../src/base/errors.ts";
 import { KeyCount } from "../../../src/cluster/keyspace/key-count.ts";
 import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { OneNode } from "../../support/one-node.ts";
+import { OneNode } from "../../harness/parts/one-node.ts";
 
 const ALL = Array.from({ length: 16 }, (_, partition) => partition);
 

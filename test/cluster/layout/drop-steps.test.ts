@@ -9,8 +9,8 @@ import { bucketPrefix, internalKeyOf } from "../../../src/ring/partition.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { MergingIterator } from "../../../src/storage/iterators/merging-iterator.ts";
 import { type Store, WriteBatch } from "../../../src/storage/store.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { DEFAULT_STORE_OPTIONS, openStore } from "../../support/open-store.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { DEFAULT_STORE_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 
 const DROPPED = 1;
 

@@ -14,8 +14,8 @@ import { ClusterView } from "../../../src/cluster/view/cluster-view.ts";
 import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
 import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { settle } from "../../support/many-nodes.ts";
 
 const SELF = hex(new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]));

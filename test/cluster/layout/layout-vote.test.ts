@@ -14,7 +14,7 @@ import { assignLayout } from "../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import { type Layout, type LayoutMember, layoutHash } from "../../../src/ring/layout.ts";
 import type { WriteBatch, Store } from "../../../src/storage/store.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 const idOf = (index: number): string => (index + 1).toString(16).padStart(16, "0");
 

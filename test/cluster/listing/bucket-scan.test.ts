@@ -4,7 +4,7 @@ import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { BucketScan } from "../../../src/cluster/listing/bucket-scan.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { bucketPrefix } from "../../../src/ring/partition.ts";
-import { OneNode } from "../../support/one-node.ts";
+import { OneNode } from "../../harness/parts/one-node.ts";
 
 const Q = 64;
 const EVERYTHING = { lower: new Uint8Array(0), upper: undefined };

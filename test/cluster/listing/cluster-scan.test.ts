@@ -14,7 +14,7 @@ import {
   randomLayout,
   stateOf,
   testBucket,
-} from "../../support/scan-cluster.ts";
+} from "../../harness/parts/scan-cluster.ts";
 
 const KEY_COUNT = 6000;
 const PREFIX = bucketPrefix("demo");

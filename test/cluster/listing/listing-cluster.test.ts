@@ -18,7 +18,7 @@ import { encodeCursor } from "../../../src/cluster/listing/list-cursor.ts";
 import { PeerError, type PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import type { NodeId } from "../../../src/gossip/member.ts";
 import type { ListPage, ListRequest } from "../../../src/quorum/operation.ts";
-import { LIST, codeOf, valuesOf } from "../../support/one-node.ts";
+import { LIST, codeOf, valuesOf } from "../../harness/parts/one-node.ts";
 import {
   ScanCluster,
   bytesOf,
@@ -26,8 +26,8 @@ import {
   randomLayout,
   stateOf,
   testBucket,
-} from "../../support/scan-cluster.ts";
-import { hooksAndWaitsOf } from "../../support/open-store.ts";
+} from "../../harness/parts/scan-cluster.ts";
+import { hooksAndWaitsOf } from "../../harness/parts/open-store.ts";
 
 const NONE = new Uint8Array(0);
 const keysOf = (page: ListPage): string[] => page.keys.map(({ key }) => utf8Text(key)!);

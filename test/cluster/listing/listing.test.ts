@@ -6,8 +6,8 @@ import { decodeRecord } from "../../../src/causality/record.ts";
 import { recordFromJson } from "../../../src/causality/record-json.ts";
 import { PAGE_VALUE_BYTES_MAX } from "../../../src/cluster/listing/listing.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { OneNode, PUT, codeOf } from "../../support/one-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { OneNode, PUT, codeOf } from "../../harness/parts/one-node.ts";
 
 const keysOf = (page: ListPage): string[] => page.keys.map(({ key }) => utf8Text(key)!);
 const prefixesOf = (page: ListPage): string[] => page.prefixes.map((prefix) => utf8Text(prefix)!);

@@ -9,7 +9,7 @@ import {
 } from "../../../src/cluster/listing/partition-coverage.ts";
 import { PartitionSet } from "../../../src/cluster/keyspace/partition-set.ts";
 import type { NodeId } from "../../../src/gossip/member.ts";
-import { nodeId, randomLayout, viewOf } from "../../support/scan-cluster.ts";
+import { nodeId, randomLayout, viewOf } from "../../harness/parts/scan-cluster.ts";
 
 const anybody = (): boolean => true;
 

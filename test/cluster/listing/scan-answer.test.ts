@@ -15,10 +15,10 @@ import {
   type OpenStore,
   SMALL_OPTIONS,
   openStore,
-} from "../../support/open-store.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
-import { ScanCluster, nodeId, randomLayout, stateOf } from "../../support/scan-cluster.ts";
+} from "../../harness/parts/open-store.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
+import { ScanCluster, nodeId, randomLayout, stateOf } from "../../harness/parts/scan-cluster.ts";
 
 const Q = 16;
 const NONE = new Uint8Array(0);

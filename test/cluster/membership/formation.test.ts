@@ -9,7 +9,7 @@ import { PeerClient } from "../../../src/cluster/peers/peer-client.ts";
 import { PeerServer } from "../../../src/cluster/peers/peer-server.ts";
 import { SealedTransport } from "../../../src/cluster/peers/sealed/sealed-transport.ts";
 import { quietLogger } from "../../ports/bun-peers.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { MemoryNetwork } from "../../support/fakes/memory-transport.ts";
 import { helloOf, settle } from "../../support/peer-pair.ts";
 import { sealParts } from "../../support/sealed-pair.ts";

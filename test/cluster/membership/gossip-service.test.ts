@@ -15,8 +15,8 @@ import { MEMBERS } from "../../../src/gossip/update.ts";
 import type { Datagrams } from "../../../src/ports/transport.ts";
 import type { Layout } from "../../../src/ring/layout.ts";
 import { SimWorld } from "../../../src/simulated-world/world.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { addressOf, CLUSTER_ID, idOf, recordOf } from "../../gossip/gossip-run.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { addressOf, CLUSTER_ID, idOf, recordOf } from "../../harness/parts/gossip-run.ts";
 
 const INTERVAL_MS = 200;
 

@@ -5,9 +5,9 @@ import type { Hello } from "../../../src/cluster/peers/peer-protocol.ts";
 import { SeedSearch } from "../../../src/cluster/membership/seed-search.ts";
 import { viewOfOne } from "../../../src/cluster/view/alone.ts";
 import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { ZONE } from "../../support/scan-cluster.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { ZONE } from "../../harness/parts/scan-cluster.ts";
 
 const OURS = new Uint8Array(16).fill(1);
 const THEIRS = new Uint8Array(16).fill(2);

@@ -18,7 +18,7 @@ import {
 } from "../../../src/cluster/buckets/bucket-entry.ts";
 import type { BucketProperties } from "../../../src/quorum/operation.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 let cluster: ManyNodes;
 afterEach(async () => {

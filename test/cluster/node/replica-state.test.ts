@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { OwnTable } from "../../../src/cluster/keyspace/own-table.ts";
 import { LOSSES, type LossCause } from "../../../src/cluster/node/replica-state.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ROOT } from "../../support/pages.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ROOT } from "../../harness/pages.ts";
 
 const ROWS = readFileSync(join(ROOT, "docs/recovery.md"), "utf8")
   .split("\n")

@@ -6,7 +6,7 @@ import {
   SHARE_MIN,
 } from "../../../src/cluster/pacing/background-pace.ts";
 import { settle } from "../../support/many-nodes.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 class LateClock extends ManualClock {
   lateMs = 0;

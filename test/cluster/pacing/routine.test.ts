@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Routine } from "../../../src/cluster/pacing/routine.ts";
 import { settle } from "../../support/many-nodes.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 const PAUSE_MS = 1000;
 

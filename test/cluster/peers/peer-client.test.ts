@@ -27,7 +27,7 @@ import {
   said,
   settle,
 } from "../../support/peer-pair.ts";
-import { memberOf } from "../../support/scan-cluster.ts";
+import { memberOf } from "../../harness/parts/scan-cluster.ts";
 
 const never = (): Promise<PeerReply> => new Promise(() => undefined);
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/replica/idempotency.ts";
 import { retainEntries } from "../../../src/causality/retention.ts";
-import { OneNode, codeOf, valuesOf } from "../../support/one-node.ts";
+import { OneNode, codeOf, valuesOf } from "../../harness/parts/one-node.ts";
 
 const RETRY = { idempotencyKey: "retry-1" };
 

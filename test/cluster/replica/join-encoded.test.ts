@@ -8,7 +8,7 @@ import { type Record, decodeRecord, recordOf, supersedes } from "../../../src/ca
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import type { MergeOptions } from "../../../src/cluster/replica/merge-gate.ts";
 import { MERGING_FORMAT } from "../../../src/cluster/replica/merging-format.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
 import {
   arbitraryActor,
   arbitraryPayload,

@@ -5,7 +5,7 @@ import { recordToJson } from "../../../src/causality/record-json.ts";
 import { joinActor } from "../../../src/causality/actor.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../../src/causality/hlc.ts";
 import { tombstone } from "../../../src/causality/payload.ts";
-import { OneNode, codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
+import { OneNode, codeOf, errorOf, valuesOf } from "../../harness/parts/one-node.ts";
 import type { Condition } from "../../../src/quorum/operation.ts";
 
 const SECOND = 1000;

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { Terms } from "../../../src/cluster/replica/terms.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
-import { codeOf } from "../../support/one-node.ts";
-import { openStore } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
+import { openStore } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const GIVEN = [{ group: 3, promised: { term: 7, node: "00000000000000b2" } }];
 

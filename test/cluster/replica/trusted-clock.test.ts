@@ -5,7 +5,7 @@ import {
   TrustedClock,
 } from "../../../src/cluster/replica/trusted-clock.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 const HOUR_MS = 3_600_000;
 

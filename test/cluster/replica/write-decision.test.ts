@@ -11,7 +11,7 @@ import {
   decideWrite,
 } from "../../../src/cluster/replica/write-decision.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
-import { PUT } from "../../support/one-node.ts";
+import { PUT } from "../../harness/parts/one-node.ts";
 
 const ME = joinActor("0102030405060708", 1);
 const OTHER = joinActor("ffeeddccbbaa9988", 1);

@@ -13,8 +13,8 @@ import { afterEach, expect, test } from "bun:test";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
-import { codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
-import { hooksAndWaitsOf } from "../../support/open-store.ts";
+import { codeOf, errorOf, valuesOf } from "../../harness/parts/one-node.ts";
+import { hooksAndWaitsOf } from "../../harness/parts/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -12,7 +12,7 @@ import { afterEach, expect, test } from "bun:test";
 import type { PeerRequest } from "../../../src/cluster/peers/peer-messages.ts";
 import { IDEMPOTENCY_KEY_MARK } from "../../../src/causality/retention.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
-import { codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
+import { codeOf, errorOf, valuesOf } from "../../harness/parts/one-node.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -12,7 +12,7 @@ import { incarnationOf } from "../../../src/causality/actor.ts";
 import { FallbackActor } from "../../../src/cluster/replicated/fallback-actor.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { hooksAndWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../harness/parts/open-store.ts";
 
 const ID = new Uint8Array(8).fill(1);
 const LEASE = 1024;

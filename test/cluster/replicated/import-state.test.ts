@@ -4,7 +4,7 @@ import { utf8 } from "../../../src/base/bytes.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import type { ExportedKey } from "../../../src/quorum/operation.ts";
 import { DRIFT_MAX_MS, type ManyNode, ManyNodes } from "../../support/many-nodes.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const AHEAD_MS = DRIFT_MAX_MS - 100;
 const clusters: ManyNodes[] = [];

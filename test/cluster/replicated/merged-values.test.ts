@@ -14,7 +14,7 @@ import {
   type ManyNodesOptions,
   type Sent,
 } from "../../support/many-nodes.ts";
-import { codeOf, errorOf, valuesOf } from "../../support/one-node.ts";
+import { codeOf, errorOf, valuesOf } from "../../harness/parts/one-node.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

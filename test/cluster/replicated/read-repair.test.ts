@@ -11,7 +11,7 @@ import { CorruptionError } from "../../../src/base/errors.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../support/many-nodes.ts";
-import { hooksAndWaitsOf } from "../../support/open-store.ts";
+import { hooksAndWaitsOf } from "../../harness/parts/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

@@ -19,8 +19,8 @@ import {
   ManyNodes,
   type ManyNodesOptions,
 } from "../../support/many-nodes.ts";
-import { codeOf, errorOf } from "../../support/one-node.ts";
-import { hooksAndWaitsOf } from "../../support/open-store.ts";
+import { codeOf, errorOf } from "../../harness/parts/one-node.ts";
+import { hooksAndWaitsOf } from "../../harness/parts/open-store.ts";
 
 let cluster: ManyNodes;
 afterEach(() => cluster.close());

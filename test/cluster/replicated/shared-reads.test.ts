@@ -8,8 +8,8 @@ import {
 } from "../../../src/cluster/replicated/shared-reads.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { bucketPrefix, addressOf } from "../../../src/ring/partition.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { ONE } from "../../support/one-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { ONE } from "../../harness/parts/one-node.ts";
 
 const HOT = addressOf({ prefix: bucketPrefix("demo") }, utf8("hot"), 4);
 const OPTIONS: ReadOptions = { consistency: ONE, deadlineMonoMs: 2000, timeoutMs: 2000 };

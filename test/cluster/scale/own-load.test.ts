@@ -3,8 +3,8 @@ import { Metrics } from "../../../src/base/metrics.ts";
 import { LOAD_ANSWER, LOAD_QUESTION } from "../../../src/cluster/scale/load-message.ts";
 import { OwnLoad } from "../../../src/cluster/scale/own-load.ts";
 import type { LoadMeter } from "../../../src/ports/load-meter.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 
 const MIB = 2 ** 20;
 const disk = { space: () => ({ freeBytes: 30 * MIB, totalBytes: 1000 * MIB }) };

@@ -6,10 +6,10 @@ import { systemKey } from "../../../src/cluster/keyspace/replica-store.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { WriteBatch, type Store } from "../../../src/storage/store.ts";
-import { makeLocalNode } from "../../support/local-node.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { openStore } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { makeLocalNode } from "../../harness/parts/local-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { openStore } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 /** A timestamp at or above every dot of the first `seconds` of the test. */
 const hlcAt = (seconds: number): number =>

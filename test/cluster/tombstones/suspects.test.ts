@@ -23,7 +23,7 @@ import {
   startCollecting,
 } from "../../support/collecting-cluster.ts";
 import { HOUR_MS, type ManyNode, type ManyNodes } from "../../support/many-nodes.ts";
-import { codeOf } from "../../support/one-node.ts";
+import { codeOf } from "../../harness/parts/one-node.ts";
 
 const suspectsOf = (node: ManyNode): Suspects => tombstonesOf(node).suspects;
 

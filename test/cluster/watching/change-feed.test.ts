@@ -4,7 +4,7 @@ import { HutchError } from "../../../src/base/errors.ts";
 import type { Changes, ChangesQuestion } from "../../../src/cluster/watching/changes-message.ts";
 import { ChangeFeed } from "../../../src/cluster/watching/change-feed.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { OneNode, codeOf } from "../../support/one-node.ts";
+import { OneNode, codeOf } from "../../harness/parts/one-node.ts";
 
 /** Beside that of the node's own coordinator. */
 const feedOf = (node: OneNode): ChangeFeed => new ChangeFeed(node.local);

@@ -5,7 +5,7 @@ import { Watch } from "../../../src/cluster/watching/watch.ts";
 import { WatchedNodes } from "../../../src/cluster/watching/watched-nodes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { listen } from "../../support/listen.ts";
-import { OneNode } from "../../support/one-node.ts";
+import { OneNode } from "../../harness/parts/one-node.ts";
 
 const KEYS = 20;
 const LINES = { headers: { Accept: "application/x-ndjson" } };

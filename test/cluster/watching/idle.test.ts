@@ -5,8 +5,8 @@ import { EMPTY_BYTES, utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { ChangeFeed } from "../../../src/cluster/watching/change-feed.ts";
 import { Watch } from "../../../src/cluster/watching/watch.ts";
 import { WatchedNodes } from "../../../src/cluster/watching/watched-nodes.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { codeOf, OneNode } from "../../support/one-node.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { codeOf, OneNode } from "../../harness/parts/one-node.ts";
 
 const FROM_NOW = { prefix: EMPTY_BYTES, since: "", withValues: false };
 const ALL = { ...FROM_NOW, since: "0" };

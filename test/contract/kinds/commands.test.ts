@@ -5,7 +5,7 @@ import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { BucketCommands, type CommandWorld } from "../../../src/redis/bucket-commands.ts";
 import { manyKeysCommand } from "../../../src/redis/many-keys.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 import { BUCKETS } from "./buckets.ts";
 
 function clusterWith(seed: string, buckets: Record<string, object>) {

@@ -6,7 +6,7 @@ import manifest from "../../../package.json";
 import { ROUTES } from "../../../src/http/routes.ts";
 import { BUCKET_KINDS, kindOf } from "../../../src/quorum/bucket-kind.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
-import { ROOT, pageText } from "../../support/pages.ts";
+import { ROOT, pageText } from "../../harness/pages.ts";
 import { BUCKETS, BUCKET_NAMES, TUNING } from "./buckets.ts";
 import { CELLS, outcomeAt } from "./cells.ts";
 import { DIFFERENCES, differenceAt } from "./differences.ts";

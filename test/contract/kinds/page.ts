@@ -1,7 +1,7 @@
 /** The tables of docs/kinds-of-bucket.md, made of those of the matrix. `bun run docs` writes them. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT, pageText } from "../../support/pages.ts";
+import { ROOT, pageText } from "../../harness/pages.ts";
 import { BUCKET_NAMES } from "./buckets.ts";
 import { CELLS } from "./cells.ts";
 import { DIFFERENCES, type Difference } from "./differences.ts";

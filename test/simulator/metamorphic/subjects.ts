@@ -10,13 +10,13 @@ import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
 import { crc32Js } from "../../../src/kernels/kernels-js.ts";
 import { useNativeCrc32 } from "../../../src/kernels/kernels.ts";
-import type { NodePorts } from "../../../src/node-ports.ts";
+import type { NodePorts } from "../../../src/node/node-ports.ts";
 import type { Span } from "../../../src/ports/tracer.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import type { SimWorld } from "../../../src/simulated-world/world.ts";
 import type { Compression } from "../../../src/storage/table/compression.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { NodeOnSim } from "../../support/sim-node.ts";
 import type { Answer } from "./client.ts";
 

@@ -16,10 +16,15 @@ import { BlobUses } from "../../../src/storage/blobs/blob-uses.ts";
 import { fileName, parseFileName } from "../../../src/storage/file-names.ts";
 import { BLOB_FORMAT, BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { type OpenStore, openStore, repair, SMALL_OPTIONS } from "../../support/open-store.ts";
+import {
+  type OpenStore,
+  openStore,
+  repair,
+  SMALL_OPTIONS,
+} from "../../harness/parts/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { copyOfSnapshot } from "../../support/snapshot-copy.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const OPTIONS = {
   ...SMALL_OPTIONS,

@@ -10,9 +10,9 @@ import { BlobWriter } from "../../../src/storage/blobs/blob.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
 import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../support/fakes/inline-workers.ts";
-import { openStore, SMALL_OPTIONS } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
+import { openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const CHUNK = new Uint8Array(1000).fill(7);
 const OPTIONS = {
@@ -29,7 +29,10 @@ async function openPaused() {
   const clock = new StillClock();
   const prng = new Prng("early");
   const random = { u32: () => prng.u32(), bytes: (length: number) => prng.bytes(length) };
-  const inline = new InlineWorkers(createStorageJobs(zstdCompression, keepEverything), disk, clock);
+  const inline = new InlineWorkers(createStorageJobs(zstdCompression, keepEverything), {
+    disk,
+    clock,
+  });
   const { promise, resolve: resume } = Promise.withResolvers<void>();
   const workers: Workers = {
     prepare: () => inline.prepare(),

@@ -6,7 +6,7 @@ import { filesOf } from "../../../src/storage/file-names.ts";
 import { loadManifest } from "../../../src/storage/levels/manifest.ts";
 import { type Store, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
-import { openStore, repair } from "../../support/open-store.ts";
+import { openStore, repair } from "../../harness/parts/open-store.ts";
 import { copyOfSnapshot } from "../../support/snapshot-copy.ts";
 import {
   keyOf,

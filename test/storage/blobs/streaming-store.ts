@@ -7,9 +7,9 @@ import type { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
 import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../support/fakes/inline-workers.ts";
-import { openStore, SMALL_OPTIONS } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
+import { openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 export const VALUE_BYTES = 4000;
 /** The first value takes a sixteenth of the memtable, and so starts the stream. */
@@ -44,7 +44,7 @@ export async function streamingStore(
 ) {
   const world = worldOn(disk);
   const jobs = createStorageJobs(zstdCompression, keepEverything);
-  const inline = new InlineWorkers(jobs, disk, world.clock);
+  const inline = new InlineWorkers(jobs, { disk, clock: world.clock });
   const workers: Workers = {
     prepare: () => inline.prepare(),
     run: (kind, job) => (isFlushing ? inline.run(kind, job) : new Promise(() => undefined)),

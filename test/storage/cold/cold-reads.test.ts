@@ -10,8 +10,8 @@ import {
 } from "../../../src/storage/cold/cold-reads.ts";
 import { HIDDEN_ENTRIES_MAX } from "../../../src/storage/iterators/scan-iterator.ts";
 import { type EntryIterator, type Store, WriteBatch } from "../../../src/storage/store.ts";
-import { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { SMALL_OPTIONS, openStore } from "../../support/open-store.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 
 const OPTIONS = {
   ...SMALL_OPTIONS,

@@ -7,8 +7,8 @@ import { fileName } from "../../../src/storage/file-names.ts";
 import { loadManifest } from "../../../src/storage/levels/manifest.ts";
 import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
-import { type OpenStore, openStore, SMALL_OPTIONS } from "../../support/open-store.ts";
-import { TickingClock } from "../../support/fakes/ticking-clock.ts";
+import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
+import { TickingClock } from "../../harness/fakes/ticking-clock.ts";
 
 const OPTIONS: StoreOptions = {
   ...SMALL_OPTIONS,

@@ -9,8 +9,8 @@ import { LevelSizes } from "../../../src/storage/compaction/level-sizes.ts";
 import { pickTidying } from "../../../src/storage/compaction/pick-idle.ts";
 import { newHurry, RateLimiter, setHurry } from "../../../src/storage/compaction/rate-limiter.ts";
 import { levelBytes } from "../../../src/storage/levels/levels.ts";
-import { DEFAULT_STORE_OPTIONS as OPTIONS } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { DEFAULT_STORE_OPTIONS as OPTIONS } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const MIB = 2 ** 20;
 

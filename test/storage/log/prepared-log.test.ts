@@ -13,9 +13,9 @@ import {
   SegmentTail,
 } from "../../../src/storage/log/segment-tail.ts";
 import { type Store, type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../support/fakes/inline-workers.ts";
-import { openStore, repair, SMALL_OPTIONS, type World } from "../../support/open-store.ts";
-import { StillClock } from "../../support/fakes/still-clock.ts";
+import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
+import { openStore, repair, SMALL_OPTIONS, type World } from "../../harness/parts/open-store.ts";
+import { StillClock } from "../../harness/fakes/still-clock.ts";
 
 const ROOMY: StoreOptions = { ...SMALL_OPTIONS, memtableBytes: 2 << 20, walSegmentBytes: 2 << 20 };
 const COUNT = 20;
@@ -103,7 +103,7 @@ test("an acknowledged record that turns into zeros is damage", async () => {
 test("a segment before acknowledged writes has been trimmed, so zeros at its end are damage", async () => {
   const disk = new SimDisk({ seed: "two" });
   // No flush ends, so both segments stay.
-  const workers = new InlineWorkers({}, disk, new StillClock());
+  const workers = new InlineWorkers({}, { disk, clock: new StillClock() });
   spyOn(workers, "run").mockImplementation(() => new Promise<never>(() => undefined));
   const { store } = await openStore(
     { ...worldOn(disk), workers },

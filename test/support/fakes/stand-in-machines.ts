@@ -8,7 +8,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hutchInShell } from "../program.ts";
+import { hutchInShell } from "../../harness/program.ts";
 
 const BELOW_ROOT = String.raw`sed -E "s#(^|[ =])/(etc/hutch|var/lib|var/backups|usr/local/bin)#\1$DESTDIR/\2#g"`;
 

@@ -6,7 +6,7 @@ import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts"
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { orCorrupt } from "../../storage/table/support.ts";
 import { damageOf } from "../disk-damage.ts";
-import { openStore } from "../open-store.ts";
+import { openStore } from "../../harness/parts/open-store.ts";
 
 const LIMIT_MS = 60_000;
 

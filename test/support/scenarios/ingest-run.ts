@@ -16,7 +16,7 @@ import {
   type StoreOptions,
   WriteBatch,
 } from "../../../src/storage/store.ts";
-import { type OpenStore, openStore, SMALL_OPTIONS } from "../open-store.ts";
+import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
 import { copyOfSnapshot } from "../snapshot-copy.ts";
 
 const LIVES = 5;

@@ -5,7 +5,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type DrawOptions, drawOutagePlan, drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import type { Fault, Plan } from "../../../src/simulator/plan.ts";
-import { StrongClients } from "../strong-clients.ts";
+import { StrongClients } from "../../harness/drills/strong-clients.ts";
 
 const CLIENTS_END_MS_MAX = 30_000;
 const SETTLED_MS_MAX = 120_000;

@@ -6,7 +6,7 @@ import {
   PLAIN_BYTES_MAX,
 } from "../../../../src/cluster/peers/sealed/sealed-datagrams.ts";
 import { DATAGRAM_BYTES_MAX } from "../../../../src/ports/transport.ts";
-import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { keyOf, SealedEnd, sealParts } from "../../../support/sealed-pair.ts";
 import { metricsText } from "../../../../src/base/exposition.ts";
 

@@ -9,7 +9,7 @@ import { SealedTransport } from "../../../../src/cluster/peers/sealed/sealed-tra
 import type { Link, LinkEvents, RefusedLink, Transport } from "../../../../src/ports/transport.ts";
 import { quietLogger } from "../../../ports/bun-peers.ts";
 import { answer, helloOf, read } from "../../../support/peer-pair.ts";
-import { ManualClock } from "../../../support/fakes/manual-clock.ts";
+import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { MemoryNetwork } from "../../../support/fakes/memory-transport.ts";
 import { keyOf, sealParts } from "../../../support/sealed-pair.ts";
 

@@ -1,0 +1,3901 @@
+// src/base/errors.ts
+var REST_CODES = [
+  "bad-key",
+  "bad-key-encoding",
+  "bad-bucket",
+  "bad-consistency",
+  "bad-ttl",
+  "bad-timeout",
+  "bad-context",
+  "context-mismatch",
+  "bad-json",
+  "unknown-field",
+  "bad-cursor",
+  "bad-session",
+  "bad-property",
+  "bad-request",
+  "unauthenticated",
+  "forbidden",
+  "key-not-found",
+  "no-such-route",
+  "no-such-job",
+  "no-such-snapshot",
+  "method-not-allowed",
+  "not-acceptable",
+  "body-timeout",
+  "too-many-siblings",
+  "wrong-type",
+  "too-old",
+  "layout-conflict",
+  "would-underreplicate",
+  "duplicate-node-id",
+  "node-alive",
+  "bucket-not-empty",
+  "too-many-buckets",
+  "link-conflict",
+  "read-only",
+  "snapshot-conflict",
+  "precondition-failed",
+  "value-too-large",
+  "key-too-long",
+  "unsupported-encoding",
+  "unsupported-media-type",
+  "range-not-satisfiable",
+  "wrong-cluster",
+  "idempotency-mismatch",
+  "rate-limited",
+  "metadata-too-large",
+  "internal",
+  "data-corrupt",
+  "not-implemented",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "write-indeterminate",
+  "read-timeout",
+  "disk-full",
+  "cache-full",
+  "quota-exceeded"
+];
+var RETRIES = {
+  "body-timeout": "safe",
+  "rate-limited": "safe",
+  unavailable: "safe",
+  "absence-unproven": "safe",
+  "session-unsatisfied": "safe",
+  overloaded: "safe",
+  "shutting-down": "safe",
+  "clock-skew": "safe",
+  "write-indeterminate": "safe-with-idempotency-key",
+  "read-timeout": "safe",
+  "disk-full": "safe",
+  "cache-full": "safe"
+};
+var PROCESS_CODES = [
+  "usage",
+  "bad-config",
+  "node-unreachable",
+  "port-in-use",
+  "data-dir-in-use",
+  "data-dir-unusable",
+  "permission-denied",
+  "data-refused",
+  "io-error",
+  "disk-stuck"
+];
+function retryOf(code) {
+  return RETRIES[code] ?? "no";
+}
+
+class HutchError extends Error {
+  name = "HutchError";
+  code;
+  retry;
+  data;
+  constructor(code, message, options = {}) {
+    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    this.code = code;
+    this.retry = options.retry ?? retryOf(code);
+    this.data = options.data ?? {};
+  }
+}
+function attempt(kind, work) {
+  try {
+    return work();
+  } catch (thrown) {
+    if (thrown instanceof kind)
+      return;
+    throw thrown;
+  }
+}
+function messageOf(thrown) {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}
+// src/base/bytes.ts
+var utf8Encoder = new TextEncoder;
+var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+var EMPTY_BYTES = new Uint8Array(0);
+function utf8(text) {
+  return utf8Encoder.encode(text);
+}
+function utf8Text(bytes) {
+  try {
+    return utf8DecoderStrict.decode(bytes);
+  } catch {
+    return;
+  }
+}
+
+// src/client/errors.ts
+class RequestError extends HutchError {
+  name = "RequestError";
+  status;
+  requestId;
+  retryAfterMs;
+  context;
+  etag;
+  constructor(code, detail, options = {}) {
+    const { status = 0, retry = "no", data = {}, cause } = options;
+    super(code, detail, { retry, data: { status, ...data }, cause });
+    this.status = status;
+    this.requestId = options.requestId ?? "";
+    this.retryAfterMs = options.retryAfterMs ?? 0;
+    this.context = options.context ?? "";
+    this.etag = options.etag ?? "";
+  }
+  get detail() {
+    return this.message;
+  }
+}
+function isRefused(thrown) {
+  return thrown instanceof RequestError && thrown.code === "precondition-failed";
+}
+
+class SiblingsError extends HutchError {
+  name = "SiblingsError";
+  key;
+  siblings;
+  context;
+  constructor(key, siblings, context) {
+    super("siblings", `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` + `"resolve", write one with their context, or give the bucket conflicts: "lww"`);
+    this.key = key;
+    this.siblings = siblings;
+    this.context = context;
+  }
+}
+
+class ValueError extends HutchError {
+  name = "ValueError";
+  issues;
+  constructor(message, issues = [], cause) {
+    super("bad-value", message, { cause });
+    this.issues = issues;
+  }
+}
+
+// src/client/arguments.ts
+var INHERITED_OPTIONS = [
+  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
+  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"]
+];
+function takeOptions(options) {
+  const taken = { ...options };
+  if (Object.getPrototypeOf(options) !== Object.prototype) {
+    for (const name of INHERITED_OPTIONS)
+      if (name in options)
+        taken[name] = Reflect.get(options, name);
+  }
+  const { metadata, range } = taken;
+  if (metadata)
+    taken["metadata"] = { ...metadata };
+  if (Array.isArray(range))
+    taken["range"] = [...range];
+  return taken;
+}
+function takeBytes(value) {
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  return isBuffer ? new Uint8Array(value).slice() : undefined;
+}
+async function takeBody(body) {
+  if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
+    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  try {
+    return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
+  } catch (cause) {
+    throw new ValueError("Cannot read the bytes of the value", [], cause);
+  }
+}
+
+// src/base/bucket-name.ts
+var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+function bucketNameMistake(name) {
+  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit";
+}
+
+// src/client/base64.ts
+function toBase64url(bytes) {
+  let text = "";
+  for (const byte of bytes)
+    text += String.fromCharCode(byte);
+  return btoa(text).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+function fromBase64url(text) {
+  const decoded = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
+  return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
+}
+
+// src/client/node-url.ts
+function nodeUrl(text) {
+  const trimmed = text.trim();
+  if (/^\d+$/.test(trimmed))
+    return;
+  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
+  if (socket !== undefined)
+    return socketUrl(socket);
+  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
+  if (!URL.canParse(whole))
+    return;
+  const { protocol, host, username, password, pathname } = new URL(whole);
+  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
+    return;
+  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+}
+function socketOf(url) {
+  const [, path, target] = /^unix:([^/]*)(.*)$/s.exec(url) ?? [];
+  return path ? { path: decodeURIComponent(path), target: target || "/" } : undefined;
+}
+function shownUrl(url) {
+  return url.replace(/^unix:[^/]*/, decodeURIComponent);
+}
+function socketUrl(path) {
+  if (path === "")
+    return;
+  try {
+    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
+  } catch {
+    return;
+  }
+}
+
+// src/client/wire.ts
+var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
+var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
+var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
+var PLAIN_KEY = /^[\w-]+$/;
+var CODE_OF_STATUS = {
+  401: ["unauthenticated", "no"],
+  403: ["forbidden", "no"],
+  404: ["key-not-found", "no"],
+  408: ["body-timeout", "safe"],
+  412: ["precondition-failed", "no"],
+  413: ["value-too-large", "no"],
+  429: ["rate-limited", "safe"],
+  502: ["unavailable", "safe-with-idempotency-key"],
+  503: ["unavailable", "safe-with-idempotency-key"],
+  504: ["write-indeterminate", "safe-with-idempotency-key"]
+};
+function wellFormed(text) {
+  if (text.isWellFormed())
+    return text;
+  throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
+}
+function bucketPath(route, bucket) {
+  const mistake = bucketNameMistake(bucket);
+  if (mistake === "")
+    return `/v1/${route}/${bucket}`;
+  throw new RequestError("bad-bucket", mistake);
+}
+function keyPath(bucket, key) {
+  if (typeof key !== "string")
+    return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
+  if (PLAIN_KEY.test(key))
+    return `${bucketPath("kv", bucket)}/${key}`;
+  const segments = wellFormed(key).split("/");
+  if (segments.some((segment) => segment === "." || segment === ".."))
+    return keyPath(bucket, utf8(key));
+  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
+}
+function writeHeaders(options) {
+  const { ttl, metadata } = options;
+  const headers = {
+    "X-Consistency": options.consistency,
+    "X-Causal-Context": options.context,
+    "If-Match": options.ifMatch,
+    "If-None-Match": options.ifNoneMatch,
+    "X-TTL": ttl === undefined ? undefined : String(ttl),
+    "X-Expires-At": options.expiresAt,
+    "Content-Type": options.contentType,
+    "Content-Encoding": options.contentEncoding,
+    "Idempotency-Key": options.idempotencyKey
+  };
+  for (const [name, value] of Object.entries(metadata ?? {})) {
+    if (/[^\w!#$%&'*+.^`|~-]/.test(name))
+      throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
+    if (CONTROL.test(value))
+      throw unsendable(`metadata "${name}"`, "no line break or other control character");
+    headers[`X-Meta-${name}`] = headerOfText(value);
+  }
+  return headers;
+}
+function unsendable(what, wanted) {
+  return new RequestError("bad-request", `Cannot send the ${what}: want ${wanted}`);
+}
+function addressOf(url, { path, query }) {
+  if (query === undefined)
+    return url + path;
+  const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
+  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
+}
+function escaped(value) {
+  if (!(value instanceof Uint8Array))
+    return encodeURIComponent(wellFormed(String(value)));
+  return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
+}
+function requestInit({ method, headers, body }, more) {
+  const given = {};
+  addHeaders(given, more);
+  addHeaders(given, headers);
+  const request = { method, headers: given, redirect: "manual" };
+  if (body !== undefined && !isOutgoing(body))
+    request.body = body;
+  return request;
+}
+function isOutgoing(body) {
+  return typeof body === "object" && "send" in body;
+}
+function addHeaders(target, headers) {
+  for (const name in headers) {
+    const value = headers[name];
+    if (value !== undefined && value !== "")
+      target[name] = checkedHeader(name, value);
+  }
+}
+function checkedHeader(name, value) {
+  if (!/[^ -~]/.test(value) || name.startsWith("X-Meta-"))
+    return value;
+  const trimmed = value.trim();
+  if (!(name === "Content-Type" ? /[^\t -\xff]/ : /[^\t -~]/).test(trimmed))
+    return trimmed;
+  throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
+}
+var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
+function checkedAnswer(response, url) {
+  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
+    return response;
+  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+}
+async function problemOf(response) {
+  const text = await response.text();
+  const problem = attempt(Error, () => JSON.parse(text)) ?? {};
+  const { status, headers } = response;
+  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
+  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
+  const isNode = headers.get("X-Node") !== null;
+  const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
+  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
+  const isOfProxy = !isNode && status >= 502;
+  const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
+  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
+  const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
+  return new RequestError(code, detail, {
+    status,
+    retry,
+    requestId: headers.get("X-Request-Id") ?? "",
+    retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    data: problem
+  });
+}
+function isBodiless(text, isNode, status) {
+  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
+}
+function headerOfText(text) {
+  if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
+    return text;
+  return Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
+}
+function textOfHeader(value) {
+  if (!/[^\x00-\x7f]/.test(value))
+    return value;
+  const text = /[^\x00-\xff]/.test(value) ? undefined : utf8Text(Uint8Array.from(value, (character) => character.charCodeAt(0)));
+  if (text !== undefined)
+    return text;
+  if (hasTextHeaders())
+    return value;
+  throw new ValueError(`Cannot read the metadata "${value}": it is not UTF-8`);
+}
+function hasTextHeaders() {
+  try {
+    return new Headers({ "X-Meta": "Ā" }).has("X-Meta");
+  } catch {
+    return false;
+  }
+}
+
+// src/client/codecs.ts
+async function encodedBy(codec, value) {
+  const result = codec.encode(value);
+  const isPending = typeof result?.then === "function";
+  const encoded = isPending ? await result : result;
+  return typeof encoded === "string" ? wellFormed(encoded) : takeBody(encoded);
+}
+function naming(codec, bucket, key) {
+  const fail = (thrown) => {
+    if (thrown instanceof ValueError)
+      thrown.message += ` (key "${key}" of bucket "${bucket}")`;
+    throw thrown;
+  };
+  const decode = (stored) => {
+    try {
+      const value = codec.decode(stored);
+      return value instanceof Promise ? value.catch(fail) : value;
+    } catch (thrown) {
+      return fail(thrown);
+    }
+  };
+  return { contentType: codec.contentType, encode: (value) => codec.encode(value), decode };
+}
+function bytes(contentType = "application/octet-stream") {
+  return { contentType, encode: (value) => value, decode: (value) => value };
+}
+function text(contentType = "text/plain; charset=utf-8") {
+  return {
+    contentType,
+    encode: (value) => value,
+    decode: (value) => textIn(value, "text")
+  };
+}
+function textIn(value, what) {
+  const decoded = utf8Text(value);
+  if (decoded !== undefined)
+    return decoded;
+  throw new ValueError(`Cannot read the value as ${what}: it is not UTF-8`);
+}
+function json(schema) {
+  const contentType = "application/json";
+  if (schema === undefined)
+    return { contentType, encode: encodeJson, decode: decodeJson };
+  return {
+    contentType,
+    async encode(value) {
+      const checking = checked(schema, value, "write");
+      try {
+        return encodeJson(value);
+      } finally {
+        await checking;
+      }
+    },
+    decode: (value) => checked(schema, decodeJson(value), "read")
+  };
+}
+function encodeJson(value) {
+  let encoded;
+  try {
+    encoded = JSON.stringify(value);
+  } catch (cause) {
+    throw new ValueError("Cannot write the value as JSON", [], cause);
+  }
+  if (encoded !== undefined)
+    return encoded;
+  throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+}
+function decodeJson(value) {
+  const encoded = textIn(value, "JSON").replace(/^\ufeff/, "");
+  try {
+    return JSON.parse(encoded);
+  } catch (cause) {
+    throw new ValueError(`Cannot read the value as JSON: it begins with "${encoded.slice(0, 32)}"; pass the codec it was written with`, [], cause);
+  }
+}
+async function checked(schema, value, what) {
+  const result = await schema["~standard"].validate(value);
+  if (result.issues === undefined)
+    return result.value;
+  const issues = result.issues.map(issueOf);
+  const first = issues[0];
+  const at = first === undefined || first.path === "" ? "" : `${first.path}: `;
+  throw new ValueError(`Cannot ${what} the value: it is not what the schema wants: ${at}${first?.message ?? "no reason given"}`, issues);
+}
+function issueOf({ message, path = [] }) {
+  const parts = path.map((part) => String(typeof part === "object" ? part.key : part));
+  return { message, path: parts.join(".") };
+}
+
+// src/client/content-encoding.ts
+var FORMATS = {
+  gzip: "gzip",
+  "x-gzip": "gzip",
+  deflate: "deflate",
+  br: "brotli",
+  zstd: "zstd"
+};
+var DECODED_BYTES_MAX = 256 * 1024 * 1024;
+function canEncode(contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  return format === undefined || streamOf(CompressionStream, format) !== undefined;
+}
+async function encodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(CompressionStream, format);
+  if (stream !== undefined)
+    return collected(streamed(value).pipeThrough(stream));
+  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`);
+}
+async function decodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(DecompressionStream, format);
+  if (stream === undefined)
+    throw new ValueError(`Cannot read the value among others: it is stored as "${contentEncoding}", which this ` + "runtime undoes only where the value comes alone");
+  try {
+    return await collected(streamed(value).pipeThrough(stream).pipeThrough(bounded()));
+  } catch (cause) {
+    if (cause instanceof ValueError)
+      throw cause;
+    throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", and its bytes are not that`, [], cause);
+  }
+}
+function formatOf(contentEncoding) {
+  const name = contentEncoding.toLowerCase();
+  return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
+}
+function streamOf(Stream, format) {
+  try {
+    return new Stream(format);
+  } catch {
+    return;
+  }
+}
+function bounded() {
+  let length = 0;
+  return new TransformStream({
+    transform(part, controller) {
+      length += part.length;
+      if (length > DECODED_BYTES_MAX)
+        throw new ValueError(`Cannot read the value: it has more than ${DECODED_BYTES_MAX} bytes without its content encoding`);
+      controller.enqueue(part);
+    }
+  });
+}
+function streamed(value) {
+  return new Blob([value]).stream();
+}
+async function collected(stream) {
+  return new Uint8Array(await new Response(stream).arrayBuffer());
+}
+
+// src/client/readings.ts
+var META_PREFIX = "x-meta-";
+var NO_METADATA = {};
+async function readRawEntry(response) {
+  const { headers } = response;
+  if (response.status === 200)
+    return { kind: "value", bytes: new Uint8Array(await response.arrayBuffer()), headers };
+  if (response.status === 300) {
+    const text = await response.text();
+    const json = attempt(SyntaxError, () => JSON.parse(text));
+    return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
+  }
+  if (response.status === 204)
+    return { kind: "absent", context: headers.get("X-Causal-Context") ?? "", headers };
+  const problem = await problemOf(response);
+  if (problem.code !== "key-not-found")
+    throw problem;
+  return { kind: "absent", context: problem.context, headers };
+}
+function copyOf(raw) {
+  if (raw.kind === "value")
+    return { kind: "value", bytes: raw.bytes.slice(), headers: raw.headers };
+  return raw.kind === "absent" ? raw : { ...raw, siblings: structuredClone(raw.siblings) };
+}
+async function entryOf(raw, key, codec) {
+  if (raw.kind === "absent")
+    return absentEntry(key, raw.context);
+  const facts = factsOf(raw.headers);
+  if (raw.kind === "value")
+    return { kind: "value", key, value: await codec.decode(raw.bytes), ...facts };
+  const siblings = await siblingsOf(raw.siblings, codec);
+  return { kind: "siblings", key, siblings, context: facts.context, etag: facts.etag };
+}
+function factsOf(headers) {
+  return {
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    expiresAt: headers.get("X-Expires-At") ?? undefined,
+    metadata: metadataOf(headers),
+    contentType: headers.get("Content-Type") ?? "",
+    contentEncoding: headers.get("Content-Encoding") ?? undefined
+  };
+}
+function absentEntry(key, context) {
+  return { kind: "absent", key, value: undefined, context };
+}
+function metadataOf(headers) {
+  let metadata;
+  headers.forEach((value, name) => {
+    if (!name.startsWith(META_PREFIX))
+      return;
+    metadata ??= Object.create(null);
+    metadata[name.slice(META_PREFIX.length)] = textOfHeader(value);
+  });
+  return metadata ?? NO_METADATA;
+}
+async function siblingsOf(siblings, codec, status = 300) {
+  return Promise.all(siblings.map(async (sibling) => ({
+    value: sibling.deleted === true || sibling.large === true ? undefined : await valueIn(sibling, codec, status),
+    sizeBytes: sibling.large === true ? sibling.size : undefined,
+    isDeleted: sibling.deleted === true,
+    dot: sibling.dot ?? "",
+    hlc: sibling.hlc ?? "",
+    contentType: sibling.contentType ?? "",
+    metadata: sibling.meta ?? NO_METADATA,
+    expiresAt: sibling.expiresAt ?? undefined,
+    contentEncoding: sibling.contentEncoding
+  })));
+}
+async function entryIn(json, key, codec) {
+  const { context = "", etag = "", siblings = 1 } = json;
+  try {
+    if (typeof siblings !== "number") {
+      if (!isList(siblings))
+        throw unreadable("siblings are no list");
+      const all = await siblingsOf(siblings, codec, 200);
+      return { kind: "siblings", key, context, etag, siblings: all };
+    }
+    return {
+      kind: "value",
+      key,
+      value: await valueIn(json, codec, 200),
+      context,
+      etag,
+      expiresAt: json.expiresAt ?? undefined,
+      metadata: json.meta ?? NO_METADATA,
+      contentType: json.contentType ?? "",
+      contentEncoding: json.contentEncoding
+    };
+  } catch (thrown) {
+    if (thrown instanceof RequestError)
+      throw thrown;
+    return new UnreadableEntry(key, json, thrown);
+  }
+}
+
+class UnreadableEntry {
+  kind = "failed";
+  key;
+  context;
+  etag;
+  metadata;
+  expiresAt;
+  error;
+  constructor(key, json, thrown) {
+    this.key = key;
+    this.context = json.context ?? "";
+    this.etag = json.etag ?? "";
+    this.metadata = json.meta ?? NO_METADATA;
+    this.expiresAt = json.expiresAt ?? undefined;
+    this.error = thrown instanceof HutchError ? thrown : new ValueError(`Cannot read the value: ${messageOf(thrown)}`, [], thrown);
+  }
+  get value() {
+    throw this.error;
+  }
+  get siblings() {
+    throw this.error;
+  }
+}
+async function valueIn(json, codec, status) {
+  if (json.large === true)
+    throw new ValueError(`Cannot read the value among others: it has ${json.size} bytes; use download()`);
+  return codec.decode(await decodeContent(bytesOf(json, status), json.contentEncoding));
+}
+function bytesOf({ value = "", valueB64 }, status) {
+  if (valueB64 !== undefined)
+    return bytesOfBase64url(valueB64, status);
+  if (typeof value === "string")
+    return utf8(value);
+  throw unreadable("a value is no text", status);
+}
+function bytesOfBase64url(text, status = 200) {
+  try {
+    return fromBase64url(text);
+  } catch (cause) {
+    throw unreadable("something is not base64url", status, cause);
+  }
+}
+function listIn(json, name, status = 200) {
+  const list = json?.[name];
+  if (isList(list))
+    return list;
+  throw unreadable(`it has no list of ${name}`, status);
+}
+function isList(json) {
+  return Array.isArray(json) && json.every((item) => typeof item === "object" && item !== null);
+}
+function unreadable(why, status = 200, cause) {
+  return new RequestError("internal", `Cannot read the node's response: ${why}`, { status, cause });
+}
+async function readWritten(response, key) {
+  if (!response.ok)
+    throw await problemOf(response);
+  const { headers } = response;
+  return {
+    key,
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    acks: headers.get("X-Acks") ?? "",
+    siblingCount: Number(headers.get("X-Siblings") ?? 1),
+    fencingToken: Number(headers.get("X-Fencing-Token") ?? 0)
+  };
+}
+async function readJson(response) {
+  if (!response.ok)
+    throw await problemOf(response);
+  return response.json();
+}
+async function readStream(response) {
+  if (response.ok && response.body !== null)
+    return response.body;
+  throw await problemOf(response);
+}
+var KEY_STATUSES = [200, 206, 300, 404, 416];
+async function readBegun(response) {
+  if (KEY_STATUSES.includes(response.status))
+    return response;
+  throw await problemOf(response);
+}
+async function readHead(response) {
+  if (response.ok || response.status === 300)
+    return true;
+  const problem = await problemOf(response);
+  if (problem.code === "key-not-found")
+    return false;
+  throw problem;
+}
+function problemIn(problem, status) {
+  const { code, detail, retry, requestId } = problem;
+  const isText = typeof code === "string" && typeof detail === "string";
+  return new RequestError(isText ? code : "internal", String(detail), {
+    status,
+    retry: retry === "safe" || retry === "safe-with-idempotency-key" ? retry : "no",
+    requestId: String(requestId ?? ""),
+    context: String(problem["context"] ?? ""),
+    data: problem
+  });
+}
+
+// src/client/batch.ts
+async function batchBody(bucket, operations, codec) {
+  const ops = operations.map(async (operation) => {
+    wellFormed(operation.key);
+    if (operation.op !== "put")
+      return JSON.stringify({ bucket, ...operation });
+    const { value, ...others } = operation;
+    const encoded = await encodedBy(codec, value);
+    return JSON.stringify(typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) });
+  });
+  return `{"ops":[${(await Promise.all(ops)).join()}]}`;
+}
+function batchResults(answer, operations, codecOf) {
+  const results = listIn(answer, "results");
+  if (results.length !== operations.length)
+    throw unreadable(`${results.length} results of ${operations.length} operations`);
+  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key))));
+}
+async function resultOf(result, { op, key }, codec) {
+  const { problem, context = "", etag = "", status } = result;
+  if (problem !== undefined && problem !== null) {
+    const error = problemIn(problem, status);
+    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error };
+  }
+  const isShown = op === "get" || op === "patch" && status === 200;
+  if (!isShown)
+    return { kind: "written", key, context, etag };
+  if (typeof result.siblings === "number")
+    throw unreadable("siblings are no list");
+  return entryIn(result, key, codec);
+}
+
+// src/client/context-memory.ts
+var CONTEXTS_MAX = 1024;
+
+class ContextMemory {
+  writeCount = 0;
+  #contexts = new Map;
+  #writes = new Map;
+  get(key) {
+    return this.#contexts.get(key) ?? "";
+  }
+  set(key, context, since = this.writeCount) {
+    if (context === "")
+      this.#contexts.delete(key);
+    else
+      keep(this.#contexts, key, this.continued(key, context, since));
+  }
+  continued(key, context, since) {
+    const last = this.#writes.get(key);
+    return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
+  }
+  written(key, context, isKept, since = this.writeCount) {
+    if (this.continued(key, context, since) !== context)
+      context = "";
+    keep(this.#writes, key, [++this.writeCount, context]);
+    this.set(key, isKept ? context : "");
+  }
+}
+function keep(recent, key, value) {
+  recent.delete(key);
+  recent.set(key, value);
+  if (recent.size > CONTEXTS_MAX)
+    recent.delete(recent.keys().next().value);
+}
+
+// src/client/kept.ts
+var UNTYPED = "application/octet-stream";
+var METADATA_BYTES_MAX = 4096;
+function keeping(kept, options) {
+  const { contentType, contentEncoding, metadata } = kept;
+  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
+  return {
+    ...options,
+    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
+    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
+    metadata: options.metadata ?? metadata,
+    ttl: hasEnd ? options.ttl : "keep"
+  };
+}
+function keptOf(siblings) {
+  const values = siblings.filter(({ isDeleted }) => !isDeleted);
+  const [newest] = values;
+  const metadata = new Map;
+  let leftBytes = METADATA_BYTES_MAX;
+  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
+    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
+    if (leftBytes < 0)
+      break;
+    if (!metadata.has(name))
+      metadata.set(name, text);
+  }
+  return {
+    contentType: newest?.contentType ?? UNTYPED,
+    contentEncoding: newest?.contentEncoding,
+    metadata: Object.fromEntries(metadata)
+  };
+}
+
+// src/base/assert.ts
+class AssertionError extends Error {
+  name = "AssertionError";
+}
+function assert(condition, fact) {
+  if (!condition)
+    throw new AssertionError(`Invariant broken: ${fact}`);
+}
+
+// src/base/slots.ts
+var PLACES_KEPT = 256;
+
+class Places {
+  values = [];
+  #free = [];
+  get count() {
+    return this.values.length - this.#free.length;
+  }
+  take(value) {
+    const place = this.#free.pop();
+    if (place === undefined)
+      return this.values.push(value) - 1;
+    this.values[place] = value;
+    return place;
+  }
+  release(place) {
+    this.values[place] = undefined;
+    this.#free.push(place);
+    if (this.#free.length > PLACES_KEPT && this.count === 0)
+      this.clear();
+  }
+  clear() {
+    this.values.length = 0;
+    this.#free.length = 0;
+  }
+}
+
+// src/base/second-chance.ts
+class SecondChanceCache {
+  usedBytes = 0;
+  #bytesMax;
+  #countMax;
+  #placeOf = new Map;
+  #places = new Places;
+  #hand = 0;
+  constructor(bytesMax, countMax = Infinity) {
+    this.#bytesMax = bytesMax;
+    this.#countMax = countMax;
+  }
+  get count() {
+    return this.#placeOf.size;
+  }
+  has(key) {
+    return this.#placeOf.has(key);
+  }
+  hasSpaceFor(bytes) {
+    return this.usedBytes + bytes <= this.#bytesMax && this.count < this.#countMax;
+  }
+  get(key) {
+    const place = this.#placeOf.get(key);
+    if (place === undefined)
+      return;
+    const kept = this.#places.values[place];
+    kept.wasUsed = true;
+    return kept.value;
+  }
+  set(key, value, bytes) {
+    assert(bytes <= this.#bytesMax, "what is kept fits into the cache");
+    this.delete(key);
+    while (!this.hasSpaceFor(bytes))
+      this.#dropOne();
+    this.#placeOf.set(key, this.#places.take({ key, value, bytes, wasUsed: false }));
+    this.usedBytes += bytes;
+  }
+  delete(key) {
+    const place = this.#placeOf.get(key);
+    if (place === undefined)
+      return;
+    this.usedBytes -= this.#places.values[place].bytes;
+    this.#placeOf.delete(key);
+    this.#places.release(place);
+  }
+  clear() {
+    for (const key of this.#placeOf.keys())
+      this.delete(key);
+  }
+  #dropOne() {
+    for (;; ) {
+      if (this.#hand >= this.#places.values.length)
+        this.#hand = 0;
+      const kept = this.#places.values[this.#hand++];
+      if (kept === undefined)
+        continue;
+      if (!kept.wasUsed)
+        return this.delete(kept.key);
+      kept.wasUsed = false;
+    }
+  }
+}
+
+// src/base/recent-reads.ts
+var RECENT_ENTRIES_MAX = 16384;
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #bytesMax;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare = 0, bytesMax = RECENT_BYTES_MAX) {
+    this.#bytesMax = Math.max(bytesMax, ENTRY_BYTES + RECENT_RESULT_BYTES_MAX);
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = new SecondChanceCache(this.#bytesMax, RECENT_ENTRIES_MAX);
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const clock = this.#clock;
+    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
+    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+    const age = new Age(clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
+// src/base/spellings.ts
+var SECOND_MS = 1000;
+var MINUTE_MS = 60 * SECOND_MS;
+var HOUR_MS = 60 * MINUTE_MS;
+var DAY_MS = 24 * HOUR_MS;
+var TIME_UNITS = [
+  { ms: 7 * DAY_MS, names: /^(?:w|weeks?)$/i },
+  { ms: DAY_MS, names: /^(?:d|days?)$/i },
+  { ms: HOUR_MS, names: /^(?:h|hrs?|hours?)$/i },
+  { ms: MINUTE_MS, names: /^(?:m|[Mm][Ii][Nn]s?|[Mm]inutes?|MINUTES?)$/ },
+  { ms: SECOND_MS, names: /^(?:s|secs?|seconds?)$/i },
+  { ms: 1, names: /^(?:ms|msecs?|milliseconds?)$/i }
+];
+var TEXT_LENGTH_MAX = 64;
+var TIME_PART = /\s*(\d{1,15}(?:\.\d{1,9})?)\s*([A-Za-z]+)\s*/y;
+function parseDurationMs(text, bareMs) {
+  const trimmed = text.trim();
+  if (trimmed === "0")
+    return 0;
+  if (trimmed.length > TEXT_LENGTH_MAX)
+    return;
+  if (bareMs !== undefined && /^\d{1,15}(?:\.0{1,9})?$/.test(trimmed))
+    return Number(trimmed) * bareMs;
+  let totalMs = 0;
+  let unitBefore = -1;
+  TIME_PART.lastIndex = 0;
+  while (TIME_PART.lastIndex < trimmed.length) {
+    const part = TIME_PART.exec(trimmed);
+    if (part === null)
+      return;
+    const unit = TIME_UNITS.findIndex(({ names }) => names.test(part[2]));
+    if (unit <= unitBefore)
+      return;
+    totalMs += Number(part[1]) * TIME_UNITS[unit].ms;
+    unitBefore = unit;
+  }
+  return unitBefore < 0 ? undefined : Math.round(totalMs);
+}
+var SIZE_UNITS = ["", "K", "M", "G", "T"];
+function parseSizeBytes(text) {
+  const match = /^(\d{1,15}(?:\.\d{1,9})?)\s*(?:([KMGT])I?B?|B|BYTES?)?$/i.exec(text.trim());
+  if (match === null)
+    return;
+  const unit = (match[2] ?? "").toUpperCase();
+  return Math.round(Number(match[1]) * 1024 ** SIZE_UNITS.indexOf(unit));
+}
+function parseSwitch(text) {
+  if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
+    return true;
+  return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
+}
+
+// src/client/platform.ts
+var abortListeners = new WeakMap;
+function tellAborted({ target }) {
+  const signal = target;
+  for (const listener of abortListeners.get(signal) ?? [])
+    listener(signal.reason);
+}
+function whenAborted(signal, listener) {
+  if (signal === undefined)
+    return () => {
+      return;
+    };
+  const listeners = abortListeners.get(signal) ?? new Set;
+  if (listeners.size === 0)
+    signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+function unlessAborted(work, signal) {
+  if (signal === undefined)
+    return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted)
+      reject(signal.reason);
+    work.then(resolve, reject).then(whenAborted(signal, reject));
+  });
+}
+function sleep(platform, ms, signal) {
+  let cancel;
+  const rung = new Promise((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
+}
+
+// src/client/lease.ts
+var STRONG = { consistency: "STRONG", context: "" };
+var TTL_DEFAULT = "30s";
+var TTL_MS_MIN = 5000;
+var RENEWALS = 3;
+var SAFE_SHARE = 0.9;
+var AGAIN_SHARE = 1 / 20;
+var LATE_SHARE = 0.6;
+var TAKES_MAX = 3;
+var SHORT_TTL_MS = 15000;
+var CHECK_MS = 500;
+
+class Lease {
+  key;
+  fencingToken;
+  #target;
+  #platform;
+  #ttlMs;
+  #ending = new AbortController;
+  #etag;
+  #age;
+  #renewAtMs;
+  #stopAlarm = () => {
+    return;
+  };
+  #renewal;
+  #renewing = Promise.resolve();
+  #failure;
+  #isReleased = false;
+  constructor(target, platform, { key, etag, fencingToken }, ttlMs, age) {
+    this.key = key;
+    this.fencingToken = fencingToken;
+    this.#target = target;
+    this.#platform = platform;
+    this.#ttlMs = ttlMs;
+    this.#etag = etag;
+    this.#age = age;
+    this.#renewAtMs = ttlMs / RENEWALS;
+    const get = () => (this.#checkAge(), this.#ending.signal);
+    Object.defineProperty(this, "signal", { get, enumerable: true });
+  }
+  static async take(target, platform, key, { ttl = TTL_DEFAULT, wait = 0, ...options }) {
+    const ttlMs = msOf(ttl);
+    const untilMs = platform.nowMs() + waitMsOf(wait);
+    const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
+    for (let takeCount = 0;takeCount < TAKES_MAX; ) {
+      const age = ageOn(platform);
+      const written = await unlessRefused(target.put(key, platform.newIdempotencyKey(), write));
+      if (written === undefined) {
+        const leftMs = untilMs - platform.nowMs();
+        if (leftMs <= 0)
+          return;
+        await sleep(platform, Math.min(leftMs, CHECK_MS * (0.5 + platform.random())), options.signal);
+        continue;
+      }
+      const lease = new Lease(target, platform, written, ttlMs, age);
+      if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
+        lease.#keep();
+        return lease;
+      }
+      await lease.release();
+    }
+    throw new RequestError("lease-lost", `Cannot take the lease "${key}": each response came when it had nearly expired; use a longer ttl`, { retry: "safe" });
+  }
+  #keep() {
+    this.#stopAlarm();
+    if (this.#isReleased || this.signal.aborted)
+      return;
+    const ageMs = this.#age.ms;
+    if (ageMs >= this.#renewAtMs) {
+      this.#renewAtMs = Infinity;
+      this.#renewing = this.#renew().then(() => this.#keep());
+    }
+    const dueMs = Math.min(this.#renewAtMs, SAFE_SHARE * this.#ttlMs) - ageMs;
+    this.#stopAlarm = this.#platform.alarm(Math.min(Math.ceil(dueMs), CHECK_MS), () => this.#keep());
+  }
+  #checkAge() {
+    if (this.#age.ms >= SAFE_SHARE * this.#ttlMs)
+      this.#lose("it was not renewed in time");
+  }
+  async #renew() {
+    const platform = this.#platform;
+    const ttlMs = this.#ttlMs;
+    this.#renewal ??= { idempotencyKey: platform.newIdempotencyKey(), age: ageOn(platform) };
+    const { idempotencyKey, age } = this.#renewal;
+    const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
+    const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
+    try {
+      const written = await unlessRefused(this.#target.put(this.key, `${this.fencingToken}`, write));
+      this.#renewal = this.#failure = undefined;
+      if (written === undefined)
+        return this.#lose("another client holds it");
+      [this.#etag, this.#age, this.#renewAtMs] = [written.etag, age, ttlMs / RENEWALS];
+    } catch (thrown) {
+      this.#failure = thrown;
+      this.#renewAtMs = this.#age.ms + ttlMs * AGAIN_SHARE;
+    }
+  }
+  #lose(why) {
+    const detail = `The lease "${this.key}" is lost: ${why}`;
+    if (!this.#isReleased)
+      this.#ending.abort(new RequestError("lease-lost", detail, { cause: this.#failure }));
+  }
+  [Symbol.asyncDispose]() {
+    return this.release();
+  }
+  async release() {
+    this.#isReleased = true;
+    this.#stopAlarm();
+    const etag = this.#etag;
+    if (await this.#giveBack())
+      return;
+    await this.#renewing;
+    if (this.#renewal !== undefined)
+      await this.#renew();
+    if (this.#etag !== etag)
+      await this.#giveBack();
+  }
+  async #giveBack() {
+    const deleting = this.#target.delete(this.key, { ...STRONG, ifMatch: this.#etag });
+    return await unlessRefused(deleting) !== undefined;
+  }
+}
+function unlessRefused(write) {
+  return write.catch((thrown) => {
+    if (isRefused(thrown) || isRefused(thrown?.cause))
+      return;
+    throw thrown;
+  });
+}
+function ageOn({ nowMs, wallMs = nowMs }) {
+  return new Age({ monoMs: nowMs, wallMs });
+}
+function waitMsOf(wait) {
+  const ms = typeof wait === "number" ? 1000 * wait : parseDurationMs(wait, 1000);
+  if (ms !== undefined && ms >= 0)
+    return ms;
+  throw new RequestError("bad-request", `Cannot wait "${wait}" for a lease: want a time such as 30s or 5m`);
+}
+function msOf(ttl) {
+  const ms = parseDurationMs(String(ttl), 1000);
+  if (ms !== undefined && ms >= TTL_MS_MIN)
+    return ms;
+  throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
+}
+
+// src/client/listing.ts
+function listQuery(options, withValues) {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined
+  };
+}
+function listedPage({ keys, prefixes = [], cursor = "", partial }) {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial
+  };
+}
+function groupOf(prefix) {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined)
+    return text;
+  throw unreadable("it names a group that is none");
+}
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+  };
+}
+async function readPage(response, isWhole) {
+  const page = await readJson(response);
+  const keys = listIn(page, "keys");
+  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown))
+    throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial)
+    return page;
+  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
+}
+
+// src/client/prefix-deletion.ts
+var POLL_MS_MIN = 20;
+var POLL_MS_MAX = 1000;
+
+class PrefixDeletion {
+  id;
+  #calls;
+  #path;
+  constructor(calls, bucket, id) {
+    this.id = id;
+    this.#calls = calls;
+    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
+  }
+  status(options = {}) {
+    return this.#ask("GET", options);
+  }
+  cancel(options = {}) {
+    return this.#ask("DELETE", options);
+  }
+  async done(options = {}) {
+    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      const status = await this.status(options);
+      if (status.state === "done")
+        return status;
+      if (status.state !== "running")
+        throw unfinished(status);
+      await sleep(this.#calls.platform, pauseMs, options.signal);
+    }
+  }
+  async #ask(method, options) {
+    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    if (status.state !== "running")
+      this.#calls.written();
+    return status;
+  }
+}
+async function deleteByPrefix(calls, bucket, prefix, options) {
+  const isDryRun = options.dryRun === true;
+  const all = options.all === true ? 1 : undefined;
+  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
+  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
+  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
+  if (isDryRun)
+    return answer;
+  return new PrefixDeletion(calls, bucket, answer.id);
+}
+function unfinished(status) {
+  const { id, state, deleted, failed, problem } = status;
+  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
+  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
+}
+
+// src/client/upload.ts
+var UPLOAD_SILENT_MS = 60000;
+var PIECE_BYTES = 64 * 1024;
+var SMALL_BYTES_MAX = 1024 * 1024;
+var STARVED_MS = 1000;
+
+class Upload {
+  movedMs;
+  #source;
+  #platform;
+  #onProgress;
+  #sizeBytes;
+  #hasBegun = false;
+  #askedMs = Infinity;
+  #readAhead;
+  #isShort = false;
+  #failure = undefined;
+  constructor(source, platform, onProgress) {
+    this.#source = source;
+    this.#platform = platform;
+    this.#onProgress = onProgress;
+    this.#sizeBytes = sizeOf(source);
+    this.movedMs = platform.nowMs();
+  }
+  get kind() {
+    return isWhole(this.#source) && (this.#sizeBytes ?? 0) <= SMALL_BYTES_MAX ? "write" : "upload";
+  }
+  get isStarved() {
+    return this.#platform.nowMs() - this.#askedMs >= STARVED_MS;
+  }
+  mustPass(running) {
+    if (isWhole(this.#source) || typeof this.#source === "function")
+      return false;
+    (this.#readAhead ??= this.#readStart()).catch(() => this.#isShort = true);
+    const bodies = [...running];
+    return this.#isShort || bodies.length > 0 && bodies.every(({ isStarved }) => isStarved);
+  }
+  async #readStart() {
+    const pieces = (await this.#open())[Symbol.asyncIterator]();
+    const start = [];
+    for (let bytes = 0;bytes < PIECE_BYTES && !this.#isShort && !this.#hasBegun; ) {
+      const { done, value } = await pieces.next();
+      this.#isShort = done === true;
+      start.push({
+        done: this.#isShort,
+        value: value instanceof Uint8Array ? new Uint8Array(value) : value
+      });
+      bytes += value?.length || 1;
+    }
+    return {
+      next: async () => start.shift() ?? pieces.next(),
+      return: async () => await pieces.return?.() ?? { done: true, value: undefined }
+    };
+  }
+  get isRepeatable() {
+    if (this.#failure !== undefined)
+      return false;
+    return !this.#hasBegun || isWhole(this.#source) || typeof this.#source === "function";
+  }
+  reasonFor(thrown, better) {
+    if (this.#failure !== undefined)
+      return this.#failure;
+    if (this.isRepeatable || !(thrown instanceof RequestError) || thrown.retry === "no")
+      return thrown;
+    const detail = `${thrown.message}; a stream can be sent only once; use ${better}`;
+    return new RequestError(thrown.code, detail, { ...thrown, cause: thrown });
+  }
+  send(url, request) {
+    const { nowMs, send, sendWhole } = this.#platform;
+    this.movedMs = nowMs();
+    if (sendWhole === undefined)
+      return send(url, this.#streaming(request));
+    this.movedMs = Infinity;
+    if (isWhole(this.#source))
+      return sendWhole(url, { ...request, body: this.#source }, (bytes) => this.#moved(bytes));
+    this.#failure = new ValueError("Cannot send a stream from a browser; use a File or Blob, such as `await new Response(stream).blob()`");
+    throw this.#failure;
+  }
+  #moved(bytes) {
+    this.movedMs = this.#platform.nowMs();
+    this.#onProgress?.(bytes, this.#sizeBytes);
+  }
+  #streaming(request) {
+    const length = this.#sizeBytes === undefined ? {} : { "Content-Length": `${this.#sizeBytes}` };
+    const headers = { ...request.headers, ...length };
+    return { ...request, headers, body: this.#stream(), duplex: "half" };
+  }
+  #stream() {
+    let pieces;
+    let sentBytes = 0;
+    let isWanted = true;
+    const pull = async (controller) => {
+      try {
+        this.#hasBegun = true;
+        this.#askedMs = this.#platform.nowMs();
+        pieces ??= await this.#readAhead ?? (await this.#open())[Symbol.asyncIterator]();
+        if (!isWanted)
+          return void await pieces.return?.();
+        const { done, value } = await pieces.next();
+        this.#askedMs = Infinity;
+        if (done !== true && !(value instanceof Uint8Array))
+          throw new Error("it gives something else than bytes");
+        sentBytes += value?.length ?? 0;
+        if (this.#isOtherSize(sentBytes, done === true))
+          throw new Error(`it had ${this.#sizeBytes} bytes, and has changed meanwhile`);
+        if (done === true)
+          return controller.close();
+        controller.enqueue(value);
+        this.#moved(sentBytes);
+      } catch (cause) {
+        if (!isWanted)
+          return;
+        this.#failure = new ValueError(`Cannot read what is to be sent: ${messageOf(cause)}`, [], cause);
+        controller.error(this.#failure);
+      }
+    };
+    const cancel = async () => {
+      isWanted = false;
+      await pieces?.return?.();
+    };
+    return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
+  }
+  #isOtherSize(sentBytes, isAll) {
+    if (this.#sizeBytes === undefined)
+      return false;
+    return isAll ? sentBytes < this.#sizeBytes : sentBytes > this.#sizeBytes;
+  }
+  async #open() {
+    const source = this.#source;
+    if (source instanceof Uint8Array)
+      return piecesOf(source);
+    const opened = source instanceof Blob ? source.stream() : source;
+    return typeof opened === "function" ? await opened() : opened;
+  }
+}
+function isWhole(source) {
+  return source instanceof Blob || source instanceof Uint8Array;
+}
+function sizeOf(source) {
+  const bytes = source instanceof Blob ? source.size : source instanceof Uint8Array ? source.length : 0;
+  return Number.isSafeInteger(bytes) && bytes > 0 ? bytes : undefined;
+}
+async function* piecesOf(bytes) {
+  for (let start = 0;start < bytes.length; start += PIECE_BYTES)
+    yield bytes.subarray(start, start + PIECE_BYTES);
+}
+
+// src/client/bucket.ts
+var UPDATE_ATTEMPTS_MAX = 10;
+var UPDATE_PAUSE_MS_MIN = 10;
+var UPDATE_PAUSE_MS_MAX = 500;
+
+class Bucket {
+  name;
+  #calls;
+  #options;
+  #contexts = new ContextMemory;
+  constructor(name, calls, options) {
+    const { consistency } = options;
+    this.name = name;
+    this.#calls = consistency === undefined ? calls : calls.with({ consistency });
+    this.#options = options;
+  }
+  async get(key, options = {}) {
+    options = takeOptions(options);
+    const reading = this.#read(key, options);
+    const raw = "then" in reading ? await reading : reading;
+    if (raw.kind === "value")
+      return this.#codecOf(key).decode(raw.bytes);
+    const entry = await this.#entry(raw, key, options);
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async getEntry(key, options = {}) {
+    options = takeOptions(options);
+    return this.#entry(await this.#read(key, options), key, options);
+  }
+  #codecOf(key) {
+    return naming(this.#options.codec, this.name, key);
+  }
+  #read(key, options, turn) {
+    const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
+    if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
+      throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
+    const contexts = this.#contexts;
+    const since = contexts.writeCount;
+    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
+    const remember = (raw) => {
+      const context = raw.headers.get("X-Causal-Context") ?? "";
+      const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
+      contexts.set(key, isUsable ? context : "", since);
+      return isBounded ? copyOf(raw) : raw;
+    };
+    const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
+    return "then" in raw ? raw.then(remember) : remember(raw);
+  }
+  async #entry(raw, key, options, turn) {
+    const entry = await entryOf(raw, key, this.#codecOf(key));
+    const resolve = options.resolve ?? this.#options.resolve;
+    return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options, turn) : entry;
+  }
+  async has(key, options = {}) {
+    const request = { method: "HEAD", path: keyPath(this.name, key) };
+    return this.#calls.key(this.name, key, request, options, readHead);
+  }
+  async put(key, value, options = {}) {
+    options = takeOptions(options);
+    const body = this.#bodyOf(value, options);
+    return this.#inTurn(key, (turn) => this.#write(key, options, body, turn));
+  }
+  async #bodyOf(value, { contentEncoding }) {
+    return encodeContent(await encodedBy(this.#options.codec, value), contentEncoding);
+  }
+  #inTurn(key, write, isCommuting = false) {
+    return this.#calls.order.run([`${this.name}/${key}`], isCommuting, write);
+  }
+  async upload(key, source, options = {}) {
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = takeOptions(options);
+    const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
+    const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
+    const write = { ...others, timeoutMs, contentType };
+    try {
+      return await this.#inTurn(key, (turn) => this.#write(key, write, body, turn));
+    } catch (thrown) {
+      throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
+    }
+  }
+  async download(key, options = {}) {
+    const since = this.#contexts.writeCount;
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    if (begun instanceof Response) {
+      const entry = await entryOf(await readRawEntry(begun), key, bytes());
+      this.#contexts.set(key, entry.context, since);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      return;
+    }
+    const { headers, stream, sizeBytes } = begun;
+    const facts = factsOf(headers);
+    this.#contexts.set(key, facts.context, since);
+    return { key, stream, sizeBytes, ...facts };
+  }
+  delete(key, options = {}) {
+    return this.#inTurn(key, (turn) => this.#write(key, takeOptions(options), undefined, turn));
+  }
+  deletePrefix(prefix, options = {}) {
+    return deleteByPrefix(this.#calls, this.name, prefix, options);
+  }
+  async patch(key, change, options = {}) {
+    options = takeOptions(options);
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
+    const body = JSON.stringify(change);
+    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
+    const send = async (turn) => {
+      await this.#calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
+      const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, since);
+      return raw;
+    };
+    const raw = await this.#inTurn(key, send, commutes(change, options));
+    const entry = await entryOf(raw, key, this.#codecOf(key));
+    if (entry.kind === "siblings")
+      throw new SiblingsError(key, entry.siblings, entry.context);
+    return entry.value;
+  }
+  async add(value, options = {}) {
+    options = takeOptions(options);
+    const body = await this.#bodyOf(value, options);
+    const headers = this.#writeHeaders(options, "");
+    const path = bucketPath("kv", this.name);
+    const request = { method: "POST", path, headers, body };
+    return this.#calls.any(request, true, options, (response) => {
+      const location = response.headers.get("Location") ?? "";
+      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
+    });
+  }
+  update(key, change, options = {}) {
+    return this.#inTurn(key, (turn) => this.#update(key, change, takeOptions(options), turn));
+  }
+  async #update(key, change, options, turn) {
+    const { resolve: _, writeBack: __, ...write } = options;
+    const { platform } = this.#calls;
+    for (let attempt = 0;; attempt++) {
+      await this.#calls.reached(turn, options);
+      const raw = await this.#read(key, { ...options, maxStalenessMs: 0 }, turn);
+      const entry = await this.#entry(raw, key, options, turn);
+      if (entry.kind === "siblings")
+        throw new SiblingsError(key, entry.siblings, entry.context);
+      const value = await turn.calling(() => change(entry.value));
+      if (value === undefined)
+        return { value: entry.value, written: undefined };
+      const { context = entry.context } = options;
+      const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ifMatch: entry.etag } : { ...write, context, ifNoneMatch: "*" };
+      try {
+        const body = this.#bodyOf(value, conditional);
+        return { value, written: await this.#write(key, conditional, body, turn) };
+      } catch (thrown) {
+        if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
+          throw thrown;
+      }
+      const pauseMsMax = Math.min(UPDATE_PAUSE_MS_MIN * 2 ** attempt, UPDATE_PAUSE_MS_MAX);
+      await sleep(platform, platform.random() * pauseMsMax, options.signal);
+    }
+  }
+  lease(key, options = {}) {
+    const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
+    const target = {
+      put: (_, value, write) => write.ifMatch ? texts.#write(key, write, value) : texts.put(key, value, write),
+      delete: (_, write) => texts.delete(key, write)
+    };
+    return Lease.take(target, this.#calls.platform, key, takeOptions(options));
+  }
+  async list(options = {}) {
+    return listedPage(await this.#page(options, false, false));
+  }
+  keys(options = {}) {
+    return this.#keys(takeOptions(options));
+  }
+  async* #keys(options) {
+    for await (const page of this.#pages(options, false))
+      for (const { key } of listedPage(page).keys)
+        yield key;
+  }
+  entries(options = {}) {
+    return this.#entries(takeOptions(options));
+  }
+  async* #entries(options) {
+    for await (const page of this.#pages(options, true)) {
+      const { keys } = listedPage(page);
+      for (const [index, listed] of keys.entries()) {
+        const entry = await entryIn(page.keys[index], listed.key, this.#codecOf(listed.key));
+        yield { ...listed, entry };
+      }
+    }
+  }
+  watch(options = {}) {
+    return this.#watch(takeOptions(options));
+  }
+  async* #watch(options) {
+    const { since = "", onReady } = options;
+    let marker = since;
+    for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
+      if (line.id !== undefined)
+        marker = line.id;
+      else if (line.ready === true)
+        onReady?.();
+      else
+        yield { ...await changedOf(line, (key) => this.#codecOf(key)), marker };
+    }
+  }
+  async batch(operations, options = {}) {
+    options = takeOptions(options);
+    operations = operations.map(takeOptions);
+    const calls = this.#calls;
+    const writes = operations.filter(({ op }) => op !== "get");
+    const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
+    const isWrite = writes.length > 0;
+    const headers = {
+      "Content-Type": "application/json",
+      "Idempotency-Key": isWrite ? calls.idempotencyKey(options.idempotencyKey) : ""
+    };
+    const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
+    return calls.order.run(places, allCommute, async (turn) => {
+      const body = await batchBody(this.name, operations, this.#options.codec);
+      await calls.reached(turn, options);
+      const since = this.#contexts.writeCount;
+      const request = { method: "POST", path: "/v1/batch", headers, body };
+      const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
+        for (const place of places)
+          calls.written(place);
+      });
+      const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
+      for (const [index, result] of results.entries())
+        if (operations[index].op !== "get" && result.kind !== "failed")
+          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", since);
+      return results;
+    });
+  }
+  async #write(key, options, value, turn) {
+    const contexts = this.#contexts;
+    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const body = await value;
+    const path = keyPath(this.name, key);
+    if (turn !== undefined)
+      await this.#calls.reached(turn, options);
+    const context = options.context ?? contexts.continued(key, remembered, since);
+    const headers = this.#writeHeaders(options, context, body !== undefined);
+    const common = { path, headers, hasNewKey: !options.idempotencyKey };
+    const request = body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
+    const read = (response) => readWritten(response, key);
+    const written = await this.#calls.key(this.name, key, request, options, read, turn);
+    contexts.written(key, written.context, context !== "");
+    return written;
+  }
+  #writeHeaders(options, context, hasValue = true) {
+    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
+  }
+  async #resolve({ key, siblings, context, etag }, resolve, options, turn) {
+    const { codec } = this.#options;
+    if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
+      throw new SiblingsError(key, siblings, context);
+    const writeBack = async (write) => {
+      try {
+        if (options.writeBack !== false)
+          return await write();
+      } catch (thrown) {
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
+          throw thrown;
+      }
+      return { context, etag };
+    };
+    const resolving = () => resolve(siblings, key);
+    const input = await (turn === undefined ? resolving() : turn.calling(resolving));
+    if (input === undefined) {
+      const deleted = await writeBack(() => this.#write(key, { ...options, context }, undefined));
+      return absentEntry(key, deleted.context);
+    }
+    const write = keeping(keptOf(siblings), { ...options, context });
+    const encoded = await encodedBy(codec, input);
+    const written = await writeBack(() => this.#write(key, write, encodeContent(encoded, write.contentEncoding)));
+    return {
+      kind: "value",
+      key,
+      value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
+      context: written.context,
+      etag: written.etag,
+      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
+      metadata: write.metadata ?? {},
+      contentType: write.contentType ?? codec.contentType,
+      contentEncoding: write.contentEncoding
+    };
+  }
+  async #page(options, withValues, isWhole) {
+    const query = listQuery(options, withValues);
+    const request = { method: "GET", path: bucketPath("kv", this.name), query };
+    const read = (response) => readPage(response, isWhole);
+    return this.#calls.any(request, false, options, read);
+  }
+  async* #pages(options, withValues) {
+    let cursor = "";
+    do {
+      const page = await this.#page({ ...options, cursor }, withValues, true);
+      yield page;
+      if (cursor !== "" && page.cursor === cursor)
+        throw unreadable("a page leads to itself");
+      cursor = page.cursor ?? "";
+    } while (cursor !== "");
+  }
+}
+function commutes(change, { ifMatch, ifNoneMatch }) {
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+}
+async function changedOf(line, codecOf) {
+  const { keyB64, deleted } = line;
+  const key = line.key ?? keyB64 ?? "";
+  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
+  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
+  return { key, keyBytes, entry };
+}
+// src/client/call-clock.ts
+var LATE_MS_MAX = 25;
+var STEP_MS_MAX = 2 ** 30;
+
+class CallClock {
+  spentMs = 0;
+  #platform;
+  #signal;
+  #wasBlocked = false;
+  constructor(platform, signal) {
+    this.#platform = platform;
+    this.#signal = signal;
+  }
+  wait(begin) {
+    const { alarm, nowMs } = this.#platform;
+    return new Promise((resolve, reject) => {
+      this.#signal?.throwIfAborted();
+      let [isOver, stepMs, sinceMs] = [false, 0, 0];
+      let stopAlarm;
+      const ending = (settle) => (value) => {
+        if (isOver)
+          return;
+        isOver = true;
+        stopAlarm?.();
+        stopListening();
+        if (stepMs > 0)
+          this.#count(stepMs, nowMs() - sinceMs);
+        settle(value);
+      };
+      const giveUp = (reason) => {
+        ending(reject)(reason);
+        wait.cancel?.(reason);
+      };
+      const step = () => {
+        if (stepMs > 0)
+          this.#count(stepMs, Math.max(stepMs, nowMs() - sinceMs));
+        stepMs = 0;
+        try {
+          this.#signal?.throwIfAborted();
+          const nextMs = wait.check();
+          if (isOver || nextMs === Infinity)
+            return;
+          [stepMs, sinceMs] = [Math.min(Math.max(nextMs, 0.001), STEP_MS_MAX), nowMs()];
+          stopAlarm = alarm(stepMs, step);
+        } catch (thrown) {
+          giveUp(thrown);
+        }
+      };
+      const wait = begin(ending(resolve), ending(reject));
+      const stopListening = whenAborted(this.#signal, giveUp);
+      step();
+    });
+  }
+  #count(stepMs, elapsedMs) {
+    const lateMs = elapsedMs - stepMs;
+    this.#wasBlocked = lateMs > LATE_MS_MAX && !this.#wasBlocked;
+    this.spentMs += this.#wasBlocked ? Math.max(0, stepMs - lateMs) : Math.min(stepMs, elapsedMs);
+  }
+  idleTime(movedMs) {
+    let [seenMs, fromMs] = [movedMs(), this.spentMs];
+    return () => {
+      const atMs = movedMs();
+      if (atMs !== seenMs || atMs === Infinity)
+        fromMs = Math.max(fromMs, this.spentMs - Math.max(0, this.#platform.nowMs() - atMs));
+      seenMs = atMs;
+      return this.spentMs - fromMs;
+    };
+  }
+}
+function inTime(platform, work, timeoutMs) {
+  const clock = new CallClock(platform, undefined);
+  const check = () => {
+    if (clock.spentMs < timeoutMs)
+      return timeoutMs - clock.spentMs;
+    throw new Error(`nothing came for ${timeoutMs} ms`);
+  };
+  return clock.wait((resolve, reject) => {
+    work.then(resolve, reject);
+    return { check };
+  });
+}
+
+// src/client/retry.ts
+var BUSY = new Set([
+  "overloaded",
+  "rate-limited",
+  "shutting-down",
+  "unavailable",
+  "write-indeterminate",
+  "read-timeout",
+  "body-timeout"
+]);
+function isPassing(code) {
+  return BUSY.has(code) || code === "node-unreachable";
+}
+function isAwayOrBusy(thrown) {
+  return !(thrown instanceof HutchError) || isPassing(thrown.code);
+}
+
+// src/client/download.ts
+var SILENT_MS = 1e4;
+var PAUSE_MS_MIN = 100;
+var PAUSE_MS_MAX = 5000;
+var FAILURES_MAX = 8;
+async function openDownload(open, transport, options) {
+  const [first, last] = options.range ?? [0];
+  if (!(isPlace(first) && (last === undefined || isPlace(last) && last >= first)))
+    throw new ValueError(`Cannot read bytes ${first} to ${last ?? "the end"}: want whole numbers from 0, the last not before the first`);
+  const answer = await open({ Range: `bytes=${first}-${last ?? ""}` });
+  if (isValue(answer))
+    return new Incoming(open, transport, options, answer);
+  const isEmpty = answer.headers.get("Content-Range") === "bytes */0";
+  if (!isEmpty || options.range !== undefined)
+    return answer;
+  await answer.body?.cancel();
+  const whole = await open({});
+  return isValue(whole) ? new Incoming(open, transport, options, whole) : whole;
+}
+function isPlace(place) {
+  return Number.isSafeInteger(place) && place >= 0;
+}
+function isValue({ status }) {
+  return status === 200 || status === 206;
+}
+function placeOf({ status, headers }, wanted) {
+  if (status !== 206) {
+    const length = headers.get("Content-Length") ?? "";
+    const sizeBytes = /^\d+$/.test(length) ? Number(length) : Infinity;
+    return { start: 0, end: sizeBytes, sizeBytes };
+  }
+  const [, first, last, size] = /^bytes (\d+)-(\d+)\/(\d+)$/.exec(headers.get("Content-Range") ?? "") ?? [];
+  const place = { start: Number(first), end: Number(last) + 1, sizeBytes: Number(size) };
+  if (place.start === wanted && place.end > wanted && place.end <= place.sizeBytes)
+    return place;
+  throw unreadable("it is not the part that was asked for", status);
+}
+
+class Incoming {
+  headers;
+  stream;
+  sizeBytes;
+  #open;
+  #transport;
+  #options;
+  #start;
+  #end;
+  #place;
+  #answer;
+  #failures = 0;
+  #isOpen = true;
+  constructor(open, transport, options, response) {
+    const { headers } = response;
+    const [first, last = Infinity] = options.range ?? [0];
+    const { start, end, sizeBytes } = placeOf(response, first);
+    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
+    if (isEncoded && options.range !== undefined)
+      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`);
+    this.headers = headers;
+    this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
+    this.#open = open;
+    this.#transport = transport;
+    this.#options = options;
+    this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
+    this.#start = this.#place = Math.min(first, this.#end);
+    this.#answer = new OpenAnswer(response, this.#place - start);
+    this.stream = this.#asStream();
+  }
+  #asStream() {
+    const { signal } = this.#options;
+    let stopListening = () => {
+      return;
+    };
+    const end = () => {
+      this.#isOpen = false;
+      this.#answer?.cancel();
+      stopListening();
+    };
+    return new ReadableStream({
+      start(controller) {
+        stopListening = whenAborted(signal, (reason) => {
+          end();
+          controller.error(reason);
+        });
+      },
+      pull: async (controller) => {
+        try {
+          const piece = await this.#next();
+          if (!this.#isOpen)
+            return;
+          if (piece !== undefined)
+            return controller.enqueue(piece);
+          end();
+          controller.close();
+        } catch (thrown) {
+          if (!this.#isOpen)
+            return;
+          end();
+          controller.error(thrown);
+        }
+      },
+      cancel: end
+    }, { highWaterMark: 0 });
+  }
+  async #next() {
+    const piece = await this.#read();
+    if (piece === undefined)
+      return;
+    const wanted = piece.subarray(0, this.#end - this.#place);
+    this.#place += wanted.length;
+    const totalBytes = this.#end === Infinity ? undefined : this.#end - this.#start;
+    this.#options.onProgress?.(this.#place - this.#start, totalBytes);
+    return wanted;
+  }
+  async #read() {
+    const { timeoutMs = SILENT_MS } = this.#options;
+    while (this.#isOpen && this.#place < this.#end) {
+      try {
+        this.#answer ??= await this.#rest();
+        const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
+        if (piece === undefined && this.#end !== Infinity)
+          throw new Error("the response ended too early");
+        if (piece?.length === 0)
+          continue;
+        this.#failures = 0;
+        return piece;
+      } catch (thrown) {
+        if (this.#isOpen)
+          await this.#afterFailure(thrown);
+      }
+    }
+    return;
+  }
+  async #afterFailure(thrown) {
+    const { platform, pool } = this.#transport.options;
+    if (this.#answer !== undefined) {
+      this.#answer.cancel();
+      pool.brokeOff(this.#answer.node, platform.nowMs());
+      this.#answer = undefined;
+    }
+    const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
+    if (!isAwayOrBusy(thrown))
+      throw thrown;
+    if (isHopeless)
+      throw new RequestError("node-unreachable", `Cannot read the value beyond byte ${this.#place}: ${messageOf(thrown)}`, { retry: "safe", cause: thrown });
+    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN * 2 ** (this.#failures - 2);
+    if (pauseMs > 0)
+      await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX), this.#options.signal);
+  }
+  async #rest() {
+    const etag = this.headers.get("ETag") ?? "";
+    const range = `bytes=${this.#place}-${this.#end - 1}`;
+    const response = await this.#open({ Range: range, "If-Range": etag });
+    const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
+    if (isValue(response) && response.headers.get("ETag") === etag)
+      return answer;
+    answer.cancel();
+    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; download it again`, { status: response.status, retry: "safe" });
+  }
+}
+
+class OpenAnswer {
+  node;
+  #reader;
+  #surplusBytes;
+  constructor({ headers, body }, surplusBytes) {
+    this.node = headers.get("X-Node") ?? "";
+    this.#reader = body?.getReader();
+    this.#surplusBytes = surplusBytes;
+  }
+  async read(platform, timeoutMs) {
+    const reading = Promise.resolve(this.#reader?.read());
+    const read = await inTime(platform, reading, timeoutMs || Infinity);
+    const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
+    this.#surplusBytes -= dropped;
+    return read?.value?.subarray(dropped);
+  }
+  cancel() {
+    this.#reader?.cancel().catch(() => {
+      return;
+    });
+  }
+}
+
+// src/client/watching.ts
+var SILENT_MS2 = 1e4;
+var PAUSE_MS_MIN2 = 100;
+var PAUSE_MS_MAX2 = 5000;
+async function* watchLines(open, platform, since, signal) {
+  const beginning = new Beginning;
+  let marker = since;
+  let hasHeard = false;
+  for (let pauseMs = PAUSE_MS_MIN2;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX2)) {
+    try {
+      for await (const line of linesIn(await open(marker), platform, signal)) {
+        hasHeard = true;
+        pauseMs = PAUSE_MS_MIN2;
+        if (marker === "0")
+          yield* beginning.hear(line);
+        marker = line.id ?? marker;
+        yield line;
+      }
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      if (!hasHeard || !isAwayOrBusy(thrown))
+        throw thrown;
+    }
+    beginning.again();
+    await sleep(platform, pauseMs, signal);
+  }
+}
+
+class Beginning {
+  #told = new Set;
+  #earlier = new Set;
+  again() {
+    for (const name of this.#told)
+      this.#earlier.add(name);
+    this.#told = new Set;
+  }
+  *hear({ key, keyB64, id }) {
+    if (id === undefined) {
+      this.#told.add(JSON.stringify(keyB64 === undefined ? { key } : { keyB64 }));
+      return;
+    }
+    for (const name of this.#earlier)
+      if (!this.#told.has(name))
+        yield { ...JSON.parse(name), deleted: true };
+    this.#told = new Set;
+    this.#earlier = new Set;
+  }
+}
+async function* linesIn(body, platform, signal) {
+  const reader = body.getReader();
+  const decoder = new TextDecoder;
+  const cancel = () => void reader.cancel().catch(() => {
+    return;
+  });
+  const stopListening = whenAborted(signal, cancel);
+  let rest = "";
+  try {
+    for (;; ) {
+      const stopAlarm = platform.alarm(SILENT_MS2, cancel);
+      const { done, value } = await reader.read().finally(stopAlarm);
+      signal?.throwIfAborted();
+      if (done)
+        return;
+      const text = decoder.decode(value, { stream: true });
+      if (!text.includes(`
+`)) {
+        rest += text;
+        continue;
+      }
+      const lines = (rest + text).split(`
+`);
+      rest = lines.pop();
+      for (const line of lines)
+        if (line !== "")
+          yield lineOf(line);
+    }
+  } finally {
+    stopListening();
+    cancel();
+  }
+}
+function lineOf(text) {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
+      cause
+    });
+  }
+}
+
+// src/base/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/client/web-platform.ts
+var KEY_BYTES = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// src/client/call-queue.ts
+var WAITING_CALLS_MAX = 1e6;
+
+class CallQueue {
+  movedMs = -Infinity;
+  waitingCount = 0;
+  bodies = new Set;
+  #runningCount = 0;
+  #first;
+  #last;
+  enter(runningMax) {
+    if (this.#runningCount >= runningMax)
+      return false;
+    this.#runningCount++;
+    return true;
+  }
+  wait(begin, isFirst) {
+    const waiter = { begin, next: isFirst ? this.#first : undefined };
+    if (this.#first === undefined)
+      this.#first = this.#last = waiter;
+    else if (isFirst)
+      this.#first = waiter;
+    else
+      this.#last = this.#last.next = waiter;
+    this.waitingCount++;
+    return () => void (waiter.begin = undefined);
+  }
+  leave() {
+    while (this.#first !== undefined) {
+      const { begin, next } = this.#first;
+      this.#first = next;
+      this.waitingCount--;
+      if (begin !== undefined)
+        return begin();
+    }
+    this.#runningCount--;
+  }
+}
+
+// src/client/write-order.ts
+var CALLBACK_MS_MAX = 1000;
+var CALLBACK_ALONE_MS_MAX = 1e4;
+var BEAT_MS = 20;
+var DROPPED_MS = 1000;
+
+class WriteOrder {
+  platform;
+  mayDrop;
+  lines = new Map;
+  constructor(platform, mayDrop) {
+    this.platform = platform;
+    this.mayDrop = mayDrop;
+  }
+  async run(places, commutes, write) {
+    if (this.mayDrop)
+      this.removeDropped(this.lines.values().next().value);
+    const turn = new Turn(this, places, commutes);
+    try {
+      return await write(turn);
+    } finally {
+      turn.leave();
+    }
+  }
+  removeDropped(line) {
+    for (const turn of line?.first.turns ?? [])
+      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS)
+        turn.leave(true);
+  }
+}
+
+class Turn {
+  spentMs = 0;
+  beatMs = 0;
+  #order;
+  #seats = [];
+  #behindCount = 0;
+  #begin;
+  #stopBeat;
+  constructor(order, places, commutes) {
+    this.#order = order;
+    this.#join(places, commutes);
+    if (order.mayDrop)
+      this.#beat();
+  }
+  #join(places, commutes) {
+    const { lines } = this.#order;
+    for (const place of places) {
+      const own = { commutes, turns: new Set };
+      let line = lines.get(place);
+      if (line === undefined) {
+        line = { first: own, last: own, joinedCount: 0, leftCount: 0, movedMs: -Infinity };
+        lines.set(place, line);
+      } else if (!commutes || !line.last.commutes)
+        line.last = line.last.next = own;
+      line.last.turns.add(this);
+      line.joinedCount++;
+      if (line.last !== line.first)
+        this.#behindCount++;
+      this.#seats.push([line, line.last, place]);
+    }
+  }
+  #beat() {
+    const { platform } = this.#order;
+    this.beatMs = platform.nowMs();
+    this.#stopBeat = platform.alarm(DROPPED_MS / 4, () => this.#beat());
+  }
+  moved(atMs = this.#order.platform.nowMs()) {
+    for (const [line] of this.#seats)
+      line.movedMs = Math.max(line.movedMs, atMs);
+  }
+  async reached(timeoutMs, signal) {
+    this.spentMs = 0;
+    if (this.#behindCount === 0)
+      return;
+    const order = this.#order;
+    const lines = this.#seats.map(([line]) => line);
+    const clock = new CallClock(order.platform, signal);
+    const movedMs = () => lines.reduce((ms, line) => Math.max(ms, line.movedMs), -Infinity);
+    const idleMs = clock.idleTime(movedMs);
+    const isFull = lines.some((line) => line.joinedCount - line.leftCount > WAITING_CALLS_MAX);
+    const leftMs = () => {
+      this.spentMs = idleMs();
+      if (this.spentMs < timeoutMs && !isFull)
+        return timeoutMs - this.spentMs;
+      throw new RequestError("overloaded", `Cannot write "${this.#seats[0]?.[2]}": it was not sent, because earlier writes of the key did not end in time`, { retry: "safe" });
+    };
+    await clock.wait((resolve) => {
+      if (!order.mayDrop)
+        this.#begin = resolve;
+      const check = () => {
+        if (order.mayDrop)
+          for (const line of lines)
+            order.removeDropped(line);
+        if (this.#behindCount === 0)
+          resolve();
+        this.moved(movedMs());
+        return Math.min(leftMs(), order.mayDrop ? BEAT_MS / 4 : timeoutMs / 4);
+      };
+      return { check };
+    });
+    leftMs();
+  }
+  async calling(callback) {
+    const seats = this.#seats;
+    const joinedCount = () => seats.reduce((sum, [line]) => sum + line.joinedCount, 0);
+    const joinedBefore = joinedCount();
+    const result = Promise.resolve(callback());
+    const limitMs = joinedCount() > joinedBefore ? BEAT_MS : CALLBACK_MS_MAX;
+    const clock = new CallClock(this.#order.platform, undefined);
+    const check = () => {
+      this.moved();
+      if (clock.spentMs < (joinedCount() > joinedBefore ? limitMs : CALLBACK_ALONE_MS_MAX))
+        return BEAT_MS;
+      this.#leaveLines();
+      return Infinity;
+    };
+    const value = await clock.wait((resolve, reject) => {
+      result.then(resolve, reject);
+      return { check };
+    });
+    const places = seats.map(([, , place]) => place);
+    if (this.#seats !== seats)
+      this.#join(places, false);
+    return value;
+  }
+  leave(isDropped = false) {
+    if (isDropped)
+      this.moved();
+    else
+      this.#stopBeat?.();
+    this.#leaveLines();
+  }
+  #leaveLines() {
+    for (const [line, group, place] of this.#seats) {
+      group.turns.delete(this);
+      if (++line.leftCount === line.joinedCount)
+        this.#order.lines.delete(place);
+      else if (line.first.turns.size === 0) {
+        while (line.first.turns.size === 0)
+          line.first = line.first.next;
+        for (const turn of line.first.turns)
+          if (--turn.#behindCount === 0)
+            turn.#begin?.();
+      }
+    }
+    this.#seats = [];
+    this.#behindCount = 0;
+  }
+}
+
+// src/client/calls.ts
+var DURABLE_BUCKETS_MAX = 1024;
+var MOVED_BYTES_MAX = 64 * 1024;
+
+class Calls {
+  #options;
+  #durableBuckets;
+  order;
+  constructor(options) {
+    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
+    this.#durableBuckets = options.durableBuckets ?? new Set;
+    this.#options = { ...options, order: this.order, durableBuckets: this.#durableBuckets };
+  }
+  with(others) {
+    return new Calls({ ...this.#options, ...others });
+  }
+  get sessionToken() {
+    return this.#options.session?.token ?? "";
+  }
+  get platform() {
+    return this.#options.transport.options.platform;
+  }
+  idempotencyKey(given = "") {
+    return given === "" ? this.platform.newIdempotencyKey() : given;
+  }
+  download(bucket, key, options) {
+    const path = keyPath(bucket, key);
+    const query = { dot: options.dot };
+    const open = (headers) => {
+      const request = { method: "GET", path, query, headers };
+      return typeof key === "string" ? this.key(bucket, key, request, options, readBegun) : this.any(request, false, options, readBegun);
+    };
+    return openDownload(open, this.#options.transport, options);
+  }
+  async* watch(bucket, { prefix, since = "", withValues = false, signal }) {
+    const path = bucketPath("watch", bucket);
+    const headers = { Accept: "application/x-ndjson" };
+    const open = (from) => {
+      const query = { prefix, since: from, values: withValues ? 1 : undefined };
+      return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
+    };
+    yield* watchLines(open, this.platform, since, signal);
+  }
+  get allowsStaleness() {
+    return this.#options.session === undefined;
+  }
+  reached(turn, { timeoutMs, signal }) {
+    return turn.reached((timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity, signal);
+  }
+  read(bucket, key, options, maxStalenessMs, turn) {
+    const { recent, transport } = this.#options;
+    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
+      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry, turn);
+    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
+    signal?.throwIfAborted();
+    const { token } = transport.attempts;
+    const load = (allowedMs) => {
+      const headers = {
+        Authorization: token && `Bearer ${token}`,
+        "X-Max-Staleness": `${allowedMs}ms`
+      };
+      const request = { method: "GET", path: keyPath(bucket, key), headers };
+      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
+    };
+    const level = `${token}
+${consistency}`;
+    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, IS_WORKERD ? NaN : timeoutMs, load);
+    if (!("then" in found))
+      return found.result;
+    return unlessAborted(found, signal).then(({ result }) => result);
+  }
+  written(place) {
+    this.#options.recent?.written(place);
+  }
+  key(bucket, key, request, options, read, turn) {
+    const { ring, session, transport, kind } = this.#options;
+    const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const levelled = this.#levelled(request, options);
+    const call = {
+      isWrite,
+      owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn,
+      lane: session?.laneOf(`${bucket}/${key}`),
+      isSmall: read !== readBegun && !isOutgoing(request.body),
+      mayMove: isWrite && this.#mayMove(bucket, levelled)
+    };
+    if (!isWrite)
+      return transport.run(levelled, call, read);
+    const readNoting = (response) => {
+      this.#noteDurability(bucket, response.headers.get("X-Acks"));
+      return read(response);
+    };
+    return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
+  }
+  #mayMove(bucket, { method, headers = {}, body = "" }) {
+    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
+      return false;
+    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
+    return headers["X-Consistency"] === "STRONG" || isPlain && this.#durableBuckets.has(bucket);
+  }
+  #noteDurability(bucket, acks) {
+    const buckets = this.#durableBuckets;
+    if (acks === null)
+      return;
+    if (buckets.size >= DURABLE_BUCKETS_MAX)
+      buckets.clear();
+    if (/durable=[1-9]/.test(acks))
+      buckets.add(bucket);
+    else
+      buckets.delete(bucket);
+  }
+  any(request, isWrite, options, read, turn) {
+    const { transport, kind } = this.#options;
+    const call = {
+      isWrite,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn
+    };
+    return transport.run(this.#levelled(request, options), call, read);
+  }
+  #levelled(request, { consistency = this.#options.consistency }) {
+    if (consistency === undefined)
+      return request;
+    return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
+  }
+}
+async function readLoaded(response) {
+  const result = await readRawEntry(response);
+  const msOf = (name) => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
+  const ageMs = msOf("X-Age");
+  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
+  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
+}
+
+// src/client/ensure.ts
+var ENSURE_ATTEMPTS_MAX = 6;
+var PAUSE_MS_MIN3 = 100;
+var EMPTIES = "another size or policy empties the cache";
+async function ensureBuckets(calls, buckets, options) {
+  const differing = [];
+  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
+  for (const bucket of all)
+    if (await bucket.settle(false))
+      differing.push(bucket);
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `
+Bucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  name;
+  isResizeRefused = false;
+  #declared;
+  #calls;
+  #options;
+  constructor(name, declared, calls, options) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = takeOptions(options);
+    if (!isObject(declared))
+      throw this.#refusal("want an object of properties");
+    this.#declared = JSON.parse(JSON.stringify(declared));
+  }
+  async settle(isSetting) {
+    const { platform } = this.#calls;
+    let refusal;
+    for (let attempt = 1;; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting)
+          return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
+        if (refusal !== undefined)
+          throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0)
+          throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
+          throw this.#withCommand(thrown);
+        if (isFinal)
+          refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
+    }
+  }
+  async #send(method, body) {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    return await this.#calls.any(request, false, this.#options, readJson);
+  }
+  #differsFrom(actual) {
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
+    return names.length > 0;
+  }
+  #differences(declared, actual) {
+    return Object.keys(declared).filter((name) => {
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found))
+        return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+  #refusal(why) {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+  #withCommand(cause) {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+  command() {
+    const { cache, links, ...rest } = this.#declared;
+    const cacheFlags = isObject(cache) ? {
+      cache: cache["bytesMax"],
+      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
+    } : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
+}
+function flagOf([name, value]) {
+  if (value === undefined)
+    return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}
+
+// src/client/runtime.ts
+var IDLE_MS = 4000;
+function runtimeOf() {
+  const { process: runtime, navigator } = globalThis;
+  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
+}
+
+// src/client/node-send.ts
+var DECODERS = {
+  gzip: "createGunzip",
+  deflate: "createInflate",
+  brotli: "createBrotliDecompress",
+  zstd: "createZstdDecompress"
+};
+var STATUSES_WITHOUT_BODY = [204, 205, 304];
+var ENCODINGS_MAX = 5;
+var socketAgent;
+function withSockets(runtime, send) {
+  return (url, request) => {
+    const socket = socketOf(url);
+    if (socket === undefined)
+      return send(url, request);
+    if (runtime.versions.bun === undefined) {
+      const http = runtime.getBuiltinModule("node:http");
+      socketAgent ??= new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+      return nodeSend(runtime, socketAgent)(url, request);
+    }
+    return send(`http://localhost${socket.target}`, {
+      ...request,
+      unix: socket.path
+    });
+  };
+}
+function nodeSend(runtime, agent) {
+  return (url, { method = "GET", headers, body, signal }) => new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const options = {
+      method,
+      headers: { "User-Agent": "node", ...headers },
+      agent
+    };
+    const socket = socketOf(url);
+    const request = socket === undefined ? runtime.getBuiltinModule("node:https").request(url, options) : runtime.getBuiltinModule("node:http").request({ ...options, socketPath: socket.path, path: socket.target });
+    const abort = () => {
+      reject(signal.reason);
+      request.destroy();
+    };
+    signal?.addEventListener("abort", abort);
+    request.on("close", () => signal?.removeEventListener("abort", abort));
+    request.on("error", reject);
+    request.on("response", (incoming) => {
+      incoming.on("end", () => request.writableEnded || request.destroy());
+      try {
+        resolve(responseOf(runtime, incoming, method));
+      } catch (thrown) {
+        request.destroy(thrown);
+      }
+    });
+    if (body instanceof ReadableStream)
+      pump(body, request).catch((error) => request.destroy(error));
+    else
+      request.end(body);
+  });
+}
+async function pump(body, request) {
+  const reader = body.getReader();
+  const closed = new Promise((resolve) => request.on("close", resolve));
+  let wake;
+  const sent = (piece) => new Promise((resolve) => request.write(piece, wake = resolve));
+  const send = async () => {
+    await sent("");
+    while (!request.destroyed) {
+      const { done, value } = await reader.read();
+      if (done)
+        return void request.end();
+      await sent(value);
+    }
+  };
+  await Promise.all([send(), closed.then(() => (wake(), reader.cancel()))]);
+}
+function responseOf(runtime, incoming, method) {
+  const { statusCode: status = 0, rawHeaders } = incoming;
+  const headers = new Headers;
+  for (let index = 0;index < rawHeaders.length; index += 2)
+    headers.append(rawHeaders[index], rawHeaders[index + 1]);
+  if (method === "HEAD" || STATUSES_WITHOUT_BODY.includes(status)) {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const encodings = (headers.get("Content-Encoding") ?? "").split(",");
+  const names = encodings.map((encoding) => DECODERS[formatOf(encoding.trim()) ?? ""] ?? "");
+  let chunks = incoming[Symbol.asyncIterator]();
+  if (names.length <= ENCODINGS_MAX && names.every((name) => name in zlib))
+    for (const name of names.reverse())
+      chunks = decoded(runtime, chunks, name);
+  return new Response(streamOf2(chunks, incoming), { status, headers });
+}
+async function* decoded(runtime, chunks, name) {
+  const { done, value } = await chunks.next();
+  if (done === true)
+    return;
+  const isRaw = name === "createInflate" && (value[0] & 15) !== 8;
+  const zlib = runtime.getBuiltinModule("node:zlib");
+  const decoder = Reflect.get(zlib, isRaw ? `${name}Raw` : name)();
+  decoder.write(value);
+  runtime.getBuiltinModule("node:stream").pipeline(chunks, decoder, () => {
+    return;
+  });
+  yield* decoder;
+}
+function streamOf2(chunks, source) {
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done === true)
+        controller.close();
+      else
+        controller.enqueue(new Uint8Array(value));
+    },
+    cancel: () => void source.destroy()
+  });
+}
+
+// src/client/node-health.ts
+var BACKOFF_MS_MIN = 1000;
+var BACKOFF_MS_MAX = 8000;
+
+class NodeHealth {
+  state = "up";
+  heardMs = -Infinity;
+  #trialDueMs = Infinity;
+  #backoffMs = BACKOFF_MS_MIN;
+  responded(nowMs) {
+    this.state = "up";
+    this.heardMs = nowMs;
+    this.#trialDueMs = Infinity;
+    this.#backoffMs = BACKOFF_MS_MIN;
+  }
+  wasSilent(nowMs) {
+    if (this.state !== "up")
+      return;
+    this.state = "suspect";
+    this.#trialDueMs = nowMs;
+  }
+  failed(nowMs) {
+    if (this.state === "up")
+      this.#trialDueMs = nowMs + this.#backoffMs;
+    this.state = "down";
+  }
+  takeTrial(nowMs) {
+    if (nowMs < this.#trialDueMs)
+      return false;
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
+    this.#trialDueMs = nowMs + this.#backoffMs;
+    return true;
+  }
+}
+
+// src/client/node-pool.ts
+var NODES_MAX = 1024;
+
+class NodePool {
+  #nodes;
+  #order;
+  #probe;
+  #next = 0;
+  constructor(urls, order, firstIndex = 0, probe) {
+    this.#nodes = urls.map((url) => newNode(url, true));
+    this.#order = order;
+    this.#next = firstIndex;
+    this.#probe = probe;
+  }
+  get size() {
+    return this.#nodes.length;
+  }
+  pick(owners, tried, nowMs) {
+    const nodes = this.#nodes;
+    if (nodes.length === 1)
+      return nodes[0];
+    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
+    for (const owner of owners) {
+      const node = nodes.find(({ id }) => id === owner);
+      if (node !== undefined && isFit(node))
+        return node;
+    }
+    const start = this.#next;
+    const hasTriedAll = tried.length === nodes.length;
+    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
+      this.#next = (start + 1) % nodes.length;
+    if (isFit(nodes[start]))
+      return nodes[start];
+    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter((node) => hasTriedAll || !tried.includes(node));
+    const inState = (state) => left.find(({ health }) => health.state === state);
+    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0];
+  }
+  #isTried(node, tried, nowMs) {
+    if (this.#probe === undefined)
+      return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe(node);
+    return false;
+  }
+  hasFresh(tried) {
+    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
+  }
+  answered(node, id, nowMs) {
+    node.health.responded(nowMs);
+    if (id !== null)
+      node.id = id;
+    if (this.#order === "sticky")
+      this.#next = this.#nodes.indexOf(node);
+  }
+  wasSilent(node, nowMs) {
+    if (node.health.state !== "up")
+      return;
+    node.health.wasSilent(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe?.(node);
+  }
+  brokeOff(id, nowMs) {
+    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
+  }
+  knows(id) {
+    const node = this.#nodes.find((each) => each.id === id);
+    return node !== undefined && (node.isGiven || node.health.state === "up");
+  }
+  learn(id, url) {
+    const known = this.#nodes.find((node) => node.id === id || node.url === url);
+    if (known === undefined) {
+      if (this.#nodes.length < NODES_MAX)
+        this.#nodes.push({ ...newNode(url, false), id });
+      return;
+    }
+    known.id = id;
+    if (!known.isGiven)
+      known.url = url;
+  }
+}
+function newNode(url, isGiven) {
+  return { url: url.replace(/\/+$/, ""), isGiven, id: "", health: new NodeHealth, queues: {} };
+}
+
+// src/client/probe.ts
+var PROBE_MS = 2000;
+function probe(platform, url) {
+  const controller = new AbortController;
+  const ask = async () => {
+    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
+    await response.arrayBuffer();
+    return response;
+  };
+  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
+}
+async function probeHealth(platform, { url, health }) {
+  const { heardMs } = health;
+  const response = await probe(platform, `${url}/readyz`);
+  if (response !== undefined && response.status < 500)
+    health.responded(platform.nowMs());
+  else if (health.heardMs === heardMs)
+    health.failed(platform.nowMs());
+}
+
+// src/base/byte-reader.ts
+function readU32(bytes, offset) {
+  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
+}
+
+// src/kernels/kernels-js.ts
+var high = 0;
+var low = 0;
+function multiplyHigh(a, b) {
+  const aLow = a & 65535;
+  const aHigh = a >>> 16;
+  const bLow = b & 65535;
+  const bHigh = b >>> 16;
+  const middle = aHigh * bLow + (aLow * bLow >>> 16);
+  const carry = aLow * bHigh + (middle & 65535);
+  return aHigh * bHigh + (middle >>> 16) + (carry >>> 16) | 0;
+}
+function multiply64(aHigh, aLow, bHigh, bLow) {
+  high = multiplyHigh(aLow, bLow) + Math.imul(aHigh, bLow) + Math.imul(aLow, bHigh) | 0;
+  low = Math.imul(aLow, bLow);
+}
+function add64(aHigh, aLow, bHigh, bLow) {
+  const sum = (aLow >>> 0) + (bLow >>> 0);
+  low = sum | 0;
+  high = aHigh + bHigh + (sum > 4294967295 ? 1 : 0) | 0;
+}
+function rotate64(aHigh, aLow, count) {
+  high = aHigh << count | aLow >>> 32 - count;
+  low = aLow << count | aHigh >>> 32 - count;
+}
+function scramble1(kHigh, kLow) {
+  multiply64(kHigh, kLow, 2277735313, 289559509);
+  rotate64(high, low, 31);
+  multiply64(high, low, 1291169091, 658871167);
+}
+function scramble2(kHigh, kLow) {
+  multiply64(kHigh, kLow, 1291169091, 658871167);
+  rotate64(low, high, 1);
+  multiply64(high, low, 2277735313, 289559509);
+}
+function finalMix(kHigh, kLow) {
+  multiply64(kHigh, kLow ^ kHigh >>> 1, 4283543511, 3981806797);
+  multiply64(high, low ^ high >>> 1, 3301882366, 444984403);
+  low ^= high >>> 1;
+}
+function readTail(bytes, offset, end) {
+  let word = 0;
+  for (let i = 0;i < 4 && offset + i < end; i++)
+    word |= bytes[offset + i] << i * 8;
+  return word;
+}
+function hashKeyJs(bytes, start, end, target) {
+  let h1High = 0;
+  let h1Low = 0;
+  let h2High = 0;
+  let h2Low = 0;
+  const length = end - start;
+  let at = start;
+  for (const blocksEnd = start + (length & ~15);at < blocksEnd; at += 16) {
+    scramble1(readU32(bytes, at + 4), readU32(bytes, at));
+    rotate64(h1High ^ high, h1Low ^ low, 27);
+    add64(high, low, h2High, h2Low);
+    multiply64(high, low, 0, 5);
+    add64(high, low, 0, 1390208809);
+    h1High = high;
+    h1Low = low;
+    scramble2(readU32(bytes, at + 12), readU32(bytes, at + 8));
+    rotate64(h2High ^ high, h2Low ^ low, 31);
+    add64(high, low, h1High, h1Low);
+    multiply64(high, low, 0, 5);
+    add64(high, low, 0, 944331445);
+    h2High = high;
+    h2Low = low;
+  }
+  if (end - at > 8) {
+    scramble2(readTail(bytes, at + 12, end), readTail(bytes, at + 8, end));
+    h2High ^= high;
+    h2Low ^= low;
+  }
+  if (end > at) {
+    scramble1(readTail(bytes, at + 4, end), readTail(bytes, at, end));
+    h1High ^= high;
+    h1Low ^= low;
+  }
+  finishKeyHash(h1High, h1Low ^ length, h2High, h2Low ^ length, target);
+}
+function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
+  add64(h1High, h1Low, h2High, h2Low);
+  const sumHigh = high;
+  const sumLow = low;
+  add64(h2High, h2Low, sumHigh, sumLow);
+  finalMix(high, low);
+  const mixed2High = high;
+  const mixed2Low = low;
+  finalMix(sumHigh, sumLow);
+  add64(high, low, mixed2High, mixed2Low);
+  target[0] = low;
+  target[1] = high;
+  add64(high, low, mixed2High, mixed2Low);
+  target[2] = low;
+  target[3] = high;
+}
+
+// src/client/ring-view.ts
+var REFRESH_MS = 30000;
+var REFRESH_AGAIN_MS = 5000;
+var PROBES_MAX = 16;
+var NO_OWNERS = [];
+var words = new Uint32Array(4);
+function partitionOfKey(bucket, key, partitionBits) {
+  const place = utf8(`${bucket}\x00${key}`);
+  hashKeyJs(place, 0, place.length, words);
+  return words[1] >>> 32 - partitionBits;
+}
+
+class RingView {
+  #transport;
+  #pool;
+  #platform;
+  #protocol;
+  #ring;
+  #dueMs = -Infinity;
+  #turn = 0;
+  #unprobed = new Map;
+  #probes = 0;
+  constructor(transport, pool, platform, protocol) {
+    this.#transport = transport;
+    this.#pool = pool;
+    this.#platform = platform;
+    this.#protocol = protocol;
+  }
+  get layoutVersion() {
+    return this.#ring?.layoutVersion ?? 0;
+  }
+  ownersOf(bucket, key, isWrite) {
+    if (this.#platform.nowMs() >= this.#dueMs)
+      this.#refresh();
+    if (this.#ring === undefined)
+      return NO_OWNERS;
+    const { replicasOf, partitionBits } = this.#ring;
+    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    for (const id of owners)
+      this.#meet(id);
+    if (isWrite || owners.length < 2)
+      return owners;
+    const start = this.#turn++ % owners.length;
+    return [...owners.slice(start), ...owners.slice(0, start)];
+  }
+  async #refresh() {
+    this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
+    try {
+      const cluster = await this.#read("/v1/cluster");
+      if (cluster.layoutVersion !== this.layoutVersion)
+        await this.#readRing();
+      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    } catch {}
+  }
+  #read(path) {
+    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+  }
+  async #readRing() {
+    const ring = await this.#read("/v1/cluster/ring?compact=1");
+    const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
+    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
+    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
+    for (const { id } of up)
+      this.#meet(id);
+    const { layoutVersion } = ring;
+    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
+  }
+  async #meet(id) {
+    const url = this.#unprobed.get(id);
+    if (url === undefined || this.#probes >= PROBES_MAX)
+      return;
+    this.#unprobed.delete(id);
+    if (this.#pool.knows(id))
+      return;
+    this.#probes++;
+    const answer = await probe(this.#platform, `${url}/healthz`);
+    this.#probes--;
+    if (answer?.headers.get("X-Node") === id)
+      this.#pool.learn(id, url);
+  }
+}
+function lookupIn(ring) {
+  if ("partitions" in ring)
+    return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
+  const { n, nodes, replicas } = ring;
+  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
+}
+
+// src/client/session.ts
+var SESSION_LANES = 256;
+var NEW_SESSION = "new";
+
+class Session {
+  #lanes;
+  constructor(token, laneCount) {
+    this.#lanes = Array.from({ length: laneCount }, () => ({
+      token: token || NEW_SESSION,
+      queue: new CallQueue
+    }));
+  }
+  get token() {
+    return this.#lanes.length === 1 ? this.#lanes[0].token : "";
+  }
+  laneOf(place) {
+    return this.#lanes[hashOf(place) & this.#lanes.length - 1];
+  }
+}
+function hashOf(place) {
+  let hash = 2166136261;
+  for (let i = 0;i < place.length; i++)
+    hash = Math.imul(hash ^ place.charCodeAt(i), 16777619);
+  return hash ^ hash >>> 16;
+}
+
+// src/client/retry-budget.ts
+var SHARE = 0.2;
+var PER_SECOND = 10;
+var BALANCE_MAX = 2000;
+
+class RetryBudget {
+  #balance = PER_SECOND;
+  #paidMs;
+  constructor(nowMs) {
+    this.#paidMs = nowMs;
+  }
+  pay() {
+    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
+  }
+  take(nowMs) {
+    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
+    if (this.#balance < PER_SECOND)
+      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
+    this.#paidMs = nowMs;
+    if (this.#balance < 1)
+      return false;
+    this.#balance--;
+    return true;
+  }
+}
+
+// src/client/certificate-errors.ts
+var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
+var REMEDIES = {
+  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
+  CERT_NOT_YET_VALID: "compare the clocks of both machines",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
+};
+var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
+function codeOf(thrown) {
+  const { code, cause } = thrown;
+  return String(code ?? cause?.code);
+}
+function certificateRemedy(thrown) {
+  const code = codeOf(thrown);
+  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
+}
+
+// src/client/running-call.ts
+var NEVER_SENT = new Set([
+  ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ENOENT", "EACCES", "EMFILE", "ENFILE"],
+  ...["ConnectionRefused", "FailedToOpenSocket", "connect", "getaddrinfo", "bad port"],
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
+]);
+function notSentError(running, node) {
+  const { method, path } = running.request;
+  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+  return finalError(running, error);
+}
+function timeoutError({ request, call }, budgetMs) {
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
+  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+function asRequestError(thrown, running, url) {
+  if (thrown instanceof RequestError)
+    return thrown;
+  if (thrown instanceof HutchError)
+    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
+  if (!("advice" in Object(thrown)))
+    running.remedy ||= certificateRemedy(thrown);
+  if (!running.failures.includes(failure))
+    running.failures.push(failure);
+  const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+}
+function reasonOf(thrown) {
+  const { cause, code } = thrown;
+  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
+}
+function wasNeverSent(thrown) {
+  const { cause } = Object(thrown);
+  const signs = [thrown, cause, cause?.errors?.[0]].flatMap((error) => [
+    error?.code,
+    error?.syscall,
+    error?.message
+  ]);
+  return certificateRemedy(Object(thrown)) !== "" || signs.some((sign) => NEVER_SENT.has(sign));
+}
+function finalError({ isUncertain, request }, error) {
+  if (!isUncertain || error.retry === "safe-with-idempotency-key")
+    return error;
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
+    status: error.status,
+    requestId: error.requestId,
+    retry: "safe-with-idempotency-key",
+    cause: error
+  });
+}
+
+// src/client/attempts.ts
+var SLOW_FACTOR = 4;
+var SLOW_MS_MIN = 250;
+var LATENCY_WEIGHT = 1 / 16;
+var HEDGES_MAX = 2;
+var MOVE_MS_MIN = 1000;
+var NODE_TIMEOUT_MS = 2000;
+var NODE_TIMEOUT_MS_MAX = 60000;
+var ANSWER_MS_MAX = 100;
+
+class Attempts {
+  #options;
+  #hedges;
+  #usualMs = [0, 0];
+  constructor(options) {
+    this.#options = options;
+    this.#hedges = new RetryBudget(options.platform.nowMs());
+  }
+  get token() {
+    const { token = "" } = this.#options;
+    try {
+      return (typeof token === "function" ? token() : token) ?? "";
+    } catch (cause) {
+      const detail = `Cannot get a token: ${messageOf(cause)}`;
+      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
+    }
+  }
+  run(running, first, read) {
+    const { clock, call, outgoing, attemptMs: budgetMs } = running;
+    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
+    const all = [];
+    const cancel = (reason, winner) => {
+      for (const sent of all)
+        if (sent !== winner)
+          sent.controller.abort(reason);
+    };
+    this.#hedges.pay();
+    return clock.wait((resolve, reject) => {
+      const send = (node) => {
+        const silentMs = clock.idleTime(() => node.health.heardMs);
+        const controller = new AbortController;
+        const sent = { node, controller, sinceMs: clock.spentMs, silentMs };
+        const end = (settle, value) => {
+          if (controller.signal.aborted)
+            return;
+          const { lane } = call;
+          if (lane)
+            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
+          settle(value);
+          cancel(undefined, sent);
+        };
+        all.push(sent);
+        this.#exchange(running, sent, budgetMs - waitedMs(), read).then((answer) => end(resolve, answer), (thrown) => node === first ? end(reject, thrown) : this.#hedgeFailed(sent, thrown));
+      };
+      const check = () => {
+        const ms = waitedMs();
+        if (ms >= budgetMs)
+          throw timeoutError(running, budgetMs);
+        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        if (hedge !== undefined)
+          send(hedge);
+        if (outgoing !== undefined)
+          call.turn?.moved(this.#options.platform.nowMs() - ms);
+        if (budgetMs === Infinity && !this.#hasChoice)
+          return Infinity;
+        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
+      };
+      send(first);
+      return { check, cancel };
+    });
+  }
+  get #hasChoice() {
+    const { pool, isRetryingProblems } = this.#options;
+    return isRetryingProblems && pool.size > 1;
+  }
+  #slowMs({ call }) {
+    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
+  }
+  #checkSlowness(running, all) {
+    const { pool, platform, retries } = this.#options;
+    const { call, clock, failedCount, outgoing } = running;
+    const last = all.at(-1);
+    const slowMs = this.#slowMs(running);
+    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
+    if (!isSlow || !this.#hasChoice || outgoing !== undefined)
+      return;
+    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const wasSuspect = last.node.health.state !== "up";
+    if (silentMs >= slowMs)
+      pool.wasSilent(last.node, nowMs);
+    const used = [...running.tried, ...all.map(({ node }) => node)];
+    if (all.length > Math.min(HEDGES_MAX, retries) || !pool.hasFresh(used))
+      return;
+    const isHung = wasSuspect && silentMs >= 2 * slowMs;
+    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
+      throw timeoutError(running, silentMs);
+    if (call.isWrite)
+      return;
+    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
+    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
+  }
+  #hedgeFailed({ node, controller }, thrown) {
+    if (!controller.signal.aborted && !(thrown instanceof HutchError))
+      node.health.failed(this.#options.platform.nowMs());
+  }
+  async #exchange(running, sent, budgetMs, read) {
+    const { platform, pool } = this.#options;
+    const { request, call, outgoing } = running;
+    const { node, controller } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#hasChoice)
+      init.signal = controller.signal;
+    const startMs = platform.nowMs();
+    const onBegin = (abandon) => controller.signal.onabort = abandon;
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const response = await (own || (outgoing ?? platform).send(addressOf(node.url, request), init));
+    sent.response = checkedAnswer(response, node.url);
+    const nowMs = platform.nowMs();
+    pool.answered(node, response.headers.get("X-Node"), nowMs);
+    if (call.isSmall) {
+      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
+      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
+    }
+    return read(response);
+  }
+  #headers({ call, request, isChosen, failedCount }, budgetMs) {
+    const { token } = this;
+    const mustTell = isChosen || call.lane !== undefined;
+    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
+    return {
+      Authorization: token && `Bearer ${token}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Session": call.lane?.token
+    };
+  }
+}
+function nodeTimeout(budgetMs) {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
+}
+
+// src/client/transport.ts
+var PAUSE_MS_MIN4 = 50;
+var PAUSE_MS_MAX3 = 2000;
+var ATTEMPT_MS_MIN = 50;
+var CONCURRENCY_DEFAULT = 128;
+var CONCURRENCY_TOTAL = 2048;
+var SHARES = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  job: 1 / 32
+};
+var OVERLOADS_MAX = 60;
+var WAIT_STEP_MS_MAX = 2500;
+var UPLOAD_STEP_MS = 50;
+
+class Transport {
+  options;
+  attempts;
+  #budget;
+  #movedMs = -Infinity;
+  constructor(options) {
+    this.options = options;
+    this.attempts = new Attempts(options);
+    this.#budget = new RetryBudget(options.platform.nowMs());
+  }
+  async run(request, call, read) {
+    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
+    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
+    const outgoing = isOutgoing(request.body) ? request.body : undefined;
+    const running = {
+      request,
+      call,
+      clock: new CallClock(platform, call.signal),
+      outgoing,
+      timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      attemptMs: 0,
+      failedCount: 0,
+      overloadCount: 0,
+      deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
+      tried: [],
+      failures: [],
+      remedy: "",
+      isHurried: false,
+      isUncertain: false
+    };
+    call.signal?.throwIfAborted();
+    this.#budget.pay();
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false)
+      await this.#wait(running, lane);
+    const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
+    try {
+      for (;; ) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = node.queues[kind] ??= new CallQueue;
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting)
+          await this.#wait(running, queue, node);
+        try {
+          if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
+            continue;
+          if (outgoing)
+            queue.bodies.add(outgoing);
+          running.attemptMs = this.#budgetMs(running);
+          const answer = await this.attempts.run(running, node, read);
+          this.#moved(running, queue);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          if (outgoing)
+            queue.bodies.delete(outgoing);
+          queue.leave();
+        }
+      }
+    } finally {
+      lane?.leave();
+    }
+  }
+  #runningMax(kind) {
+    const { pool, concurrency } = this.options;
+    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
+  }
+  #moved({ call }, queue) {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+    call.turn?.moved();
+  }
+  async #wait(running, queue, node) {
+    const { platform, pool, concurrency } = this.options;
+    const { call, clock, outgoing, isChosen, timeoutMs } = running;
+    const hasFixedDeadline = isChosen && outgoing === undefined;
+    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const movedMs = () => {
+      if (outgoing !== undefined && node?.health.state !== "down")
+        return platform.nowMs();
+      return hasFixedDeadline ? -Infinity : node === undefined ? this.#movedMs : queue.movedMs;
+    };
+    const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
+    const idleMs = clock.idleTime(movedMs);
+    if (queue.waitingCount >= WAITING_CALLS_MAX)
+      throw notSentError(running, node);
+    await clock.wait((resolve) => {
+      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const check = () => {
+        const ms = idleMs();
+        if (ms >= limitMs)
+          throw notSentError(running, node);
+        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const mustPass = running.isHurried || node && outgoing?.mustPass?.(queue.bodies);
+        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+          cancel();
+          resolve();
+        }
+        call.turn?.moved(movedMs());
+        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX, outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity);
+      };
+      return { check, cancel };
+    });
+    call.turn?.moved(movedMs());
+    if (outgoing !== undefined)
+      return;
+    running.deadlineMs = clock.spentMs + limitMs - idleMs();
+    if (clock.spentMs < running.deadlineMs)
+      return;
+    queue.leave();
+    throw notSentError(running, node);
+  }
+  async #afterFailure(running, node, queue, thrown) {
+    const { platform, isRetryingProblems, isPatient } = this.options;
+    const { call, clock, tried, outgoing } = running;
+    if (call.signal?.aborted)
+      throw thrown;
+    const error = asRequestError(thrown, running, node.url);
+    if (isNodeAtFault(running, error))
+      node.health.failed(platform.nowMs());
+    if (!tried.includes(node))
+      tried.push(node);
+    const isOverload = error.code === "overloaded" && error.retry === "safe";
+    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
+    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs)
+      running.deadlineMs = clock.spentMs + running.timeoutMs;
+    if (isBehindJobs || error.status > 0 && error.status < 500)
+      this.#moved(running, queue);
+    const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
+    const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
+    if (!isRetried || isOver)
+      throw finalError(running, error);
+    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
+    if (clock.spentMs + pauseMs >= running.deadlineMs)
+      throw finalError(running, error);
+    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
+      throw finalError(running, error);
+    running.failedCount++;
+    if (isFree)
+      running.overloadCount++;
+    if (error.retry === "safe-with-idempotency-key")
+      running.isUncertain = call.isWrite;
+    if (pauseMs > 0)
+      await sleep(platform, pauseMs, call.signal);
+    clock.spentMs += pauseMs;
+  }
+  #isLast({ failedCount, overloadCount }) {
+    return failedCount - overloadCount >= this.options.retries;
+  }
+  #isAffordable({ tried, failedCount }, { status, cause }) {
+    const { platform, pool } = this.options;
+    const wasClosed = status === 408 || status === 0 && cause && !wasNeverSent(cause);
+    if (wasClosed && failedCount === 0 || status === 0 && pool.hasFresh(tried))
+      return true;
+    return this.#budget.take(platform.nowMs());
+  }
+  #pauseMs({ tried, failedCount }, error) {
+    const { platform, pool } = this.options;
+    const isElsewhere = pool.hasFresh(tried);
+    if (isElsewhere && error.status === 0)
+      return 0;
+    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** failedCount, PAUSE_MS_MAX3);
+    return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
+  }
+  #budgetMs(running) {
+    if (running.outgoing !== undefined)
+      return running.timeoutMs;
+    const leftMs = running.deadlineMs - running.clock.spentMs;
+    if (this.#isLast(running) || running.isHurried)
+      return Math.max(leftMs, 1);
+    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
+  }
+}
+function isNodeAtFault({ attemptMs, timeoutMs }, error) {
+  if (error.status !== 0)
+    return error.code === "shutting-down";
+  return error.code === "node-unreachable" || error.retry !== "no" && attemptMs >= timeoutMs / 4;
+}
+
+// src/base/home.ts
+function atHome(path, home) {
+  return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
+}
+
+// src/client/trust.ts
+var PEM = "-----BEGIN CERTIFICATE-----";
+function trustingSend(ca) {
+  const runtime = runtimeOf();
+  if (ca === undefined) {
+    const path = runtime?.env["HUTCH_CA"];
+    if (runtime === undefined || !path)
+      return;
+    const read = () => withDefaults(runtime, readAuthorities(runtime, path));
+    const trusting = following(runtime, read);
+    return runtime.versions.bun === undefined ? preferringFetch(trusting) : trusting;
+  }
+  if (runtime === undefined)
+    throw badCa("it needs Bun, or Node 20.16 or later");
+  const text = typeof ca === "string" ? ca : new TextDecoder().decode(ca);
+  if (text.includes(PEM))
+    return following(runtime, () => ({ pem: text, fault: "" }));
+  if (text.includes(`
+`))
+    throw badCa("want certificates as PEM, or the path of such a file");
+  const { fault } = readAuthorities(runtime, text);
+  if (fault !== "")
+    throw badCa(fault);
+  return following(runtime, () => readAuthorities(runtime, text));
+}
+function badCa(reason) {
+  return new RequestError("bad-config", `Cannot use the option ca: ${reason}`);
+}
+function readAuthorities(runtime, path) {
+  try {
+    const file = atHome(path, runtime.env["HOME"] ?? "~");
+    const pem = runtime.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+    return pem.includes(PEM) ? { pem, fault: "" } : { pem: "", fault: `"${path}" is not PEM` };
+  } catch (thrown) {
+    return { pem: "", fault: messageOf(thrown) };
+  }
+}
+function withDefaults(runtime, { pem, fault }) {
+  const tls = runtime.getBuiltinModule("node:tls");
+  const defaults = tls.getCACertificates?.() ?? [
+    ...tls.rootCertificates,
+    readAuthorities(runtime, runtime.env["NODE_EXTRA_CA_CERTS"] ?? "").pem
+  ];
+  return { pem: [pem, ...defaults].join(`
+`), fault };
+}
+function following(runtime, read) {
+  let ca = read().pem;
+  let send = sendWith(runtime, ca);
+  return async (url, request) => {
+    try {
+      return await send(url, request);
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "")
+        throw thrown;
+      const { pem, fault } = read();
+      if (fault !== "") {
+        const error = new Error(`${messageOf(thrown)}; no authority was read: ${fault}`);
+        throw Object.assign(error, { code: codeOf(thrown) });
+      }
+      if (pem !== ca)
+        [ca, send] = [pem, sendWith(runtime, pem)];
+      throw thrown;
+    }
+  };
+}
+function preferringFetch(trusting) {
+  let state = "untried";
+  return async (url, request) => {
+    const isStream = request.body instanceof ReadableStream;
+    if (state === "fails" || isStream && state === "untried")
+      return trusting(url, request);
+    try {
+      const response = await webPlatform.send(url, request);
+      if (state === "untried")
+        state = "works";
+      return response;
+    } catch (thrown) {
+      if (certificateRemedy(thrown) === "")
+        throw thrown;
+      state = "fails";
+      if (isStream)
+        throw thrown;
+      return trusting(url, request);
+    }
+  };
+}
+function sendWith(runtime, ca) {
+  if (runtime.versions.bun !== undefined)
+    return (url, request) => webPlatform.send(url, { ...request, tls: { ca } });
+  const secureContext = runtime.getBuiltinModule("node:tls").createSecureContext({ ca });
+  const { Agent } = runtime.getBuiltinModule("node:https");
+  const send = nodeSend(runtime, new Agent({ secureContext, keepAlive: true, timeout: IDLE_MS }));
+  return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
+}
+
+// src/client/hutch-client.ts
+var TIMEOUT_MS_DEFAULT = 1e4;
+var RETRIES_DEFAULT = 3;
+
+class HutchClient {
+  #calls;
+  constructor(options, calls = callsOf(options)) {
+    this.#calls = calls;
+  }
+  bucket(name, options = {}) {
+    return new Bucket(name, this.#calls, { codec: json(), ...options });
+  }
+  ensure(buckets, options = {}) {
+    return ensureBuckets(this.#calls, buckets, options);
+  }
+  withSession(token = "") {
+    return new HutchClient({ urls: [] }, this.#calls.with({ session: new Session(token, 1) }));
+  }
+  get sessionToken() {
+    return this.#calls.sessionToken;
+  }
+  json(path, options = {}) {
+    return this.#calls.any({ method: "GET", path }, false, options, readJson);
+  }
+}
+function callsOf(options) {
+  const urls = checkedUrls(options?.urls);
+  const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token, concurrency } = options;
+  checkNumbers(timeoutMs, retries, concurrency);
+  const platform = {
+    ...webPlatform,
+    ...sendingOf(options, urls),
+    ...options.platform
+  };
+  const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, node);
+  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
+  const transport = new Transport({
+    platform,
+    pool,
+    retries,
+    isRetryingProblems: true,
+    isPatient: options.retries === undefined,
+    concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
+    timeoutMs,
+    isTimeoutTold: options.timeoutMs !== undefined,
+    token
+  });
+  const { routing = urls.length > 1 ? "owner" : "any" } = options;
+  const protocol = urls.map((url) => /^https?:/.exec(url)?.[0]).find(Boolean);
+  const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
+  return new Calls({
+    transport,
+    recent: new RecentReads(clock, REFRESH_SHARE),
+    ring: routing === "owner" && protocol ? new RingView(transport, pool, platform, protocol) : undefined,
+    session: sessionOf(options.session),
+    consistency: options.consistency
+  });
+}
+function sendingOf(options, urls) {
+  const ca = options.ca || undefined;
+  if (options.fetch !== undefined) {
+    if (ca !== undefined)
+      throw badCa("it has no effect on the option fetch; pass one of them");
+    return sendingBy(options.fetch);
+  }
+  const has = (protocol) => urls.some((url) => url.startsWith(protocol));
+  const send = has("https:") ? trustingSend(ca) : undefined;
+  if (!has("unix:"))
+    return send === undefined ? {} : { send, sendWhole: undefined };
+  const runtime = runtimeOf();
+  if (runtime === undefined)
+    throw badUrls(urls, "a socket needs Bun, or Node 20.16 or later");
+  return { send: withSockets(runtime, send ?? webPlatform.send), sendWhole: undefined };
+}
+function sendingBy(send) {
+  return { send, sendWhole: webPlatform.sendWhole === undefined ? undefined : send };
+}
+function sessionOf(session) {
+  if (typeof session === "string")
+    return new Session(session, 1);
+  return session === true ? new Session("", SESSION_LANES) : undefined;
+}
+function checkedUrls(given) {
+  if (!Array.isArray(given) || given.some((url) => typeof url !== "string"))
+    throw badUrls(given, 'want strings, as in { urls: ["http://127.0.0.1:7001"] }');
+  const urls = given.map(nodeUrl).filter((url) => url !== undefined);
+  if (urls.length > 0 && urls.length === given.length)
+    return urls;
+  throw badUrls(given, "want at least one, all http:// or https://, or unix:PATH");
+}
+function badUrls(urls, why) {
+  return new RequestError("bad-config", `Cannot make a client: urls ${JSON.stringify(urls)}: ${why}`);
+}
+function checkNumbers(timeoutMs, retries, concurrency = 1) {
+  if (!(concurrency >= 1))
+    throw new RequestError("bad-config", `Cannot make a client: concurrency ${concurrency}: want at least 1`);
+  if (!(timeoutMs >= 0) || !Number.isInteger(retries) || retries < 0)
+    throw new RequestError("bad-config", `Cannot make a client: timeoutMs ${timeoutMs}, retries ${retries}: want numbers from 0`);
+}
+export {
+  Bucket,
+  CONTEXTS_MAX,
+  HutchClient,
+  HutchError,
+  Lease,
+  RequestError,
+  SiblingsError,
+  ValueError,
+  bytes,
+  json,
+  text
+};

@@ -1,0 +1,101 @@
+/**
+ * Detects when the process is close to its memory limit.
+ *
+ * Once a second it compares the memory that the process holds besides mapped files (RssAnon and
+ * RssShmem of /proc/self/status), which the kernel cannot reclaim, with four fifths of the limit.
+ * The limit is the operator's, else that of the control groups, else the machine's memory.
+ */
+import { totalmem } from "node:os";
+import { attempt } from "../../base/errors.ts";
+import { controlGroupLimit, textOf } from "./control-group.ts";
+import type { MemoryShortage } from "../../ports/memory.ts";
+
+const CHECK_INTERVAL_MS = 1000;
+const SHARE = 0.8;
+/** A refused client retries at once, and a garbage collection takes about 20 ms. */
+const COLLECT_AGAIN_MS = 200;
+const COLLECT_SHARE = 1 / 16;
+/** The memory is short if it lacks the room that a write of 1 MiB reserves (`http/request/body-room.ts`). */
+const WRITE_BYTES = 5 * 1024 * 1024;
+/** A shortage is reported after this many checks in a row, so that a burst of requests is none. */
+const LASTING_CHECKS = 3;
+
+/** The memory for all processes: the limit of the control group, or the machine's memory. */
+export function machineMemory(): number {
+  return Math.min(controlGroupLimit(), totalmem());
+}
+
+export class MemoryGuard {
+  /** New bodies are refused while it is true. */
+  isOver = false;
+  /** The memory without mapped files, at the last check. */
+  heldBytes = 0;
+  readonly limitBytes: number;
+  /** When garbage was collected for a body last, and the memory held then. */
+  #collectedMs = -Infinity;
+  #collectedBytes = 0;
+  #shortChecks = 0;
+  #freedBytes = 0;
+  readonly #releases: (() => void)[] = [];
+
+  /** @param limitBytes 0 for the limit of the control group or the machine */
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes || machineMemory();
+    this.check();
+    setInterval(() => this.check(), CHECK_INTERVAL_MS).unref();
+  }
+
+  get shortage(): MemoryShortage | undefined {
+    const { heldBytes, limitBytes } = this;
+    return this.#shortChecks >= LASTING_CHECKS ? { heldBytes, limitBytes } : undefined;
+  }
+
+  onShortage(release: () => void): void {
+    this.#releases.push(release);
+  }
+
+  noteFreed(bytes: number): void {
+    this.#freedBytes += bytes;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    const mostBytes = this.limitBytes * SHARE - bytes;
+    const heldBytes = unmappedBytes() ?? 0;
+    if (heldBytes <= mostBytes) return true;
+    const isLate = performance.now() - this.#collectedMs >= COLLECT_AGAIN_MS;
+    // The bodies of refused requests are garbage, too, and may come by the hundred.
+    const hasGrown = heldBytes - this.#collectedBytes >= this.limitBytes * COLLECT_SHARE;
+    if (!isLate && !hasGrown) return false;
+    Bun.gc(true);
+    this.#collectedMs = performance.now();
+    this.#collectedBytes = unmappedBytes() ?? 0;
+    return this.#collectedBytes <= mostBytes;
+  }
+
+  check(): void {
+    const shortBytes = this.limitBytes * SHARE - WRITE_BYTES;
+    let bytes = unmappedBytes();
+    // It may be garbage: a node that refuses work allocates little, and then nothing is collected by itself.
+    if (bytes !== undefined && (bytes > shortBytes || this.#freedBytes > bytes * COLLECT_SHARE)) {
+      this.#freedBytes = 0;
+      Bun.gc(true);
+      bytes = unmappedBytes();
+    }
+    if (bytes === undefined) return;
+    this.heldBytes = bytes;
+    this.#shortChecks = bytes > shortBytes ? this.#shortChecks + 1 : 0;
+    if (bytes > shortBytes) for (const release of this.#releases) release();
+    this.isOver = bytes > this.limitBytes * SHARE;
+  }
+}
+
+/**
+ * Resident bytes that are not pages of files; `undefined` where they cannot be learnt just now (no descriptor is left).
+ */
+export function unmappedBytes(): number | undefined {
+  const status = textOf("/proc/self/status");
+  const bytesOf = (name: string): number =>
+    Number(new RegExp(`${name}:\\s+(\\d+) kB`).exec(status)?.[1] ?? 0) * 1024;
+  if (status !== "") return bytesOf("RssAnon") + bytesOf("RssShmem");
+  return attempt(Error, () => process.memoryUsage.rss());
+}

@@ -1,0 +1,171 @@
+/** The port for clients of Redis: sockets of the machine for `redis/connection/resp-connection.ts`. */
+import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
+import type { Certificate } from "./certificate.ts";
+import { listenError } from "./listen-error.ts";
+
+export interface RedisListenerOptions {
+  readonly hostname: string;
+  readonly port: number;
+  /** As in `HttpServerOptions`. */
+  readonly isShared: boolean;
+  readonly certificate: Pick<Certificate, "cert" | "key"> | undefined;
+  /** How long a client may leave its replies unread; for tests. */
+  readonly stuckSeconds?: number;
+  readonly accept: (outlet: SocketOutlet) => SocketClient;
+}
+
+/** A further client gets an error and is disconnected. */
+export const CLIENTS_MAX = 10_000;
+/** The limit on replies that a client has not read. Beyond it, its connection counts as full. */
+const WAITING_BYTES_MAX = 1024 * 1024;
+/** A client that reads no replies for this long is disconnected, because it may have vanished unnoticed. */
+const STUCK_SECONDS = 60;
+const FULL = new TextEncoder().encode("-ERR max number of clients reached\r\n");
+
+interface Connected {
+  client: SocketClient | undefined;
+  outlet: Outlet | undefined;
+}
+type Socket = Bun.Socket<Connected>;
+
+/** Buffers the bytes that the kernel does not accept at once. */
+class Outlet implements SocketOutlet {
+  readonly address: string;
+  readonly #socket: Socket;
+  readonly #stuckSeconds: number;
+  #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #isEnding = false;
+
+  constructor(socket: Socket, stuckSeconds: number) {
+    this.address = socket.remoteAddress;
+    this.#socket = socket;
+    this.#stuckSeconds = stuckSeconds;
+  }
+
+  write(bytes: Uint8Array, length: number): void {
+    const sent = this.#send(bytes, length);
+    if (sent < length) this.#keep(bytes.slice(sent, length));
+  }
+
+  /** How many bytes the system has taken. */
+  #send(bytes: Uint8Array, length: number): number {
+    return this.#waiting.length > 0 ? 0 : Math.max(0, this.#socket.write(bytes, 0, length));
+  }
+
+  #keep(bytes: Uint8Array): void {
+    if (this.#waiting.length === 0) this.#socket.timeout(this.#stuckSeconds);
+    this.#waiting.push(bytes);
+    this.#waitingBytes += bytes.length;
+  }
+
+  get isFull(): boolean {
+    return this.#waitingBytes > WAITING_BYTES_MAX;
+  }
+
+  drain(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#socket.timeout(0);
+    for (const bytes of waiting) {
+      const sent = this.#send(bytes, bytes.length);
+      if (sent < bytes.length) this.#keep(bytes.subarray(sent));
+    }
+    if (this.#isEnding && this.#waiting.length === 0) this.#socket.end();
+  }
+
+  end(): void {
+    this.#isEnding = true;
+    if (this.#waiting.length === 0) this.#socket.end();
+  }
+
+  terminate(): void {
+    this.#socket.terminate();
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+}
+
+export class RedisListener {
+  readonly #options: RedisListenerOptions;
+  readonly #sockets = new Set<Socket>();
+  #listener: Bun.TCPSocketListener<Connected>;
+
+  /** @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
+  constructor(options: RedisListenerOptions) {
+    this.#options = options;
+    this.#listener = this.#listen(options.certificate);
+  }
+
+  #listen(certificate: RedisListenerOptions["certificate"]): Bun.TCPSocketListener<Connected> {
+    const { hostname, port, isShared } = this.#options;
+    try {
+      return Bun.listen<Connected>({
+        hostname,
+        port,
+        // The types do not know it yet.
+        ...(isShared && { reusePort: true }),
+        allowHalfOpen: true,
+        data: { client: undefined, outlet: undefined },
+        ...(certificate && { tls: { cert: certificate.cert, key: certificate.key } }),
+        socket: {
+          open: (socket) => this.#open(socket),
+          // Each chunk has memory of its own.
+          data: ({ data }, chunk) => data.client?.receive(chunk),
+          drain({ data }) {
+            data.outlet?.drain();
+            data.client?.drained();
+          },
+          end: ({ data }) => data.client?.ended(),
+          close: (socket) => {
+            this.#sockets.delete(socket);
+            socket.data.client?.closed();
+          },
+          error: (socket) => socket.terminate(),
+          timeout: (socket) => socket.terminate(),
+        },
+      });
+    } catch (thrown) {
+      throw listenError(thrown, `"${hostname}:${port}"`);
+    }
+  }
+
+  #open(socket: Socket): void {
+    if (this.#sockets.size >= CLIENTS_MAX) {
+      socket.write(FULL);
+      return void socket.end();
+    }
+    // Bun gives an accepted socket a timeout of 120 s, which traffic does not renew.
+    socket.timeout(0);
+    this.#sockets.add(socket);
+    const outlet = new Outlet(socket, this.#options.stuckSeconds ?? STUCK_SECONDS);
+    socket.data = { outlet, client: this.#options.accept(outlet) };
+  }
+
+  get port(): number {
+    return this.#listener.port;
+  }
+
+  get clientCount(): number {
+    return this.#sockets.size;
+  }
+
+  /** Takes effect with the next connection. */
+  useCertificate(certificate: Pick<Certificate, "cert" | "key">): void {
+    this.#listener.stop();
+    this.#listener = this.#listen(certificate);
+  }
+
+  /** Clients connect again, to another node. */
+  stop(): void {
+    this.#listener.stop();
+    for (const socket of this.#sockets) socket.end();
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Turns a data directory and an address into a node of a cluster. The peer server starts before there is a cluster,
+ * because the cluster is formed through it, and before the store is open, because the cluster's id is in the store's
+ * files.
+ *
+ *   a joining node gets a response at any time (`formation.ts`)
+ *   a request for the time gets one once the store is open (`clock-check.ts`)
+ *   all other requests go to the cluster node, once it exists
+ */
+import { HutchError } from "../base/errors.ts";
+import { hex } from "../base/bytes.ts";
+import type { Metrics } from "../base/metrics.ts";
+import { Stages } from "../base/stages.ts";
+import { type Waiter, settle } from "../base/waiter.ts";
+import { ClockCheck } from "../cluster/clocks/clock-check.ts";
+import { notePresenceAtStart } from "../cluster/horizon/rollback-check.ts";
+import { ClusterNode } from "../cluster/cluster-node.ts";
+import { definePeerTimes } from "../cluster/peers/peer-times.ts";
+import { type FormedCluster, Formation, checkNewcomer } from "../cluster/membership/formation.ts";
+import { OriginalCheck } from "../cluster/membership/original-check.ts";
+import { OwnLoad } from "../cluster/scale/own-load.ts";
+import { LocalNode } from "../cluster/node/local-node.ts";
+import type { NodeConfig } from "../cluster/node/node-config.ts";
+import { PeerClient } from "../cluster/peers/peer-client.ts";
+import type {
+  PeerHandler,
+  PeerReply,
+  PeerRequest,
+  Sender,
+} from "../cluster/peers/peer-messages.ts";
+import { type Hello, MERGING_VERSION, VERSIONS } from "../cluster/peers/peer-protocol.ts";
+import { PeerServer } from "../cluster/peers/peer-server.ts";
+import { traceAnswer } from "../cluster/peers/peer-trace.ts";
+import { MERGING_FORMAT } from "../cluster/replica/merging-format.ts";
+import { firstView } from "../cluster/view/alone.ts";
+import { ViewHolder } from "../cluster/view/view-holder.ts";
+import type { Config } from "../config.ts";
+import { type NodeId, REFUTATIONS } from "../gossip/member.ts";
+import { nodeConfigOf } from "./node-config.ts";
+import type { NodePorts } from "./node-ports.ts";
+import { unattended } from "../ports/logger.ts";
+import type { DatagramCounters, PeerPorts } from "../ports/transport.ts";
+import { assignLayout } from "../ring/assignment.ts";
+import { LayoutState } from "../ring/layout-state.ts";
+import { lastAliveMs } from "../storage/alive-mark.ts";
+import type { DataDirectory } from "../storage/data-directory.ts";
+import type { Store } from "../storage/store.ts";
+
+const NO_CLUSTER = new Uint8Array(16);
+
+export class ClusterBootstrap implements PeerHandler {
+  readonly #ports: NodePorts;
+  readonly #links: PeerPorts;
+  readonly #directory: DataDirectory;
+  readonly #own: NodeConfig;
+  readonly #peers: PeerClient;
+  readonly #server: PeerServer;
+  readonly #formation: Formation;
+  #views: ViewHolder | undefined;
+  #clocks: ClockCheck | undefined;
+  #cluster: ClusterNode | undefined;
+  /** The directory is a copy, and its original may still be running. */
+  #isUnchecked: boolean;
+
+  constructor(config: Config, ports: NodePorts, links: PeerPorts, directory: DataDirectory) {
+    this.#ports = ports;
+    this.#links = links;
+    this.#directory = directory;
+    this.#isUnchecked = directory.isCopied;
+    this.#own = nodeConfigOf(config, directory.identity.nodeId);
+    const { disk, clock, logger, scheduleFlush } = ports;
+    const stages = new Stages(clock, scheduleFlush ?? ((run) => void clock.sleep(0).then(run)));
+    const { transport } = links;
+    const hello = (): Hello => this.#hello();
+    const nameOf = (node: NodeId): string | undefined =>
+      this.#views?.view.state.members.get(node)?.name;
+    const addressOf = (node: NodeId): string | undefined => this.#views?.view.addressOf(node);
+    this.#peers = new PeerClient({ ...ports, stages, transport, hello, addressOf, nameOf });
+    this.#formation = new Formation(this.#own, directory, this.#peers, lastAliveMs(disk) ?? 0);
+    this.#server = new PeerServer({
+      transport,
+      clock,
+      logger,
+      handler: this,
+      hello,
+      nameOf,
+      isDuplicate: (node, incarnation) =>
+        this.#cluster?.membership.duplicates.isDuplicate(node, incarnation) ?? false,
+      isHidden: () => this.#isUnchecked,
+      onInbound: () => this.#cluster?.membership.guard.check(),
+      stages,
+    });
+  }
+
+  /** The cluster id is all zero until there is one. */
+  #hello(): Hello {
+    const { clusterId, nodeId, isFormed, generation } = this.#directory.identity;
+    const id = hex(nodeId);
+    // Once the store may hold CRDTs, refuse peers of older versions, which would treat such a record as corrupt.
+    const isMerging = (this.#cluster?.local.store.format ?? 0) >= MERGING_FORMAT;
+    return {
+      versions: isMerging ? { ...VERSIONS, min: MERGING_VERSION } : VERSIONS,
+      purpose: "member",
+      clusterId: isFormed ? clusterId : NO_CLUSTER,
+      clusterName: this.#own.cluster,
+      nodeId: id,
+      incarnation: this.#cluster?.view.incarnationOf(id) ?? generation * REFUTATIONS,
+    };
+  }
+
+  handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
+    checkNewcomer(request, sender.certified);
+    const traced = traceAnswer(this.#ports.tracer, request, sender.node, waiter);
+    try {
+      if (this.#cluster === undefined || request.kind === "knock")
+        settle(traced ?? waiter, this.#answerEarly(request, sender.node));
+      else this.#cluster.handle(traced?.request ?? request, sender, budgetMs, traced ?? waiter);
+    } catch (thrown) {
+      (traced ?? waiter).reject(thrown);
+    }
+  }
+
+  /** Serves the requests that need no running node. */
+  #answerEarly(request: PeerRequest, from: NodeId): PeerReply | Promise<PeerReply> {
+    if (request.kind === "knock") return this.#formation.answer(request);
+    if (request.kind === "clock" && this.#clocks !== undefined)
+      return this.#clocks.answer(request.body, from).then((body) => ({ kind: "clock", body }));
+    throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
+  }
+
+  /** Finds or founds the cluster of a fresh node. Returns `undefined` for a node that already has one. */
+  async findCluster(): Promise<FormedCluster | undefined> {
+    if (this.#directory.identity.isFormed) return undefined;
+    const formed = await this.#formation.find(this.#ports.onSeedsMissing);
+    this.#directory.form({ ...formed, q: formed.layouts.newest.q });
+    return formed;
+  }
+
+  /**
+   * Must resolve before a copy sends or answers any hello. A copy of a single node contacts no other node, so it may
+   * run beside its original.
+   *
+   * @throws HutchError `duplicate-node-id`
+   */
+  async refuseLivingOriginal(stored: LayoutState | undefined): Promise<void> {
+    if (!this.#isUnchecked) return;
+    const isSingle = stored?.members.size === 1 && !this.hasLostOthers(stored);
+    if (!isSingle) {
+      const check = new OriginalCheck(this.#own, this.#peers.options);
+      await check.refuseLivingOriginal(this.#knownAddresses(stored));
+    }
+    this.#isUnchecked = false;
+  }
+
+  /** Returns the seeds and the addresses in the layouts. In a fork those would lead to the original cluster. */
+  #knownAddresses(layouts: LayoutState | undefined): readonly string[] {
+    const addresses = new Set(this.#own.seeds);
+    if (layouts !== undefined && this.#directory.identity.fork === undefined)
+      for (const { peerAddress } of layouts.members.values()) addresses.add(peerAddress);
+    return [...addresses];
+  }
+
+  /** Did this node have peers that `stored` no longer knows? */
+  hasLostOthers(stored: LayoutState): boolean {
+    const { layoutVersion, hasOthers } = this.#directory.identity;
+    return hasOthers && stored.members.size <= 1 && stored.newest.version < layoutVersion;
+  }
+
+  /**
+   * For a node that stopped between storing its cluster's id and its layouts, a node that has lost its layouts, and a
+   * single node.
+   */
+  async findLayouts(): Promise<LayoutState> {
+    const { identity } = this.#directory;
+    const { seeds, n, self } = this.#own;
+    if (seeds.length === 0 && identity.hasOthers)
+      throw new HutchError(
+        "data-refused",
+        "Cannot start: the list of the cluster's other nodes is lost with what was damaged; pass " +
+          "--seeds with the peer address of another node",
+      );
+    if (seeds.length === 0)
+      return LayoutState.first(assignLayout({ version: 1, q: identity.q, n, members: [self] }));
+    const { clusterId, layouts } = await this.#formation.find();
+    if (hex(clusterId) !== hex(identity.clusterId))
+      throw new HutchError(
+        "data-refused",
+        "Cannot join: the seeds are of another cluster than the data directory",
+      );
+    return layouts;
+  }
+
+  /**
+   * Call this once the layouts are durable. From now on this node is part of the cluster, and responds to joining
+   * nodes.
+   */
+  async enter(store: Store, layouts: LayoutState, metrics: Metrics): Promise<ClusterNode> {
+    const config = this.#own;
+    const directory = this.#directory;
+    const peers = this.#peers;
+    const incarnation = directory.identity.generation * REFUTATIONS;
+    const views = new ViewHolder(
+      firstView(layouts, config.self, config.clientAddress, incarnation),
+    );
+    this.#views = views;
+    const { stages } = peers.options;
+    const local = new LocalNode({ ...this.#ports, stages, store, config, directory, views, peers });
+    local.events.viewChanged.on((changes) => peers.membersChanged(changes));
+    this.#formation.formed(local);
+    notePresenceAtStart(local, lastAliveMs(this.#ports.disk));
+    // No mechanism exists yet, so none can take a timestamp from a wrong clock.
+    this.#clocks = new ClockCheck(local, peers);
+    // A fork knows only the addresses of the original cluster yet, and compares once its members have met.
+    if (directory.identity.fork === undefined) await this.#clocks.compare();
+    local.trusted.isInUse = true;
+    const cluster = new ClusterNode(
+      local,
+      peers,
+      this.#links.datagrams,
+      new OwnLoad(local, this.#ports, metrics),
+      this.#clocks,
+    );
+    this.#cluster = cluster;
+    local.events.paused.on(() => this.#server.dropAllLinks());
+    const noteLayout = (): void => {
+      const { newest, members } = cluster.layouts.current;
+      directory.noteLayout(newest.version, members.size > 1);
+    };
+    noteLayout();
+    local.events.viewChanged.on(noteLayout);
+    return cluster;
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    const { counters } = this.#server;
+    definePeerTimes(
+      metrics,
+      "hutch_peer_server",
+      "Time to serve a request from another node: read (as a replica), merge (as a replica), hint " +
+        "(as a fallback), coordinate (a whole write), and others",
+      this.#server.times,
+    );
+    const define = (name: string, help: string, read: () => number): void =>
+      metrics.count(`hutch_peer_server_${name}`, `Received from other nodes: ${help}`, read);
+    define("requests", "requests", () => counters.requests);
+    define(
+      "refused_links",
+      "refused connections from untrusted peers",
+      () => counters.refusedLinks,
+    );
+    define("bad_frames", "malformed messages", () => counters.badFrames);
+    define("expired", "requests whose deadline had passed", () => counters.expired);
+    define("overloaded", "requests refused as too many", () => counters.overloaded);
+    const { datagrams } = this.#links;
+    const count = (name: keyof DatagramCounters, help: string): void =>
+      metrics.count(`hutch_gossip_datagrams_${name}`, help, () => datagrams.counters[name]);
+    count("sent", "Datagrams of gossip sent");
+    count("received", "Datagrams of gossip received");
+    count("failed", "Datagrams of gossip that the system did not take");
+    this.#links.defineMetrics?.(metrics);
+  }
+
+  close(): void {
+    this.#server.close();
+    this.#links.datagrams.close();
+    const { transport } = this.#links;
+    void unattended(this.#ports.logger, "transport_close_failed", () => transport.close());
+  }
+}

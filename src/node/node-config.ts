@@ -1,0 +1,37 @@
+/** Derives the configuration of a node's mechanisms from its settings and its data directory. */
+import { hex } from "../base/bytes.ts";
+import { hostOfAddress, isEverywhere } from "../base/this-machine.ts";
+import type { NodeConfig } from "../cluster/node/node-config.ts";
+import type { Config } from "../config.ts";
+import { formatAddress } from "../config/setting-kinds.ts";
+
+export function nodeConfigOf(config: Config, nodeId: Uint8Array): NodeConfig {
+  const { dc, rack, host, weight } = config;
+  return {
+    ...config,
+    self: {
+      id: hex(nodeId),
+      name: config.nodeId,
+      zone: { dc, rack, host },
+      weight,
+      peerAddress: peerAddressOf(config),
+    },
+    clientAddress: clientAddressOf(config),
+    seeds: config.seeds.map(formatAddress),
+    replaces: config.replace,
+    areJoinsApplied: config.joins === "apply",
+    isDurable: config.fsync !== "os",
+  };
+}
+
+/** Where clients reach the node. A wildcard address would lead each client to its own machine. */
+export function clientAddressOf({ advertiseClient, advertise, listen }: Config): string {
+  if (advertiseClient !== "") return advertiseClient;
+  if (advertise === "" || !isEverywhere(listen.host)) return formatAddress(listen);
+  return `${hostOfAddress(advertise)}:${listen.port}`;
+}
+
+/** Where peers reach the node. */
+function peerAddressOf(config: Config): string {
+  return config.advertise === "" ? formatAddress(config.peer) : config.advertise;
+}

@@ -1,0 +1,50 @@
+/** The part of a node that Redis connections use (`redis/connection/resp-connection.ts`). */
+import type { Config } from "../config.ts";
+import type { HttpServices } from "../http/exchange/services.ts";
+import { CommandGate } from "../http/gate/command-gate.ts";
+import type { NodePorts } from "./node-ports.ts";
+import { DEFAULT_DATABASES } from "../redis/connection/databases.ts";
+import type { CommandWorld } from "../redis/bucket-commands.ts";
+import type { RespNode } from "../redis/connection/resp-connection.ts";
+import { Keyspace } from "../redis/connection/keyspace.ts";
+import { OpenRuns } from "../redis/connection/open-runs.ts";
+import { TurnWork } from "../redis/limits/turn-work.ts";
+import { TurnEnd } from "../redis/connection/turn-end.ts";
+import { wholeBytesMax } from "../quorum/whole-value.ts";
+import { Channels } from "../redis/pubsub/channels.ts";
+import { NumberedCursors, type ScanCursors } from "../redis/scan-cursors.ts";
+import { Scripts } from "../redis/scripts.ts";
+
+/** The allowance for a command's name and other arguments, in addition to the largest value. */
+const WORDS_BYTES_MAX = 1024 * 1024;
+
+type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
+
+/** The single-node versions of the state that the nodes of a cluster share. */
+export function sharedAlone({ logger, memory }: NodePorts): Shared {
+  return {
+    cursors: new NumberedCursors(),
+    scripts: new Scripts(memory),
+    channels: new Channels(logger),
+  };
+}
+
+export function respNodeOf(config: Config, services: HttpServices, cursors: ScanCursors): RespNode {
+  const { kv: store, clock, random, scripts, channels, access, readGuard: guard } = services;
+  const { requestTimeoutMs: timeoutMs, redisKeyBytesMax: keyBytesMax, valueBytesMax } = config;
+  const turnWork = TurnWork.of(clock);
+  turnWork.memory = services.memory;
+  turnWork.workMax = config.redisWorkMax;
+  const world = { store, clock, random, cursors, scripts, channels, timeoutMs, keyBytesMax, guard };
+  const buckets = config.redisBuckets === "" ? DEFAULT_DATABASES : config.redisBuckets.split(",");
+  return {
+    world,
+    openRuns: new OpenRuns(),
+    turnEnd: new TurnEnd(clock),
+    buckets,
+    keyspace: new Keyspace(world, buckets),
+    commandBytesMax: wholeBytesMax({ valueBytesMax }) + WORDS_BYTES_MAX,
+    wantsToken: access !== undefined,
+    gateOf: (clientAddress) => new CommandGate(services, clientAddress),
+  };
+}

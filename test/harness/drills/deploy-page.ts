@@ -1,0 +1,10 @@
+/** The commands of docs/deploy.md, for its test and for the drill on real systemd. */
+import { blocksOf, pageText } from "../pages.ts";
+
+/** Returns the first block of commands below the heading. */
+export function deployCommands(heading: string): string {
+  const sections = pageText("docs/deploy.md").split(/^#+ /m);
+  const [block] = blocksOf(sections.find((text) => text.startsWith(`${heading}\n`)) ?? "");
+  if (block === undefined) throw new Error(`docs/deploy.md has no commands below "${heading}"`);
+  return block.lines.join("\n");
+}
