@@ -48,6 +48,19 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "idle-links-unchecked",
+    what: "An idle node behind a firewall keeps serving, and a healthy node waits for its hints.",
+    foundBy: "shapes",
+    firstSeed: 989417258,
+    edits: [
+      {
+        file: "cluster/membership/gossip-service.ts",
+        find: "this.#links.isInDoubt(heard.atMs)",
+        replace: "false",
+      },
+    ],
+  },
+  {
     name: "ready-before-callable",
     what: "A restarted node reports ready although no other node can call it.",
     foundBy: "faulty node",

@@ -11,6 +11,8 @@
 const SENDERS_MAX = 5;
 /** A link that works again has been reopened by then: the longest backoff, and one attempt to connect. */
 const LASTING_MS = 3000;
+/** A shorter failure is usual after the restart of a member. */
+const DOUBT_MS = 1000;
 /** A member of a small cluster is heard several times in this many gossip intervals. */
 const HEARD_INTERVALS = 5;
 
@@ -26,14 +28,28 @@ export class BrokenLinks {
   readonly #heardMs: number;
   /** The time since which most links are broken; `Infinity` if they are not. */
   #sinceMs = Infinity;
+  /** The first and the latest datagram of a series whose senders have broken links. */
+  #firstBrokenMs = -Infinity;
+  #lastBrokenMs = -Infinity;
 
   constructor(gossipIntervalMs: number) {
     this.#heardMs = HEARD_INTERVALS * gossipIntervalMs;
   }
 
+  /** True if some link stays broken. An idle node must then try its other links, to learn whose fault that is. */
+  isInDoubt(nowMs: number): boolean {
+    return this.#isRecent(nowMs) && this.#lastBrokenMs - this.#firstBrokenMs >= DOUBT_MS;
+  }
+
+  #isRecent(nowMs: number): boolean {
+    return nowMs - this.#lastBrokenMs <= Math.max(this.#heardMs, LASTING_MS);
+  }
+
   /** Records a datagram. Returns true, at most once in `LASTING_MS`, if this node is the faulty one. */
   heard(sender: string, heard: HeardSender): boolean {
     const nowMs = heard.atMs;
+    if (heard.isBroken && !this.#isRecent(nowMs)) this.#firstBrokenMs = nowMs;
+    if (heard.isBroken) this.#lastBrokenMs = nowMs;
     const senders = this.#senders;
     senders.delete(sender);
     senders.set(sender, heard);

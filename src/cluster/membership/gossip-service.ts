@@ -184,6 +184,7 @@ export class GossipService {
     const isBroken = cannotCall || isUncallable;
     const heard = { isBroken, isServing: this.view.isServing(id), atMs: this.#nowMs() };
     if (this.#links.heard(this.view.voters.of(id), heard)) this.#node.events.linksBroken.tell();
+    if (!isBroken && this.#links.isInDoubt(heard.atMs)) this.#peers.checkIdleLink(id);
   }
 
   #tick(): void {

@@ -46,6 +46,8 @@ const EXPIRE_EVERY_MS = 10;
  * idle link may be older than the peer's process. Under traffic, the next attempt follows within 2 s.
  */
 const REFUSAL_MS_MAX = 4000;
+/** A link that was opened or has brought a reply this recently needs no check. */
+const UNCHECKED_MS_MAX = 3000;
 /** The check runs at the same interval, so a link closes after one to two such periods without a request. */
 export const LINK_IDLE_MS = 60_000;
 /** So a request in a small cluster never waits for a handshake because of an idle period. */
@@ -181,6 +183,17 @@ export class PeerClient implements Peers {
     if (connection?.hasFailed !== true || this.isClosed) return false;
     connection.poke(this.options.clock.monoMs());
     return true;
+  }
+
+  /** Opens a link anew unless it is in use, because only traffic shows that a firewall has cut it. */
+  checkIdleLink(node: NodeId): void {
+    const link = this.isClosed ? undefined : (this.links.get(node) ?? this.addLink(node));
+    if (link === undefined || link.isBusy) return;
+    const nowMs = this.options.clock.monoMs();
+    if (nowMs - Math.max(link.lastHeardMs, link.connection.dialedMs) < UNCHECKED_MS_MAX) return;
+    if (this.links.size > LINKS_KEPT) this.watchIdle();
+    link.connection.drop("idle");
+    link.connection.poke(nowMs);
   }
 
   /** Tries to open a link now. Returns true if the node's current process has accepted this node's latest one. */

@@ -127,6 +127,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   isDirty = false;
   /** The time of the latest call. */
   lastCallMs = 0;
+  lastHeardMs = -1;
   readonly latency = new PeerLatency();
   readonly breaker = new Breaker();
   readonly connection: PeerConnection;
@@ -143,7 +144,6 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private largeCall: Call | undefined;
   /** This link's part of `counters.waitingBytes`. */
   private accountedBytes = 0;
-  private lastHeardMs = -1;
 
   constructor(node: NodeId, context: LinkContext) {
     this.node = node;
