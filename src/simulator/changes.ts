@@ -27,7 +27,8 @@ const LIFE_MS_MIN = 1000;
 const BEGIN_MS_MAX = 20_000;
 const FOLLOW_MS_MAX = 60_000;
 
-type Loss = DiskLoss & Omit<LostCopies, "untilMs"> & { untilMs: number; removedMs?: number };
+type Loss = DiskLoss &
+  Omit<LostCopies, "untilMs"> & { node: number; untilMs: number; removedMs?: number };
 
 export class Changes {
   readonly losses: Loss[] = [];
@@ -218,8 +219,12 @@ export class Changes {
 
   private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): Loss {
     const { cluster } = this;
-    const [known, held] = [knownWithout(cluster, index), heldAt(cluster, index)];
-    const loss = { atMs, untilMs: cluster.nowMs, known, held, isSilent };
+    // A cache may still show the contents of a table that is already destroyed.
+    const doomed = this.losses
+      .filter(({ untilMs }) => untilMs === Infinity)
+      .map(({ node }) => node);
+    const [known, held] = [knownWithout(cluster, [index, ...doomed]), heldAt(cluster, index)];
+    const loss = { node: index, atMs, untilMs: cluster.nowMs, known, held, isSilent };
     this.losses.push(loss);
     return loss;
   }

@@ -105,9 +105,14 @@ export function hasLosses(cluster: SimCluster): boolean {
   return cluster.present.some((i) => cluster.node(i).inside.store.stats().lostRanges > 0);
 }
 
-/** The versions of each key on all nodes but one, in records and in hints for any node. */
-export function knownWithout(cluster: SimCluster, lost: number): ReadonlyMap<string, Seen> {
-  const others = cluster.present.filter((index) => index !== lost && cluster.isStarted(index));
+/** The versions of each key on all other nodes, in records and in hints for any node. */
+export function knownWithout(
+  cluster: SimCluster,
+  lost: readonly number[],
+): ReadonlyMap<string, Seen> {
+  const others = cluster.present.filter(
+    (index) => !lost.includes(index) && cluster.isStarted(index),
+  );
   return knownAt(cluster, others);
 }
 

@@ -35,8 +35,11 @@ test("a shape changes nothing that the options have decided", () => {
   }
 });
 
-/** In seed 15, the only replica of a key is removed by force and runs on. */
-const KEPT_SEEDS = [15];
+const KEPT_SEEDS = [
+  15, // The only replica of a key is removed by force, and runs on.
+  989417249, // All three disks are lost, one of them behind its cache.
+  989417258, // An idle node has not noticed that its firewall stops all of its calls.
+];
 
 test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
   "every invariant holds in the shape of seed %d",
