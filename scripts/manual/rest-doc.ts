@@ -8,7 +8,6 @@ import {
   retryOf,
 } from "../../src/base/errors.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { LEVELS } from "../../src/quorum/parse-consistency.ts";
 import { headerName } from "./reference/headers.ts";
 import { code, codes, page, table } from "./reference/markdown.ts";
 import { EXAMPLES } from "./rest-examples.ts";
@@ -36,7 +35,7 @@ interface Operation {
 
 const HEAD = `# REST API
 
-This page lists every route of a node, except for the dashboard's files. \`GET /v1/openapi.json\` returns the same as an OpenAPI document. The examples run in order against a local cluster:
+These are all routes of a node, except for the dashboard's files. The examples run in order against a local cluster:
 
 \`\`\`console stays
 $ hutch cluster
@@ -44,23 +43,13 @@ hutch: a cluster of 3 nodes is running
 ...
 \`\`\`
 
-- **Values** are raw bytes. A bucket needs no creation, and its name matches \`[a-z0-9][a-z0-9._-]{0,62}\`.
-- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that a URL cannot carry (the segments \`.\` and \`..\`, or bytes that are not UTF-8) go in base64url to \`/v1/kv64/{bucket}/{key}\`, which has the same methods.
+- **Values** are raw bytes. A bucket needs no creation.
+- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that a URL cannot carry (the segments \`.\` and \`..\`, or bytes that are not UTF-8) go in base64url to \`/v1/kv64/{bucket}/{key}\`, which has the same methods. Elsewhere \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD.
 - **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored. A write of a value with \`Content-Range\` is HTTP 400.
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`, except that browsers may cache the dashboard's files. \`HEAD\` is \`GET\` without the body.
-- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes), unless the HTTP server itself refuses the request, as it does oversized headers. Each route lists only the codes that are specific to it.
-- **Roles** (\`read\`, \`write\`, \`admin\`, \`metrics\`, \`link\`) apply if the cluster has [tokens](security.md#tokens).
-- **Sizes and counts** are under [limits](limits.md), and the members of a bucket's JSON under [bucket properties](bucket-properties.md).`;
-
-const HEADERS = `## Headers
-
-[HTTP headers](headers.md) describes all request and response headers. These are the ones that most applications need:
-
-- \`X-Consistency\` selects the [consistency level](consistency-levels.md): ${codes([...LEVELS.keys()])}, or explicit counts.
-- \`X-Causal-Context\` comes with each read. Send it with the next write, so that a concurrent write is not lost, unless the bucket is \`lww\`.
-- \`Idempotency-Key\` lets a node recognise a retry.
-- \`If-Match\` and \`If-None-Match\` make a write conditional. In a [strong bucket](strong.md) this is a linearizable compare-and-swap.
-- \`X-Fencing-Token\` comes with the writes and the \`STRONG\` reads of a strong bucket, and grows with each write of the key.`;
+- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes), unless the HTTP server itself refuses the request, as it does oversized headers.
+- **Roles** apply if the cluster has [tokens](security.md#tokens).
+- **HTTP pipelining** works on Bun 1.5.0. On earlier versions, a request behind an unfinished response may close the connection.`;
 
 interface Group {
   readonly title: string;
@@ -78,7 +67,11 @@ const GROUPS: readonly Group[] = [
   { title: "One key", pattern: /^\/v1\/kv\/\{bucket\}\/\{key\}/ },
   { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch|deletions)/ },
   { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
-  { title: "Buckets", pattern: /^\/v1\/(buckets|caches)/ },
+  {
+    title: "Buckets",
+    pattern: /^\/v1\/(buckets|caches)/,
+    intro: "The bodies hold [bucket properties](bucket-properties.md).",
+  },
   {
     title: "Upstash and unstorage",
     pattern: /^\/(redis|unstorage)/,
@@ -90,7 +83,8 @@ const GROUPS: readonly Group[] = [
     title: "Cluster",
     pattern: /^\/v1\/(cluster|links)/,
     isList: true,
-    intro: "A long-running change responds with HTTP 202, and `Location` names its job.",
+    intro:
+      "A long-running change responds with HTTP 202, and `Location` names its job. A partition counts as `syncing` while a replica is down, although it still serves.",
   },
   {
     title: "Administration",
@@ -134,7 +128,7 @@ export function restPage(): string {
     return sectionText(group, own, told);
   });
   const source = "the routes in src/http and scripts/manual/rest-doc.ts";
-  return page(source, HEAD, sections.join("").trim(), HEADERS, codesText());
+  return page(source, HEAD, sections.join("").trim(), codesText());
 }
 
 /** @param told which call has said a text already: what is the same is not repeated */
@@ -149,7 +143,6 @@ function sectionText(group: Group, calls: readonly Call[], told: Map<string, str
 function callText({ name, operation }: Call, told: Map<string, string>): string {
   const { summary, parameters, requestBody, responses } = operation;
   const lines = [`\n### ${name}\n`, `${summary}. Role \`${operation["x-role"]}\`.\n`];
-  if (requestBody !== undefined) lines.push(`- **body** ${bodyText(requestBody)}`);
   const query = parameters.filter((parameter) => parameter.in === "query");
   if (query.length > 0)
     lines.push("- **query**", ...query.map((one) => `  - ${parameterText(one)}`));
@@ -158,6 +151,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   const answers = Object.entries(responses).filter(([status]) => Number(status) < 400);
   const answerTexts = answers.map(([status, { description }]) => `${status} ${description}`);
   for (const [title, text] of [
+    ["body", requestBody === undefined ? "" : bodyText(requestBody)],
     ["[headers](headers.md)", headerNames],
     ["responses", answerTexts.join(" · ")],
     ["errors", problemsText(responses)],
@@ -185,10 +179,11 @@ function lineText({ name, operation }: Call, group: Group, told: Map<string, str
     told.set(text, name);
     return isTold ? `\`?${parameter.name}\`` : text;
   });
+  const problems = problemsText(responses);
   const more = [
     ...(requestBody === undefined ? [] : [`body: ${bodyText(requestBody)}`]),
     ...queryTexts,
-    problemsText(responses),
+    problems === "" ? "" : `errors: ${problems}`,
   ].filter((text) => text !== "");
   const role = operation["x-role"] === group.role ? "" : ` (\`${operation["x-role"]}\`)`;
   return `- **${name}**${role} ${[summary, ...more].join(" · ")}`;
@@ -253,14 +248,11 @@ const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
 };
 const TOLD_ONCE = new Set<string>(Object.values(COMMON).flat());
 
-/** Those that are special to a call. */
+/** Those that are special to a call. The table of codes has their statuses. */
 function problemsText(responses: Operation["responses"]): string {
   const problems = Object.entries(responses).filter(([status]) => Number(status) >= 400);
-  const own = problems.flatMap(([status, { description }]) => {
-    const names = description.split(", ").filter((name) => !TOLD_ONCE.has(name));
-    return names.length === 0 ? [] : [`${status} ${codes(names)}`];
-  });
-  return own.join(" · ");
+  const names = problems.flatMap(([, { description }]) => description.split(", "));
+  return codes(names.filter((name) => !TOLD_ONCE.has(name)));
 }
 
 const RETRY_ADVICE: Readonly<Record<Retry, string>> = {
@@ -270,21 +262,29 @@ const RETRY_ADVICE: Readonly<Record<Retry, string>> = {
   no: "The same request would fail again until its cause is removed.",
 };
 
+/** A code with its title, unless the title only spells the code out. */
+function codeText(name: RestCode): string {
+  const { title } = PROBLEM_KINDS[name];
+  const isSpelledOut = name
+    .split("-")
+    .every((word) => word === "bad" || title.toLowerCase().includes(word));
+  return isSpelledOut ? code(name) : `${code(name)} (${title})`;
+}
+
 function codesText(): string {
   const common = Object.entries(COMMON).map(([cause, names]) => `- ${cause}: ${codes(names)}`);
-  const advice = Object.entries(RETRY_ADVICE).map(([retry, text]) => `- ${code(retry)}: ${text}`);
-  const rows = REST_CODES.map((name) => {
-    const { status, title } = PROBLEM_KINDS[name];
-    return [String(status), code(name), title, code(retryOf(name))];
+  const advice = Object.entries(RETRY_ADVICE).map(([retry, text]) => {
+    const names = REST_CODES.filter((name) => retryOf(name) === retry);
+    return [code(retry), text, retry === "no" ? "all other codes" : codes(names)];
   });
+  const rows = [...Map.groupBy(REST_CODES, (name) => PROBLEM_KINDS[name].status)]
+    .toSorted(([a], [b]) => a - b)
+    .map(([status, names]) => [String(status), names.map(codeText).join(", ")]);
   return [
     "## Codes",
-    "A problem document has a `code` for programs and a `detail` for people. Its member `retry` has one of three values. The table shows the default of each code, which a response may override.",
-    advice.join("\n"),
-    table(
-      ["status", "code", "title", "retry"],
-      rows.toSorted(([a], [b]) => Number(a) - Number(b)),
-    ),
+    "A problem document has a `code` for programs and a `detail` for people. Its member `retry` says whether to try again, and may override the default of its code.",
+    table(["retry", "meaning", "the default of"], advice),
+    table(["status", "codes"], rows),
     "The routes above do not repeat the codes with these common causes:",
     common.join("\n"),
   ].join("\n\n");

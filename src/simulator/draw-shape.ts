@@ -58,7 +58,7 @@ function drawHosts(prng: Prng, seed: number | string, options: DrawOptions): Pla
 
 /**
  * Adds buckets with other replication factors, and a client for them. A run without faults gets none: it allows no
- * failure, and a write to all replicas may fail at the end of a layout change (docs/limitations.md).
+ * failure, and a write to all replicas may fail at the end of a layout change (docs/consistency.md).
  */
 function withOtherCopies(prng: Prng, plan: Plan): Plan {
   if (plan.faults.length === 0 || plan.buckets.some(({ n }) => n !== undefined)) return plan;

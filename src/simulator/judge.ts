@@ -121,7 +121,7 @@ function checkGone(cluster: SimCluster): Violation[] {
 
 /**
  * Such a write gets HTTP 504 if one old replica drops its partition before the coordinator learns of that
- * (docs/limitations.md).
+ * (docs/consistency.md).
  */
 const needsAllReplicas = (level: string): boolean => level === "ALL" || level.includes("w=3");
 

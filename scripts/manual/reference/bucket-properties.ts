@@ -41,20 +41,16 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     "a [level](consistency-levels.md) other than `STRONG`",
     "The consistency level of requests that name none. Strong buckets and caches ignore it.",
   ],
-  strict: [
-    "--strict",
-    SWITCH,
-    "Turns the sloppy quorum off: fallback nodes do not count. In a network partition, the side without a quorum of replicas refuses requests at `QUORUM`.",
-  ],
+  strict: ["--strict", SWITCH, "Turns the sloppy quorum off: fallback nodes do not count."],
   strong: [
     "--strong",
     SWITCH,
-    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. It can change only while the bucket is empty and every node is up. Tombstones of other kinds keep a bucket from becoming strong.",
+    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
   ],
   cache: [
     "--cache, --cache-policy",
     '`null`, or `{"bytesMax": …, "policy": …}`',
-    `Makes the bucket a [cache](caches.md): in memory, without replicas, with [eviction](#eviction-policies). \`bytesMax\` is its memory on each node, ${size(CACHE_BYTES_MIN)} to ${size(CACHE_BYTES_MAX)} (default ${size(CACHE_BYTES)}). Only an empty bucket can become a cache, and every node must be up.`,
+    `Makes the bucket a [cache](caches.md) with [eviction](#eviction-policies). \`bytesMax\` is its memory on each node, ${size(CACHE_BYTES_MIN)} to ${size(CACHE_BYTES_MAX)} (default ${size(CACHE_BYTES)}).`,
   ],
   ttl: [
     "--ttl",
@@ -92,11 +88,11 @@ const POLICIES: Readonly<Record<CachePolicy, string>> = {
   lru: "the least recently used key; this is the default",
   lfu: "the least frequently used key, by approximate counts that decay",
   fifo: "the oldest key",
-  "volatile-ttl": "the key that expires soonest; keys without a TTL stay",
+  "volatile-ttl": "the key that expires soonest; if no key has a TTL, as `no-eviction`",
   "no-eviction": `no key; the write is ${problem("cache-full")}`,
 };
 
-const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has. [Kinds of bucket](kinds-of-bucket.md) helps to choose.`;
+const INTRO = `A bucket exists as soon as a key is written to it, and has the defaults below. \`hutch buckets set NAME\` and [\`PATCH /v1/buckets/NAME\`](rest.md#buckets) change the named properties for the whole cluster. \`PUT\` also resets the others to their defaults, and is refused if it omits the \`links\` or \`readOnly\` that a bucket has.`;
 
 const COMBINATIONS = `These combinations are ${problem("bad-property")}:
 

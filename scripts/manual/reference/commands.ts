@@ -4,55 +4,113 @@ import { clientCommand } from "../../../src/cli/commands/command-parts.ts";
 import { HutchCommand } from "../../../src/cli/console/hutch-command.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
 import { SETTINGS, SETTING_KEYS, settingName } from "../../../src/config.ts";
-import { code, page, table } from "./markdown.ts";
+import { code, codes, page, table } from "./markdown.ts";
 
-const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).`;
+const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help with examples, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).`;
 
+const HELP = new HutchCommand().createHelp();
 const CONNECTION_OPTIONS = optionsOf(clientCommand(new HutchCommand(), "any", ""));
+
+/** An option that at least this many commands describe alike is explained once. */
+const SHARING_COMMANDS_MIN = 2;
 
 export function commandsPage(): string {
   const commands = subcommandsOf(buildProgram());
   const groups = Map.groupBy(commands, (command) => command.helpGroup().replace(/:$/, ""));
-  const overview = commands.map((command) => [
-    `[${code(command.name())}](#hutch-${command.name()})`,
-    command.summary(),
-  ]);
+  const all = commands.flatMap(familyOf);
+  const shared = sharedOptions(all);
+  const offline = commands
+    .flatMap(offlineOf)
+    .map((command) => pathOf(command).replace("hutch ", ""));
+  const overview = [...groups].map(([title, group]) => {
+    const links = group.map((command) => `[${code(command.name())}](#hutch-${command.name()})`);
+    return `- **${title}:** ${links.join(", ")}`;
+  });
   return page(
     "src/cli/commands",
     "# Commands",
     INTRO,
-    table(["command", "purpose"], overview),
+    overview.join("\n"),
     "## Connection options",
-    "Every command that connects to a node takes these options.",
+    `Every command takes these options, except ${codes(offline)}.`,
     optionTable(CONNECTION_OPTIONS),
-    ...[...groups].flatMap(([title, group]) => [`## ${title}`, ...group.flatMap(sectionsOf)]),
+    "## Shared options",
+    "A command takes those that its synopsis shows.",
+    optionTable(shared),
+    ...[...groups].flatMap(([title, group]) => [
+      `## ${title}`,
+      ...group.flatMap(familyOf).flatMap((command) => sectionOf(command, shared)),
+    ]),
   );
 }
 
-/** The command, and all commands below it. */
-function sectionsOf(command: Command): string[] {
-  const options = optionsOf(command);
-  const own = options.filter((option) => !isSetting(option) && !isConnectionOption(option));
-  const connects = options.some(({ long }) => long === "--url");
-  const shown = connects ? own : options.filter((option) => !isSetting(option));
-  const usage = `${pathOf(command)} ${command.usage().replace("[options]", "")}`;
-  const examples = examplesOf(command).map((line) => `- ${code(line)}`);
+function sectionOf(command: Command, shared: readonly Option[]): string[] {
+  const { common = [], own = [] } = Object.groupBy(listedOptionsOf(command), (option) =>
+    shared.some((other) => identityOf(other) === identityOf(option)) ? "common" : "own",
+  );
+  const path = pathOf(command);
+  const operands = command
+    .usage()
+    .replaceAll(/\[(options|command)\]/g, "")
+    .trim();
+  const synopsis = [
+    path,
+    operands,
+    ...common.map(({ flags, mandatory }) => (mandatory ? flags : `[${flags}]`)),
+  ]
+    .filter(Boolean)
+    .join(" ");
+  const examples = examplesOf(command);
   return [
-    `### ${pathOf(command)}`,
-    code(usage.replaceAll(/ +/g, " ").trim()),
+    `### ${path}`,
+    synopsis === path ? "" : code(synopsis),
     command.description(),
-    shown.length > 0 ? optionTable(shown) : "",
-    connects ? "The [connection options](#connection-options) apply." : "",
-    options.some(isSetting) ? "The [settings](settings.md) of a node are options too." : "",
-    examples.length > 0 ? `Examples:\n\n${examples.join("\n")}` : "",
-    ...subcommandsOf(command).flatMap(sectionsOf),
+    own.length > 0 ? optionTable(own) : "",
+    optionsOf(command).some(isSetting) ? "The [settings](settings.md) are options too." : "",
+    examples.length > 0 ? `Example: ${examples.map(code).join(" or ")}` : "",
   ].filter((paragraph) => paragraph !== "");
 }
 
+/** Of several meanings of one name, only the most frequent is shared, so that a synopsis is unambiguous. */
+function sharedOptions(commands: readonly Command[]): Option[] {
+  const byFrequency = [...Map.groupBy(commands.flatMap(listedOptionsOf), identityOf).values()]
+    .filter((uses) => uses.length >= SHARING_COMMANDS_MIN)
+    .toSorted((a, b) => b.length - a.length)
+    .flat();
+  return [...Map.groupBy(byFrequency, ({ long }) => long).values()].map((uses) => uses[0]!);
+}
+
+function listedOptionsOf(command: Command): Option[] {
+  return optionsOf(command).filter(
+    (option) => !isSetting(option) && !(connects(command) && isConnectionOption(option)),
+  );
+}
+
+/** The highest commands below which none connects to a node. */
+function offlineOf(command: Command): Command[] {
+  return familyOf(command).some(connects) ? subcommandsOf(command).flatMap(offlineOf) : [command];
+}
+
+function connects(command: Command): boolean {
+  return optionsOf(command).some(({ long }) => long === "--url");
+}
+
 function optionTable(options: readonly Option[]): string {
-  const help = new HutchCommand().createHelp();
-  const rows = options.map((option) => [code(option.flags), help.optionDescription(option)]);
-  return table(["option", "meaning"], rows);
+  const rows = options.map(optionRow);
+  return rows.length === 1 ? rows[0]!.join(": ") : table(["option", "meaning"], rows);
+}
+
+function optionRow(option: Option): string[] {
+  return [code(option.flags), HELP.optionDescription(option)];
+}
+
+function identityOf(option: Option): string {
+  return optionRow(option).join(" ");
+}
+
+/** The command, and all commands below it. */
+function familyOf(command: Command): Command[] {
+  return [command, ...subcommandsOf(command).flatMap(familyOf)];
 }
 
 function subcommandsOf(command: Command): Command[] {
@@ -78,7 +136,15 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
+/** The first example that shows an argument, and those that need a pipe, a redirection or a comment. */
 function examplesOf(command: Command): string[] {
-  const lines = command instanceof HutchCommand ? command.exampleLines : [];
-  return lines.map((line) => line.replace(/ +# /, " # "));
+  if (!(command instanceof HutchCommand) || subcommandsOf(command).length > 0) return [];
+  const path = pathOf(command);
+  const known = [...path.split(" "), ...optionsOf(command).map(({ long }) => long)];
+  const first = command.exampleLines.find(
+    (line) => line.startsWith(path) && line.split(" ").some((word) => !known.includes(word)),
+  );
+  return command.exampleLines
+    .filter((line) => line === first || /[|>#]/.test(line))
+    .map((line) => line.replace(/ +# /, " # "));
 }

@@ -28,8 +28,8 @@ export function exitCodesPage(): string {
   return page(
     "src/cli/console/exit-codes.ts",
     "# Exit codes",
-    "Every [command](commands.md) ends with one of these codes, with the exceptions below the table. The codes from 64 on follow `sysexits.h`, and none changes between versions. The last column lists the [error codes](rest.md#codes) that lead to each.",
-    table(["exit code", "meaning", "error codes"], rows),
+    "The codes from 64 on follow `sysexits.h`, and none changes between versions.",
+    table(["exit code", "meaning", "[error codes](rest.md#codes)"], rows),
     "`hutch lease` passes on the exit code of its command. It exits with 75 if another client holds the lease, or if it loses the lease.",
     "A signal can end a command with 128 plus the signal's number. For example, an interrupted `hutch get --file` exits with 130 or 143, and a node that gets a second signal while it stops exits with 143.",
   );

@@ -127,6 +127,11 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["nesting of a JSON body", `${JSON_DEPTH_MAX} levels`, problem("bad-json")],
     ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
     ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
+    ["arrival of URL and headers", "12 s after connecting, or `idle-timeout` for later requests", "the connection is closed"],
+    ["body of a rejected request", "read for 64 MiB or 5 s", "the connection is closed"],
+    ["response above 64 KiB", "read at 4 KiB/s after 5 s, or within 5 s when memory is short", "the connection is closed"],
+    ["JSON", "no `__proto__`", "HTTP 400"],
+    ["JSON without its long strings", "4 MiB and 16,384 values; 65,536 values in a `PATCH` of a key or an imported record", "HTTP 413"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
   ],
   "Batches, listings and imports": [
@@ -171,6 +176,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
     ["CPU time of a command or script", `${count(SETTINGS.redisWorkMax.default)} [units of work](decisions/script-limits.md) (\`redis-work-max\`), about 2 s; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
     ["memory of a script and its reply", "the free memory below 80 % of `memory-limit`; a joined string counts twice, and a reply five times", `${REDIS_ERROR}, and nothing is stored`],
+    ["commands and values above 64 KiB", "the memory left under `memory-limit`; an unanswered command counts five times", "an error reply, or HTTP 503"],
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](caches.md#memory)`, "the oldest is evicted"],
     ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
@@ -187,7 +193,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["messages that wait for another node", size(QUEUE_BYTES_MAX), "further messages to that node are dropped and counted"],
   ],
   "Cluster and operations": [
-    ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)} by the format of the layout; far fewer have been run`, "the layout change is refused"],
+    ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)}`, "the layout change is refused"],
     ["machines of `hutch init`", `${MACHINES_MAX}`, "the command is refused"],
     ["nodes on one machine", `${CORES_MAX} with \`--cores\`, ${LOCAL_NODES_MAX} with \`hutch cluster\``, "the command is refused"],
     ["partitions", `${count(SETTINGS.partitions.default)} by default; ${PARTITION_COUNT_MIN} to ${count(PARTITION_COUNT_MAX)}, fixed when the cluster is created`, "exit code 78"],
@@ -213,7 +219,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
 };
 
-const INTRO = `These are the sizes, counts and times that hutch enforces. A name in parentheses is the [setting](settings.md) that changes the default shown. [Not supported](not-supported.md) lists missing features, and [limitations](limitations.md) the known weaknesses.`;
+const INTRO = `A name in parentheses is the [setting](settings.md) that changes the default shown.`;
 
 export function limitsPage(): string {
   return page(

@@ -14,25 +14,36 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
   return [head, head.map(() => "---"), ...rows].map((row) => `| ${row.join(" | ")} |`).join("\n");
 }
 
+/** Subjects that have the same columns share a row. */
+function groupedRows<Subject extends string, Column extends string>(
+  subjects: readonly Subject[],
+  columns: readonly Column[],
+  has: (subject: Subject, column: Column) => boolean,
+): string[][] {
+  const groups = Map.groupBy(subjects, (subject) => {
+    const present = columns.filter((column) => has(subject, column));
+    const missing = columns.filter((column) => !has(subject, column));
+    if (missing.length === 0) return "all";
+    return missing.length * 2 < present.length
+      ? `all except ${missing.join(", ")}`
+      : present.join(", ");
+  });
+  return [...groups].map(([text, names]) => [names.join(", "), text]);
+}
+
 function interfaceTable(): string {
   const operations = [...new Set(CELLS.map(({ operation }) => operation))];
-  const rows = operations.map((name) => [
-    name,
-    ...INTERFACE_NAMES.map((column) =>
-      CELLS.some(({ operation, via }) => operation === name && via === column) ? "yes" : "",
-    ),
-  ]);
-  return table(["operation", ...INTERFACE_NAMES], rows);
+  const rows = groupedRows(operations, INTERFACE_NAMES, (name, column) =>
+    CELLS.some(({ operation, via }) => operation === name && via === column),
+  );
+  return table(["operation", `interfaces, of ${INTERFACE_NAMES.join(", ")}`], rows);
 }
 
 function valueTable(): string {
-  const rows = VALUE_NAMES.map((name) => [
-    name,
-    ...BUCKET_NAMES.map((kind) =>
-      (VALUES[name] as ValueKind).buckets.includes(kind) ? "yes" : "",
-    ),
-  ]);
-  return table(["value", ...BUCKET_NAMES], rows);
+  const rows = groupedRows(VALUE_NAMES, BUCKET_NAMES, (name, kind) =>
+    (VALUES[name] as ValueKind).buckets.includes(kind),
+  );
+  return table(["value", "kinds of bucket"], rows);
 }
 
 function differenceRow({ buckets, values, interfaces, operations, outcome, reason }: Difference) {
