@@ -7,10 +7,11 @@
  * The manifest of the package is made here from that of the checkout: nothing of the checkout's scripts and development is in it, and no dependencies.
  */
 
-import { copyFileSync, cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { LOADED_BY_ADDRESS, MAIN } from "../../src/bun/own-files.ts";
+import { packageManual } from "../manual/package-manual.ts";
 import { buildPlain } from "./build-plain.ts";
 import { licenceTexts } from "./licences.ts";
 
@@ -29,10 +30,8 @@ export async function buildPackage(folder: string): Promise<void> {
   writeFileSync(join(folder, "THIRD-PARTY-LICENSES.txt"), licences);
   await buildProgram(join(folder, "program"), licences);
   await buildPlain(join(folder, PLAIN_FOLDER));
-  for (const file of ["hutch", "README.md", "LICENSE", "CHANGELOG.md"])
-    copyFileSync(join(root, file), join(folder, file));
-  for (const pages of ["docs", "examples/shop"])
-    cpSync(join(root, pages), join(folder, pages), { recursive: true });
+  for (const file of ["hutch", "LICENSE"]) copyFileSync(join(root, file), join(folder, file));
+  packageManual(root, folder);
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(packageManifest(), null, 2)}\n`);
 }
 

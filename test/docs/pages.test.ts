@@ -1,9 +1,9 @@
 /** All pages: every block with commands or code is run by a test, what is not says why, and every link leads somewhere. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { join } from "node:path";
 import { hutch } from "../harness/node-process.ts";
-import { anchorsOf, blocksOf, pageText, proseOf, ROOT } from "../harness/pages.ts";
+import { anchorsOf, blocksOf, deadLinksOf, pageText, ROOT } from "../harness/pages.ts";
 
 /** Which tests run the blocks of which page. */
 const RUN_BY: Readonly<Record<string, readonly string[]>> = {
@@ -98,19 +98,7 @@ describe("every page", () => {
 
   test.each([...pages, ...decisions, "bench/README.md", "src/README.md", "CHANGELOG.md"])(
     "%s: every link leads somewhere",
-    (page) => {
-      const text = proseOf(pageText(page)).replaceAll(/`[^`\n]*`/g, "");
-      const links = [...text.matchAll(/(?:\]\(|src(?:set)?=")([^)"\s]+)/g)].map(
-        ([, link]) => link!,
-      );
-      for (const link of links) {
-        if (/^https?:/.test(link)) continue;
-        const [path = "", anchor] = link.split("#");
-        const target = path === "" ? page : relative(ROOT, join(ROOT, dirname(page), path));
-        expect(`${link} ${existsSync(join(ROOT, target))}`).toBe(`${link} true`);
-        if (anchor !== undefined) expect(anchorsOf(pageText(target))).toContain(anchor);
-      }
-    },
+    (page) => expect(deadLinksOf(ROOT, page)).toEqual([]),
   );
 
   test("the index links to every page", () => {
@@ -148,6 +136,8 @@ const RELEASED_RUNBOOKS = [
   "slow-requests",
   "sync-stuck",
 ];
+/** The alerts of f7d7dc4 link to docs/runbooks.md, with these anchors. */
+const RUNBOOKS_OF_0_2_0 = [...RELEASED_RUNBOOKS, "bucket-nearly-full", "collection-held-up"];
 /** The pages that the help texts and the files in ops/ of those releases name. Their findings and errors name none. */
 const RELEASED_PAGES = ["deploy", "install", "metrics", "operations", "scaling", "simulator"];
 
@@ -155,6 +145,10 @@ describe("links from outside the manual", () => {
   test.each(RELEASED_RUNBOOKS)("docs/operations.md#%s leads to its runbook", (anchor) => {
     const forward = new RegExp(`<a id="${anchor}"></a>\\[[^\\]]+\\]\\(runbooks\\.md#${anchor}\\)`);
     expect(pageText("docs/operations.md")).toMatch(forward);
+    expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
+  });
+
+  test.each(RUNBOOKS_OF_0_2_0)("docs/runbooks.md#%s, which 0.2.0 names, exists", (anchor) => {
     expect(anchorsOf(pageText("docs/runbooks.md"))).toContain(anchor);
   });
 

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { buildPackage, packPackage } from "../../scripts/builds/build-package.ts";
-import { ROOT } from "../harness/pages.ts";
+import { blocksOf, deadLinksOf, pageText, ROOT } from "../harness/pages.ts";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { OtherMachine, useAll } from "./other-machine.ts";
 
@@ -74,6 +74,15 @@ describe("the package", () => {
     expect(manifest.files).toContain("docs");
     const pages = [...new Bun.Glob("docs/**/*").scanSync({ cwd: installed, absolute: true })];
     expect(pages.reduce((sum, page) => sum + Bun.file(page).size, 0)).toBeLessThan(2 * 1024 ** 2);
+  });
+
+  test("has a manual without dead links, and with its examples unchanged", () => {
+    const textOf = (page: string): string => readFileSync(join(installed, page), "utf8");
+    const pages = [...new Bun.Glob("**/*.md").scanSync(installed)];
+    expect(pages.flatMap((page) => deadLinksOf(installed, page))).toEqual([]);
+    for (const page of pages) expect(blocksOf(textOf(page))).toEqual(blocksOf(pageText(page)));
+    expect(textOf("docs/README.md")).toContain("](../bench/README.md)");
+    expect(textOf("docs/README.md")).toContain("(`src/README.md` in the repository)");
   });
 
   test("has the licence text of every library that is in it", async () => {

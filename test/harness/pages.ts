@@ -1,7 +1,7 @@
 /** The pages of the project as tests see them: fenced blocks, links and headings of Markdown. */
 
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 
 export const ROOT = join(import.meta.dir, "..", "..");
 
@@ -67,6 +67,20 @@ export function proseOf(text: string): string {
 /** Names that links to headings of a page use, as GitHub makes them. */
 export function anchorsOf(text: string): string[] {
   return [...proseOf(text).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => anchorOf(heading!));
+}
+
+/** The links of a page below `root` whose file or heading is missing. */
+export function deadLinksOf(root: string, page: string): string[] {
+  const file = join(root, page);
+  const text = proseOf(readFileSync(file, "utf8")).replaceAll(/`[^`\n]*`/g, "");
+  const links = [...text.matchAll(/(?:\]\(|src(?:set)?=")([^)"\s]+)/g)].map(([, link]) => link!);
+  return links.filter((link) => {
+    if (/^https?:/.test(link)) return false;
+    const [path = "", anchor] = link.split("#");
+    const target = path === "" ? file : join(dirname(file), path);
+    if (!existsSync(target)) return true;
+    return anchor !== undefined && !anchorsOf(readFileSync(target, "utf8")).includes(anchor);
+  });
 }
 
 function anchorOf(heading: string): string {
