@@ -33,9 +33,12 @@ const SPACES: readonly number[] = [SPACE, TAB, NEWLINE, RETURN, COMMA, LIST, BYT
 /** The characters that may follow a record on its line. In a list, the closing bracket may too. */
 const SEPARATORS: readonly number[] = [NEWLINE, RETURN, COMMA, LIST, OBJECT, BYTE_ORDER_MARK];
 
-/** How a page of a listing begins, and how long that can be. */
-const PAGE = /^\{\s*(?:"header"\s*:\s*\{[^{}[\]]*\}\s*,\s*"kvs"|"keys")\s*:\s*$/;
+/** How a page of a listing begins, and how long that can be. `jq -S` moves the count of etcd to the front. */
+const PAGE =
+  /^\{\s*(?:(?:"count"\s*:\s*"?\d+"?\s*,\s*)?"header"\s*:\s*\{[^{}[\]]*\}\s*,\s*"kvs"|"keys")\s*:\s*$/;
 const PAGE_LENGTH_MAX = 1024;
+/** etcd leaves out an empty list. */
+const EMPTY_PAGE = /^\{\s*"header"\s*:\s*\{\s*"cluster_id"[^{}[\]]*"raft_term"[^{}[\]]*\}\s*\}$/;
 /** Such a page without its keys, up to what follows them. */
 const PAGE_REST = '{"keys":[]';
 /** The metadata of a listing: its last line, and the members around the keys of a page. */
@@ -308,6 +311,7 @@ export class JsonRows implements RowReader {
 
 /** Returns the metadata of a listing; `undefined` for any other object. */
 function aboutListing(json: string): Readonly<Record<string, unknown>> | undefined {
+  if (json.length <= PAGE_LENGTH_MAX && EMPTY_PAGE.test(json)) return {};
   if (json.length > ABOUT_LENGTH_MAX || !ABOUT_LISTING.test(json)) return undefined;
   const about = attempt(SyntaxError, () => JSON.parse(json) as Record<string, unknown>);
   const isKnown = Object.keys(about ?? {}).every((name) => LISTING_MEMBERS.includes(name));

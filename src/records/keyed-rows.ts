@@ -5,6 +5,7 @@
  *   by "id"         {"Item":{"id":{"S":"7"},"n":{"N":"1"}}}   ->   {"key":"7","value":{"id":"7","n":1}}, of DynamoDB
  *   by "user,day"   {"user":"ann","day":3}                    ->   {"key":"ann/3","value":{"user":"ann","day":3}}
  *
+ * A field may be spelled otherwise in the row, as `User ID` for `user_id`, if only one of its fields fits.
  * A row whose key an earlier row had is refused, because it would overwrite that row.
  */
 import { HutchError, attempt } from "../base/errors.ts";
@@ -14,6 +15,11 @@ import { type Row, refusedRow } from "./row.ts";
 import type { SeenKeys } from "./seen-keys.ts";
 
 const SHOWN_MAX = 64;
+const FIELDS_SHOWN_MAX = 8;
+/** In an object with more fields, only the exact name is looked for. */
+const FIELDS_COMPARED_MAX = 4096;
+/** A leading one is part of the name, because MongoDB's `_id` is not `id`. */
+const WORD_SEPARATOR = /(?!^)[\s_-]/g;
 
 /** @param fields one, or several with commas between them */
 export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
@@ -26,10 +32,10 @@ export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
   const parsed: unknown = item === undefined ? given : JSON.parse(item);
   const parts: string[] = [];
   for (const field of namesIn(fields, ",", parsed)) {
-    const path = namesIn(field, ".", parsed);
+    const path = spelledPath(parsed, namesIn(field, ".", parsed));
     const found = path.reduce(memberOf, parsed);
     const part = typeof found === "number" ? numberAt(json, path) : found;
-    if (typeof part !== "string") return withoutKey(row, field, found);
+    if (typeof part !== "string") return withoutKey(row, field, found, parsed);
     parts.push(part);
   }
   const key = parts.join("/");
@@ -44,7 +50,38 @@ export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
 
 /** The name of a member may itself have the separator in it. */
 function namesIn(text: string, separator: string, row: unknown): readonly string[] {
-  return memberOf(row, text) === undefined ? text.split(separator) : [text];
+  return text.includes(separator) && memberOf(row, spelledName(row, text)) === undefined
+    ? text.split(separator)
+    : [text];
+}
+
+function spelledPath(row: unknown, path: readonly string[]): readonly string[] {
+  let value = row;
+  return path.map((given) => {
+    const name = spelledName(value, given);
+    value = memberOf(value, name);
+    return name;
+  });
+}
+
+/** The name as `value` spells it; unchanged if no field fits, or several do. */
+function spelledName(value: unknown, name: string): string {
+  if (memberOf(value, name) !== undefined) return name;
+  const fields = fieldsOf(value);
+  if (fields.length > FIELDS_COMPARED_MAX) return name;
+  const wanted = folded(name);
+  const fitting = fields.filter((field) => folded(field) === wanted);
+  return fitting.length === 1 ? fitting[0]! : name;
+}
+
+function folded(name: string): string {
+  return name.trim().toLowerCase().replaceAll(WORD_SEPARATOR, "");
+}
+
+function fieldsOf(value: unknown): readonly string[] {
+  return typeof value !== "object" || value === null || Array.isArray(value)
+    ? []
+    : Object.keys(value);
 }
 
 function memberOf(value: unknown, name: string): unknown {
@@ -57,8 +94,16 @@ function numberAt(json: string, path: readonly string[]): string | undefined {
   return literal === undefined ? undefined : numberText(literal);
 }
 
-function withoutKey({ line }: Row, field: string, found: unknown): Row {
+function withoutKey({ line }: Row, field: string, found: unknown, row: unknown): Row {
+  const fields = fieldsOf(row);
+  const shown = fields
+    .slice(0, FIELDS_SHOWN_MAX)
+    .map((name) => JSON.stringify(name.slice(0, SHOWN_MAX)));
+  if (fields.length > shown.length) shown.push("...");
+  const others = shown.length === 0 ? "" : `; its fields are ${shown.join(", ")}`;
   const why =
-    found === undefined ? "it has none" : `it holds ${JSON.stringify(found).slice(0, SHOWN_MAX)}`;
+    found === undefined
+      ? `it has none${others}`
+      : `it holds ${JSON.stringify(found).slice(0, SHOWN_MAX)}`;
   return refusedRow(line, "bad-request", `no key in ${JSON.stringify(field)}: ${why}`);
 }

@@ -3,13 +3,16 @@
  *
  *   etcd          {"key":"L2E=","create_revision":2,...,"value":"MQ=="}              both in base64
  *   Consul        {"key":"a","flags":0,"value":"MQ=="}                               flags become metadata
+ *   its HTTP API  {"LockIndex":0,"Key":"a","Flags":0,"Value":"MQ==",...}
  *   Workers KV    {"key":"a","value":"MQ==","base64":true,"expiration_ttl":60,"metadata":{}}
  *
  * A record is another store's if it has a member that only this store writes. It is refused unless all its other
- * members are this store's too, so that no member is dropped.
+ * members are this store's too, so that no member is dropped. A mark that is `null` counts only if the record has
+ * no member of another kind.
  */
 import { rfc3339 } from "../base/dates.ts";
 import { HutchError, attempt } from "../base/errors.ts";
+import { numberText } from "./number-text.ts";
 
 type Texts = Map<string, string>;
 
@@ -31,6 +34,12 @@ const STORES: readonly Store[] = [
   },
   { name: "Consul", marks: ["flags"], others: ["namespace", "partition"], translate: ofConsul },
   {
+    name: "Consul's HTTP API",
+    marks: ["LockIndex"],
+    others: "Key Value Flags Namespace Partition Session CreateIndex ModifyIndex".split(" "),
+    translate: ofConsulApi,
+  },
+  {
     name: "Workers KV",
     marks: ["base64", "expiration", "expiration_ttl", "metadata"],
     others: [],
@@ -41,6 +50,9 @@ const MARKS: ReadonlyMap<string, Store> = new Map(
   STORES.flatMap((store) => store.marks.map((mark) => [mark, store] as const)),
 );
 const SHOWN_MAX = 64;
+/** Longer metadata is refused later, however it is indented. */
+const INDENTED_LENGTH_MAX = 64 * 1024;
+const STRING_OR_SPACES = /("(?:[^"\\]|\\.)*")|\s+/g;
 
 /**
  * @param texts the verbatim JSON of the members
@@ -48,15 +60,24 @@ const SHOWN_MAX = 64;
  * @throws HutchError `unknown-field`, `bad-request`, `bad-ttl`
  */
 export function inOwnWords(texts: Texts): Texts {
-  for (const [name, text] of texts)
-    if (text !== "null" && MARKS.has(name)) return translated(texts, name, MARKS.get(name)!);
+  for (const [name, text] of texts) {
+    const store = MARKS.get(name);
+    if (store !== undefined && (text !== "null" || foreignMember(texts, store) === undefined))
+      return translated(texts, name, store);
+  }
   return texts;
 }
 
-function translated(texts: Texts, mark: string, store: Store): Texts {
-  const given = new Map([...texts].filter(([name, text]) => text !== "null" || name === "value"));
+function foreignMember(texts: Texts, store: Store): string | undefined {
   const known = ["key", "value", ...store.marks, ...store.others];
-  const foreign = [...given.keys()].find((name) => !known.includes(name));
+  return [...texts.keys()].find((name) => !known.includes(name));
+}
+
+function translated(texts: Texts, mark: string, store: Store): Texts {
+  const given = new Map(
+    [...texts].filter(([name, text]) => text !== "null" || name === "value" || name === "Value"),
+  );
+  const foreign = foreignMember(given, store);
   if (foreign === undefined) return store.translate(given);
   throw new HutchError(
     "unknown-field",
@@ -68,7 +89,7 @@ function translated(texts: Texts, mark: string, store: Store): Texts {
 /** etcd leaves out an empty value. */
 function ofEtcd(texts: Texts): Texts {
   const key = texts.get("key") ?? '""';
-  if (!["0", '"0"', undefined].includes(texts.get("lease"))) {
+  if (plainNumber(texts.get("lease") ?? "0") !== "0") {
     const bytes = attempt(Error, () => Uint8Array.fromBase64(JSON.parse(key) as string));
     const name = new TextDecoder().decode(bytes?.subarray(0, SHOWN_MAX));
     throw refusal(
@@ -82,8 +103,15 @@ function ofEtcd(texts: Texts): Texts {
   ]);
 }
 
+function ofConsulApi(texts: Texts): Texts {
+  const lowered: Texts = new Map([...texts].map(([name, text]) => [name.toLowerCase(), text]));
+  if (lowered.size < texts.size) throw refusal('it has "Key" or "Value" in two spellings');
+  return ofConsul(lowered);
+}
+
+/** Consul's HTTP API gives an empty value as `null`. */
 function ofConsul(texts: Texts): Texts {
-  const value = valueOf(texts);
+  const value = texts.get("value") === "null" ? '""' : valueOf(texts);
   // Consul pads its base64. Without that check, a short word such as "on" would pass for base64.
   if (value.replaceAll("\\/", "/").length % 4 !== '""'.length)
     throw refusal(
@@ -94,8 +122,9 @@ function ofConsul(texts: Texts): Texts {
     ["key", texts.get("key") ?? "null"],
     ["valueB64", value],
   ]);
-  const meta = ["flags", "namespace", "partition"].flatMap((name) => {
-    const text = texts.get(name) ?? "0";
+  const meta = ["flags", "namespace", "partition", "session"].flatMap((name) => {
+    const given = texts.get(name) ?? "0";
+    const text = name === "flags" ? plainNumber(given) : given;
     if (text === "0" || text === '""') return [];
     return `"${name}":${text.startsWith('"') ? text : JSON.stringify(text)}`;
   });
@@ -110,11 +139,21 @@ function ofWorkersKv(texts: Texts): Texts {
   members.set(base64 === "true" ? "valueB64" : "value", valueOf(texts));
   if (ttl !== undefined) members.set("ttl", ttl);
   else if (expiration !== undefined)
-    members.set("expiresAt", JSON.stringify(instantOf(expiration)));
+    members.set("expiresAt", JSON.stringify(instantOf(plainNumber(expiration))));
   // Workers KV allows any JSON. It becomes one string here, under the name by which `hutch/workers`
   // reads it.
-  if (metadata !== undefined) members.set("meta", JSON.stringify({ kv: metadata }));
+  if (metadata !== undefined) members.set("meta", JSON.stringify({ kv: minified(metadata) }));
   return members;
+}
+
+/** A header cannot hold line breaks. Parsing the JSON instead would round its numbers. */
+function minified(json: string): string {
+  return json.length > INDENTED_LENGTH_MAX ? json : json.replaceAll(STRING_OR_SPACES, "$1");
+}
+
+/** Tools that rewrite an export turn `7` into `"7"` or `7.0`. */
+function plainNumber(json: string): string {
+  return numberText(/^"(\d+)"$/.exec(json)?.[1] ?? json);
 }
 
 function valueOf(texts: Texts): string {

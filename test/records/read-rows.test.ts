@@ -432,13 +432,83 @@ describe("no row, digit or member is lost in silence", () => {
         );
   });
 
-  test("flags of Consul become metadata, and a member that is null marks no store", () => {
+  test("flags of Consul become metadata, and a member that is null marks no mixed record", () => {
     expect(readMembers('{"key":"a","flags":18446744073709551615,"value":"MQ=="}')).toEqual({
       key: "a",
       valueB64: "MQ==",
       meta: { flags: "18446744073709551615" },
     });
     expect(readMembers('{"key":"a","value":"1","ttl":60,"metadata":null}').ttl).toBe(60);
+  });
+});
+
+describe("exports of other stores", () => {
+  const membersOf = async (text: string): Promise<unknown[]> =>
+    (await Array.fromAsync(readRows(pieces(bytesOf(text)))))
+      .flat()
+      .map(onOneLine)
+      .map(({ json, refusal }) => refusal ?? readMembers(json));
+  const header = { cluster_id: 1, member_id: 2, revision: 4, raft_term: 2 };
+  const kvs = [{ key: "YQ==", create_revision: 2, mod_revision: 2, version: 1, value: "MQ==" }];
+  const ofApi = { LockIndex: 0, Key: "a", Flags: 0, Value: null, CreateIndex: 9, ModifyIndex: 9 };
+  const metadata = { "b y": 'x " y\\', all: [1, {}] };
+  const ofEtcd = [{ keyB64: "YQ==", valueB64: "MQ==" }];
+
+  test.each<[string, unknown, unknown[]]>([
+    [
+      "Workers KV",
+      [{ key: "a", value: "1", metadata }],
+      [{ key: "a", value: "1", meta: { kv: JSON.stringify(metadata) } }],
+    ],
+    [
+      "Consul without flags",
+      [{ key: "a", flags: null, value: "MQ==" }],
+      [{ key: "a", valueB64: "MQ==" }],
+    ],
+    [
+      "Consul's HTTP API",
+      [ofApi, { ...ofApi, Flags: 42, Value: "MQ==", Session: "s" }],
+      [
+        { key: "a", valueB64: "" },
+        { key: "a", valueB64: "MQ==", meta: { flags: "42", session: "s" } },
+      ],
+    ],
+    ["etcd with sorted members", { count: 1, header, kvs }, ofEtcd],
+    ["etcd without revisions", [{ key: "YQ==", create_revision: null, value: "MQ==" }], ofEtcd],
+    ["an empty etcd", { header }, []],
+  ])("%s is read alike with any indentation", async (_, file, expected) => {
+    for (const indent of ["", "  ", "\t"])
+      for (const lineEnd of ["\n", "\r\n"])
+        expect(
+          await membersOf(JSON.stringify(file, null, indent).replaceAll("\n", lineEnd)),
+        ).toEqual(expected);
+  });
+
+  test.each([
+    ['"flags":', "0"],
+    ['"flags":', "42"],
+    ['"expiration":', "1900000000"],
+    ['"create_revision":2,"lease":', "0"],
+  ])("%s%s may have quotes or a point", (member, number) => {
+    const of = (text: string) => readMembers(`{"key":"YQ==","value":"MQ==",${member}${text}}`);
+    for (const text of [`"${number}"`, `${number}.0`]) expect(of(text)).toEqual(of(number));
+  });
+
+  test("indented metadata keeps its digits", () => {
+    const { meta } = readMembers('{"key":"a","value":"1","metadata":[\n 9007199254740993\n]}');
+    expect(meta).toEqual({ kv: "[9007199254740993]" });
+  });
+
+  test.each([
+    ["ID,Name\n7,a", "id", '{"key":"7","value":{"ID":"7","Name":"a"}}'],
+    ["User ID;Day\nann;3", "user_id, day", '"key":"ann/3"'],
+    ['{"User":{"Id":9007199254740993}}', "user.id", '"key":"9007199254740993"'],
+    ['{"ID":1,"id":2}', "id", '"key":"2"'],
+    ['{"ID":1,"Id":2}', "id", 'its fields are "ID", "Id"'],
+    ['{"_id":1}', "id", 'its fields are "_id"'],
+  ])("%j by the key %j gives %s", async (text, keyField, expected) => {
+    const [row] = (await Array.fromAsync(readRows(pieces(bytesOf(text)), { keyField }))).flat();
+    expect(row!.refusal?.message ?? row!.json).toContain(expected);
   });
 });
 
