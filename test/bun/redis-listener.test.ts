@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { connect } from "node:net";
 import { RedisListener } from "../../src/bun/socket/redis-listener.ts";
+import { silentLogger } from "../../src/ports/logger.ts";
 import { freePort } from "../harness/free-port.ts";
 
 const LENGTH = 64 * 1024 * 1024;
@@ -12,6 +13,7 @@ test("a client that takes none of its answers is cut off", async () => {
     port,
     isShared: false,
     certificate: undefined,
+    logger: silentLogger,
     stuckSeconds: 1,
     accept: (outlet) => ({
       receive() {

@@ -170,6 +170,8 @@ export interface StartOptions {
   readonly directory?: string;
   /** Whose program it is; this one without it. */
   readonly checkout?: string;
+  /** Its limit of file descriptors. */
+  readonly openFilesMax?: number;
   /** Called at once, before the node is ready. */
   readonly onSpawn?: (node: NodeProcess) => void;
 }
@@ -192,7 +194,10 @@ export class NodeProcess {
     const { host = "127.0.0.1", directory = process.cwd(), checkout } = options;
     const peer = args.includes("--peer") ? [] : ["--peer", `127.0.0.1:${freePort()}`];
     const own = ["--listen", `${host}:${port}`, "--data-dir", dataDir, ...peer];
-    const child = Bun.spawn([...hutchProgram(checkout).words, "serve", ...own, ...args], {
+    const words = [...hutchProgram(checkout).words, "serve", ...own, ...args];
+    if (options.openFilesMax !== undefined)
+      words.unshift("sh", "-c", `ulimit -n ${options.openFilesMax} && exec "$@"`, "sh");
+    const child = Bun.spawn(words, {
       cwd: directory,
       env: cleanEnvironment(environment, checkout),
       stdin: "ignore",

@@ -184,7 +184,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
     ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
     ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again"],
-    ["connections to the Redis port of a node", count(CLIENTS_MAX), "a further connection is closed"],
+    ["connections to the Redis port of a node", `${count(CLIENTS_MAX)}, or fewer if file descriptors run short`, "an error reply"],
     ["pub/sub message", size(MESSAGE_BYTES_MAX), REDIS_ERROR],
     ["channel name", size(CHANNEL_BYTES_MAX), REDIS_ERROR],
     ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],

@@ -1,4 +1,5 @@
 /** The port for clients of Redis: sockets of the machine for `redis/connection/resp-connection.ts`. */
+import type { Logger } from "../../ports/logger.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import type { Certificate } from "./certificate.ts";
 import { listenError } from "./listen-error.ts";
@@ -11,11 +12,20 @@ export interface RedisListenerOptions {
   readonly certificate: Pick<Certificate, "cert" | "key"> | undefined;
   /** How long a client may leave its replies unread; for tests. */
   readonly stuckSeconds?: number;
+  readonly logger: Logger;
   readonly accept: (outlet: SocketOutlet) => SocketClient;
 }
 
 /** A further client gets an error and is disconnected. */
 export const CLIENTS_MAX = 10_000;
+/**
+ * Clients never get the highest file descriptors, which stay free for HTTP, peers and the store. The system assigns
+ * the lowest free number, so a socket with such a number shows that all lower ones are in use.
+ */
+const RESERVED_DESCRIPTORS = 128;
+/** The idle time before TCP probes whether a client has vanished. Redis has the same default. */
+const KEEPALIVE_MS = 300_000;
+const WARNING_INTERVAL_MS = 60_000;
 /** The limit on replies that a client has not read. Beyond it, its connection counts as full. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** A client that reads no replies for this long is disconnected, because it may have vanished unnoticed. */
@@ -96,6 +106,8 @@ class Outlet implements SocketOutlet {
 export class RedisListener {
   readonly #options: RedisListenerOptions;
   readonly #sockets = new Set<Socket>();
+  readonly #openFilesLimit = openFilesLimit();
+  #nextWarningMs = 0;
   #listener: Bun.TCPSocketListener<Connected>;
 
   /** @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
@@ -138,15 +150,30 @@ export class RedisListener {
   }
 
   #open(socket: Socket): void {
-    if (this.#sockets.size >= CLIENTS_MAX) {
-      socket.write(FULL);
-      return void socket.end();
-    }
+    if (this.#sockets.size >= CLIENTS_MAX)
+      return this.#refuse(socket, "close idle connections, or spread the clients over more nodes");
+    // The types do not know `fd` yet.
+    const { fd } = socket as Socket & { readonly fd: number };
+    const limit = this.#openFilesLimit;
+    if (fd >= limit - Math.min(RESERVED_DESCRIPTORS, limit / 8))
+      return this.#refuse(
+        socket,
+        `raise the limit of ${limit} open files (ulimit -n, LimitNOFILE), and restart`,
+      );
+    socket.setKeepAlive(true, KEEPALIVE_MS);
     // Bun gives an accepted socket a timeout of 120 s, which traffic does not renew.
     socket.timeout(0);
     this.#sockets.add(socket);
     const outlet = new Outlet(socket, this.#options.stuckSeconds ?? STUCK_SECONDS);
     socket.data = { outlet, client: this.#options.accept(outlet) };
+  }
+
+  #refuse(socket: Socket, remedy: string): void {
+    socket.write(FULL);
+    socket.end();
+    if (performance.now() < this.#nextWarningMs) return;
+    this.#nextWarningMs = performance.now() + WARNING_INTERVAL_MS;
+    this.#options.logger.warn("redis_clients_refused", { clients: this.#sockets.size, remedy });
   }
 
   get port(): number {
@@ -168,4 +195,12 @@ export class RedisListener {
     this.#listener.stop();
     for (const socket of this.#sockets) socket.end();
   }
+}
+
+/** The soft limit, also on systems without `/proc`. */
+function openFilesLimit(): number {
+  // This is the format of Node's diagnostic report, in which a limit may be "unlimited".
+  const report = process.report.getReport() as { userLimits?: { open_files?: { soft: unknown } } };
+  const limit = report.userLimits?.open_files?.soft;
+  return typeof limit === "number" ? limit : Infinity;
 }

@@ -64,6 +64,7 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
         port: redisPort,
         isShared: false,
         certificate: undefined,
+        logger,
         accept: (outlet) => redisClientOf(node, outlet),
       });
     const { config } = loadConfig({ flags: { listen }, environment: {} });

@@ -1,6 +1,7 @@
 /** The port for clients of Redis, where one is asked for. Clients that come before the node is ready are told so. */
 import type { Certificate } from "../../bun/socket/certificate.ts";
 import { RedisListener } from "../../bun/socket/redis-listener.ts";
+import type { Logger } from "../../ports/logger.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { utf8 } from "../../base/bytes.ts";
 import type { Config } from "../../config.ts";
@@ -14,14 +15,16 @@ const LOADING = utf8("-LOADING the node is starting\r\n");
 export class RedisPort {
   readonly #config: Config;
   readonly #security: ClientSecurity;
+  readonly #logger: Logger;
   readonly #isShared: boolean;
   #listener: RedisListener | undefined;
   #node: Node | undefined;
 
   /** @param isShared all nodes of the machine serve the port (`--cores`), each as soon as it can */
-  constructor(config: Config, security: ClientSecurity, isShared: boolean) {
+  constructor(config: Config, security: ClientSecurity, logger: Logger, isShared: boolean) {
     this.#config = config;
     this.#security = security;
+    this.#logger = logger;
     this.#isShared = isShared;
   }
 
@@ -45,6 +48,7 @@ export class RedisPort {
         port: redisPort,
         isShared: this.#isShared,
         certificate: this.#security.certificate,
+        logger: this.#logger,
         accept: (outlet) => redisClientOf(this.#node, outlet),
       });
     } catch (error) {

@@ -55,7 +55,7 @@ export async function serve(options: Options): Promise<void> {
     idleTimeout: Math.ceil(config.idleTimeoutMs / 1000),
     certificate: security.certificate,
   });
-  const redis = new RedisPort(config, security, shared !== undefined);
+  const redis = new RedisPort(config, security, logger, shared !== undefined);
   security.watch([server, redis], (error) => ending.fail(error));
   process.on("SIGHUP", () => {
     if (!ending.onHangUp() && process.listenerCount("SIGHUP") === 1)
