@@ -145,6 +145,22 @@ async function allKeys(bucket: BucketCommands, pattern: string): Promise<string[
 }
 
 /**
+ * Counts `KEYS_MAX` keys exactly. A larger bucket gets its estimate, so that the work does not grow with it. An
+ * estimate below the count is outdated or not ready, and is asked for again after as many keys.
+ */
+async function countKeys(bucket: BucketCommands): Promise<number> {
+  let [count, countMax] = [0, KEYS_MAX];
+  for await (const keys of pagesOf(bucket, "*")) {
+    count += keys.length;
+    if (count <= countMax) continue;
+    const [size] = (await bucket.world.store.bucketSizes?.([bucket.bucket])) ?? [];
+    if (size !== undefined && size.keys >= count) return size.keys;
+    countMax += KEYS_MAX;
+  }
+  return count;
+}
+
+/**
  * `SCAN cursor [MATCH pattern] [COUNT n] [TYPE kind]`, in the order of the keys: a key that exists
  * throughout is returned once.
  */
@@ -242,7 +258,7 @@ const COMMANDS = new Map<string, Entry>(
     LMOVE: [4, 4, (bucket, words) => moveItem(bucket, words, words.upper(2), words.upper(3)), 2],
     RPOPLPUSH: [2, 2, (bucket, words) => moveItem(bucket, words, "RIGHT", "LEFT"), 2],
     KEYS: [1, 1, (bucket, words) => allKeys(bucket, words.text(0))],
-    DBSIZE: [0, 0, async (bucket) => (await allKeys(bucket, "*")).length],
+    DBSIZE: [0, 0, countKeys],
     SCAN: [1, MANY, scan],
     FLUSHDB: [0, 1, flush],
     FLUSHALL: [0, 1, flush],
