@@ -25,6 +25,7 @@ export const FINDING_CODES = [
   "writes-refused",
   "bucket-full",
   "bucket-nearly-full",
+  "value-nearly-full",
   "kind-change-in-doubt",
   "strong-votes-blocked",
   "collection-held-up",
@@ -66,6 +67,13 @@ export type SurveyedNode =
 export interface UncallableNode {
   readonly name: string;
   readonly address: string;
+}
+
+/** A collection that was near the limit for a value when this node last decided a write of it. */
+export interface NearlyFullCollection {
+  readonly bucket: string;
+  /** Its size, divided by the limit. */
+  readonly share: number;
 }
 
 /** A clock that is off by more than drift-max. */

@@ -27,6 +27,13 @@ export function expectWhole({ large }: Pick<Sibling, "large">): void {
   );
 }
 
+/** The advice for a value that outgrows this limit. */
+export function sizeRemedy(bytesMax: number): string {
+  return bytesMax < WHOLE_VALUE_BYTES_MAX
+    ? "`hutch buckets set BUCKET --value-bytes-max SIZE` raises that"
+    : "split the value over several keys";
+}
+
 /** Throws `value-too-large` above the bucket's limit. @param why additional detail for the message */
 export function expectRoomFor(
   bytes: number,
@@ -36,7 +43,7 @@ export function expectRoomFor(
   if (bytes <= valueBytesMax) return;
   throw new HutchError(
     "value-too-large",
-    `Cannot store ${bytes} bytes: the bucket takes at most ${valueBytesMax}${why}`,
+    `Cannot store ${bytes} bytes: the bucket takes at most ${valueBytesMax}${why}; ${sizeRemedy(valueBytesMax)}`,
     { data: { valueBytesMax } },
   );
 }

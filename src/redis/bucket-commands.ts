@@ -43,7 +43,7 @@ import { TurnWork } from "./limits/turn-work.ts";
 import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
 import { decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
-import { expectWhole, wholeBytesMax } from "../quorum/whole-value.ts";
+import { expectWhole, sizeRemedy, wholeBytesMax } from "../quorum/whole-value.ts";
 import type { BucketSize } from "../quorum/administration.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
@@ -349,7 +349,7 @@ export class BucketCommands {
     const length = lengthOf(words);
     if (length > valueBytesMax + OTHER_WORDS_BYTES_MAX)
       throw new CommandError(
-        `ERR Cannot run a command of ${length} bytes: the bucket's values have at most ${valueBytesMax}`,
+        `ERR Cannot run a command of ${length} bytes: the bucket's values have at most ${valueBytesMax}; ${sizeRemedy(valueBytesMax)}`,
       );
   }
 

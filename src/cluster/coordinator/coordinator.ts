@@ -59,6 +59,7 @@ import { KindVoter } from "../bucket-changes/kind-voter.ts";
 import { KeyRestore } from "../imports/key-restore.ts";
 import { CHUNK_BYTES, LargeUpload } from "../large/large-values.ts";
 import type { ReadRepair } from "../replicated/read-repair.ts";
+import type { NearlyFullCollection } from "../../quorum/findings.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
@@ -363,6 +364,10 @@ export class Coordinator implements Mechanism {
   allBuckets(): Promise<readonly InventoryBucket[]> {
     this.gate.admit();
     return this.inventory.all();
+  }
+
+  nearlyFullCollections(): NearlyFullCollection[] {
+    return this.node.replica.collections.nearlyFull(this, this.node.nowMs());
   }
 
   fullCaches(): readonly string[] {

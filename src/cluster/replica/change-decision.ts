@@ -8,6 +8,7 @@ import { partBytes } from "../../causality/pieces.ts";
 import type { Record } from "../../causality/record.ts";
 import { contextOf, entryOf } from "../../causality/siblings.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
+import { sizeRemedy } from "../../quorum/whole-value.ts";
 import type { WriteDecision, WriteSetting } from "./write-decision.ts";
 
 /** Returns, rather than throws, the error of a change that cannot be applied. */
@@ -60,7 +61,7 @@ function refuseGrowth(before: Record, after: Record, { valueBytesMax }: BucketPr
   if (bytes <= valueBytesMax || bytes <= partBytes(before)) return;
   throw new HutchError(
     "value-too-large",
-    `Cannot change the key: it would have ${bytes} bytes, the bucket takes at most ${valueBytesMax}`,
+    `Cannot change the key: it would have ${bytes} bytes, the bucket takes at most ${valueBytesMax}; ${sizeRemedy(valueBytesMax)}`,
     { data: { valueBytesMax } },
   );
 }

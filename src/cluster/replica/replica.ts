@@ -39,9 +39,11 @@ import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../peers/peer-messages.ts";
 import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
+import { partBytes } from "../../causality/pieces.ts";
 import { decideChange } from "./change-decision.ts";
 import type { TurnWork } from "../../redis/limits/turn-work.ts";
 import { runCommand } from "./command-write.ts";
+import { LargeCollections, collectionBytes } from "./large-collections.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
 import {
   changeNotHere,
@@ -125,6 +127,7 @@ export class Replica {
     /** PUTs that replaced a value which their writer did not claim to have read. */
     replacedUnread: 0,
   };
+  readonly collections = new LargeCollections();
   /** For callers that change many records at once. */
   readonly writer: RecordWriter;
   /** The actor under which this replica assigns dots. */
@@ -192,6 +195,8 @@ export class Replica {
     const setting = this.settingOf(before, place, context, nowMs, plan.actor ?? this.name.actor);
     const decide = request.kind === "patch" ? decideChange : decideWrite;
     const decision = decide(before, request, setting);
+    const kept = decision instanceof HutchError ? before : decision.after;
+    this.collections.note(place, request.kind === "patch" ? partBytes(kept) : 0, nowMs);
     if (decision instanceof HutchError) return this.refuse(decision, stored);
     const count = siblingCount(decision.after);
     if (count > properties.siblingsMax && count > siblingCount(before))
@@ -212,6 +217,7 @@ export class Replica {
   ): MintOutcome {
     const answer = this.answers.record(place, before, nowMs);
     const seed = `${nowMs}/${this.clock.last}`;
+    this.collections.note(place, collectionBytes(answer.newestLive), nowMs);
     const { change, result } = runCommand(
       request,
       answer,
@@ -235,6 +241,7 @@ export class Replica {
         durable,
       };
     }
+    this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
     const decision = decideWrite(before, change, setting);

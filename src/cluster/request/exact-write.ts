@@ -18,6 +18,7 @@ import { extendedTo } from "../replica/change-decision.ts";
 import { type CommandWrite, runCommand } from "../replica/command-write.ts";
 import { holds } from "../replica/conditions.ts";
 import type { KeyAnswer } from "../replica/key-state.ts";
+import { collectionBytes } from "../replica/large-collections.ts";
 import { refuseOversized } from "../replica/replica-rules.ts";
 import { payloadOf } from "../replica/write-decision.ts";
 import type { PendingWrite } from "./pending-write.ts";
@@ -40,9 +41,21 @@ export class ExactWrites {
   }
 
   /** The write to apply. A Redis command computes it from the current value. */
-  changeOf({ request, place }: PendingWrite, current: KeyAnswer): CommandWrite {
-    const { properties } = place.bucket;
+  changeOf(write: PendingWrite, current: KeyAnswer): CommandWrite {
     const nowMs = this.node.nowMs();
+    if (current.newestLive !== undefined) this.#noteSize(write, current.newestLive, nowMs);
+    const made = this.#computed(write, current, nowMs);
+    if (made.change !== undefined) this.#noteSize(write, made.change, nowMs);
+    return made;
+  }
+
+  #noteSize({ request, place }: PendingWrite, held: Sibling | WriteRequest, nowMs: number): void {
+    const bytes = request.kind === "patch" ? held.value.length : collectionBytes(held);
+    this.node.replica.collections.note(place, bytes, nowMs);
+  }
+
+  #computed({ request, place }: PendingWrite, current: KeyAnswer, nowMs: number): CommandWrite {
+    const { properties } = place.bucket;
     if (request.kind === "patch")
       return { change: patched(request, current, properties, nowMs), result: EMPTY_BYTES };
     if (request.condition.kind !== "command") return { change: request, result: EMPTY_BYTES };

@@ -5,6 +5,7 @@
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
+import type { NearlyFullCollection } from "../../quorum/findings.ts";
 import type { BucketSize, CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import type {
@@ -85,6 +86,7 @@ export interface KvApi extends CommandStore {
   cacheReport(): Promise<CacheReport>;
   /** The caches that refuse writes on this node. */
   fullCaches?(): readonly string[];
+  nearlyFullCollections?(): NearlyFullCollection[];
 
   /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
   bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;

@@ -26,6 +26,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   // A token with scopes learns nothing about other buckets.
   const visible = checked.map((node) => ({
     ...node,
+    nearlyFullCollections: node.nearlyFullCollections?.filter(
+      ({ bucket }) => grant?.allowsBucket(bucket) !== false,
+    ),
     fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
   }));

@@ -47,6 +47,7 @@ export function findingsOf(
     ...openFileFindings(checked),
     ...refusalFindings(checked),
     ...ofBuckets,
+    ...valueSizeFindings(checked),
     ...fenceFindings(checked),
     ...strongFindings(checked),
     ...collectionFindings(checked),
@@ -401,6 +402,24 @@ function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
         "`hutch maintain compact`, or add a node. If the disk has room, the log says what fails.",
     },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
+  );
+}
+
+function valueSizeFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const all = nodes
+    .flatMap(({ name, nearlyFullCollections = [] }) =>
+      nearlyFullCollections.map((each) => ({ name, ...each })),
+    )
+    .sort((a, b) => b.share - a.share);
+  const buckets = all.map(({ bucket }) => bucket);
+  const remedy =
+    `Shrink or split it, or run \`hutch buckets set ${buckets[0]} --value-bytes-max SIZE\` (up to 16MiB). ` +
+    "`redis-cli --bigkeys` finds the key.";
+  return about(
+    all,
+    { code: "value-nearly-full", severity: "warning", remedy },
+    (_names, { share }) =>
+      `A collection in bucket ${listed(buckets)} has reached ${Math.floor(100 * share)} % of the limit for a value.`,
   );
 }
 

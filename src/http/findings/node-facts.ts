@@ -33,6 +33,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("present if the node has lacked the memory for writes for several seconds"),
   fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
+  nearlyFullCollections: z
+    .array(z.object({ bucket: z.string(), share: z.number() }))
+    .optional()
+    .describe("recently written collections near the limit for a value"),
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
   lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
   writeRefusal: z.string().describe("empty while the node accepts writes"),
@@ -90,10 +94,12 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
   const memoryShortage = services.memory?.shortage;
   const fullCaches = services.kv.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
+  const nearlyFullCollections = services.kv.nearlyFullCollections?.() ?? [];
   return {
     ...selfOf(services).facts(),
     ...(memoryShortage && { memoryShortage }),
     ...(fullCaches.length > 0 && { fullCaches }),
+    ...(nearlyFullCollections.length > 0 && { nearlyFullCollections }),
     ...(uncallable.length > 0 && { uncallable }),
     tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
     failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({

@@ -6,6 +6,7 @@
  * that key can be written there, so a call that wants to write another one ends with
  * `WritesElsewhere` and moves to that key's coordinator.
  */
+import { sizeRemedy } from "../../quorum/whole-value.ts";
 import { Prng } from "../../base/prng.ts";
 import type { Metadata } from "../../quorum/operation.ts";
 import { Meter, TURN_WORK_MAX } from "./meter.ts";
@@ -130,7 +131,9 @@ export class Room {
   expectRoomFor(bytes: number): void {
     const { bytesMax } = this.#setting;
     if (bytes > bytesMax)
-      throw new CommandError(`ERR string exceeds maximum allowed size (${bytesMax} bytes)`);
+      throw new CommandError(
+        `ERR string exceeds maximum allowed size (${bytesMax} bytes); ${sizeRemedy(bytesMax)}`,
+      );
     this.meter.copy(2 * bytes);
   }
 

@@ -49,6 +49,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["link-down", link("down")],
   ["link-incomplete", link("incomplete")],
   ["memory-exhausted", { memoryShortage: { heldBytes: 9e8, limitBytes: 1e9 } }],
+  ["value-nearly-full", { nearlyFullCollections: [{ bucket: "app", share: 0.9 }] }],
   ["cache-full", { fullCaches: ["sessions"] }],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],
