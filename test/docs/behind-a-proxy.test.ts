@@ -171,6 +171,34 @@ describe.skipIf(installed.length === 0)(
       });
     });
 
+    test.each([
+      ["names with punctuation", { user_id: "7", "app.version": "2", "a+b": "3" }],
+      ["the largest size", { a: "x".repeat(4095) }],
+      [
+        "many names",
+        Object.fromEntries(Array.from({ length: 150 }, (_, at) => [`n${at}`, "x".repeat(23)])),
+      ],
+    ])("metadata of %s is stored and returned", async (_, meta) => {
+      const headers = Object.fromEntries(
+        Object.entries(meta).map(([name, value]) => [`x-meta-${name}`, value]),
+      );
+      await throughEach(async (name, send) => {
+        const path = `/v1/kv/${name}/meta-${Object.keys(meta).length}`;
+        const put = await send(path, { method: "PUT", body: "1", headers });
+        const read = await send(path);
+        expect([put.status, read.status]).toEqual([204, 200]);
+        expect(Object.fromEntries(read.headers)).toMatchObject(headers);
+      });
+    });
+
+    test("a causal context of the largest size reaches the node", async () => {
+      await throughEach(async (name, send) => {
+        const headers = { "X-Causal-Context": "A".repeat(8192), "X-Meta-A": "x".repeat(4095) };
+        const put = await send(`/v1/kv/${name}/context`, { method: "PUT", body: "1", headers });
+        expect(await put.text()).toContain('"bad-context"');
+      });
+    });
+
     test("large bodies, slow ones and long lists pass whole", async () => {
       await throughEach(async (name, send) => {
         const value = "x".repeat(2 ** 20);
