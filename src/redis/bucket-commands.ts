@@ -349,7 +349,8 @@ export class BucketCommands {
     const length = lengthOf(words);
     if (length > valueBytesMax + OTHER_WORDS_BYTES_MAX)
       throw new CommandError(
-        `ERR Cannot run a command of ${length} bytes: the bucket's values have at most ${valueBytesMax}; ${sizeRemedy(valueBytesMax)}`,
+        `ERR Cannot run a command of ${length} bytes: the bucket's values have at most ${valueBytesMax}; ` +
+          sizeRemedy(valueBytesMax),
       );
   }
 

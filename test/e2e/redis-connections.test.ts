@@ -1,6 +1,6 @@
 /** More idle Redis clients than the node has file descriptors. */
 import { expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { type Socket, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -39,6 +39,8 @@ test.each([
         socket.write("PING\r\n");
       });
     try {
+      const descriptorCount = (): number => readdirSync(`/proc/${node.child.pid}/fd`).length;
+      const ownCountBefore = existsSync(SOCKET_TABLE) ? descriptorCount() : 0;
       const replies: string[] = [];
       while (replies.length < clientCount)
         replies.push(...(await Promise.all(Array.from({ length: 20 }, ping))));
@@ -49,6 +51,9 @@ test.each([
       const put = await fetch(node.key("app", "a"), { ...fresh, method: "PUT", body: "1" });
       expect([health.status, put.status]).toEqual([200, 204]);
       if (existsSync(SOCKET_TABLE)) {
+        // Refused clients hold no descriptor.
+        const ownCount = descriptorCount() - replies.filter((reply) => reply === PONG).length;
+        expect(ownCount).toBeLessThan(ownCountBefore + 10);
         // State 01 is an established connection, and timer 02 is its keepalive.
         const probed = new RegExp(`:${port.toString(16)} \\S+ 01 \\S+ 02:`, "i");
         expect(probed.test(readFileSync(SOCKET_TABLE, "latin1"))).toBe(true);

@@ -170,7 +170,8 @@ export class RedisListener {
 
   #refuse(socket: Socket, remedy: string): void {
     socket.write(FULL);
-    socket.end();
+    // With TLS, `end` would keep the descriptor for seconds, waiting for the client to close too.
+    socket.close();
     if (performance.now() < this.#nextWarningMs) return;
     this.#nextWarningMs = performance.now() + WARNING_INTERVAL_MS;
     this.#options.logger.warn("redis_clients_refused", { clients: this.#sockets.size, remedy });

@@ -61,7 +61,8 @@ function refuseGrowth(before: Record, after: Record, { valueBytesMax }: BucketPr
   if (bytes <= valueBytesMax || bytes <= partBytes(before)) return;
   throw new HutchError(
     "value-too-large",
-    `Cannot change the key: it would have ${bytes} bytes, the bucket takes at most ${valueBytesMax}; ${sizeRemedy(valueBytesMax)}`,
+    `Cannot change the key: it would have ${bytes} bytes, the bucket takes at most ${valueBytesMax}; ` +
+      sizeRemedy(valueBytesMax),
     { data: { valueBytesMax } },
   );
 }
