@@ -63,6 +63,12 @@ for (const [name, whyNot, start] of SERVERS)
       expect(await place.read("sub/one")).toBeUndefined();
     });
 
+    test("an endpoint that ends with the bucket's name is named, and does not look empty", async () => {
+      const AWS_ENDPOINT_URL_S3 = `${server.environment["AWS_ENDPOINT_URL"]}/backups`;
+      const place = S3Place.open("s3://backups/a", { ...server.environment, AWS_ENDPOINT_URL_S3 });
+      await expect(Array.fromAsync(place.list())).rejects.toThrow(AWS_ENDPOINT_URL_S3);
+    });
+
     test.each([
       ["refuses it", flip],
       ["ignores the checksum", (request) => (flip(request), void (request.isUnchecked = true))],

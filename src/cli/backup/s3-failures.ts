@@ -7,6 +7,8 @@ export interface S3Failure {
   /** The words of the service or of the network. */
   readonly said: string;
   readonly advice: string;
+  /** Newer credentials may be accepted. */
+  readonly isExpired?: boolean;
 }
 
 /** An error response. `name` is the code in its document, and is empty if it has none. */
@@ -19,21 +21,35 @@ export interface S3Refusal {
 
 /** Some of these come with the status 400. A damaged upload is among them, because the next one may arrive whole. */
 const TRANSIENT =
-  /^(SlowDown|RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict|.*Throttl.*)$/;
-const FULL = /Quota|StorageFull|Insufficient|no space left/i;
+  /^(SlowDown|RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict|TooManyRequests|RequestLimitExceeded|IDPCommunicationError|.*Throttl.*)$/;
+/** `save --keep` removes its unfinished backup from a full storage, so only codes that are about space count. */
+const FULL =
+  /^(QuotaExceeded|.*(Bucket|Storage)QuotaExceeded|.*StorageFull|InsufficientStorage(Space)?)$/;
+const EXPIRED = /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/;
 const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/;
 const REACHABLE = "check that the service is reachable";
+export const CHECK_ENDPOINT =
+  "check that AWS_ENDPOINT_URL is the address of the service's S3 interface, without the name of the bucket";
 
-/** @param permission the one that the request needs, such as `s3:PutObject` */
+/** @param permission what the request needs, such as `s3:PutObject` */
 export function failureOfRefusal(refusal: S3Refusal, permission: string): S3Failure {
-  const { status, name, message } = refusal;
-  const said = [name || `HTTP ${status}`, message.replace(/\.$/, "")].filter(Boolean).join(": ");
-  if (status === 507 || FULL.test(said))
+  const { status, name } = refusal;
+  const said = wordsOf(refusal);
+  if (isTransient(refusal)) return { code: "unavailable", said, advice: REACHABLE };
+  if (status === 507 || FULL.test(name))
     return { code: "disk-full", said, advice: "the storage is full, so free some of it" };
-  const isTransient = status === 408 || status === 429 || (status >= 500 && status !== 501);
-  if (isTransient || TRANSIENT.test(name)) return { code: "unavailable", said, advice: REACHABLE };
   const [code, advice] = remedyFor(refusal, permission);
-  return { code, said, advice };
+  return { code, said, advice, isExpired: EXPIRED.test(name) };
+}
+
+/** Only the status and the code decide. The message is free text. */
+export function isTransient({ status, name }: S3Refusal): boolean {
+  if (status >= 500) return status !== 501 && status !== 507;
+  return status === 408 || status === 429 || TRANSIENT.test(name);
+}
+
+export function wordsOf({ status, name, message }: S3Refusal): string {
+  return [name || `HTTP ${status}`, message.replace(/\.$/, "")].filter(Boolean).join(": ");
 }
 
 function remedyFor(
@@ -48,7 +64,7 @@ function remedyFor(
       "the object is in an archive class such as Glacier; restore it there first, and exclude " +
         "this path from the lifecycle rule",
     ];
-  if (/^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/.test(name))
+  if (EXPIRED.test(name))
     return ["permission-denied", "renew the credentials and AWS_SESSION_TOKEN"];
   if (/virtual[ -]?host|PathStyle|SecondLevelDomain/i.test(name + message))
     return ["bad-config", "set AWS_S3_ADDRESSING_STYLE=virtual"];
@@ -65,7 +81,8 @@ function remedyFor(
       "the service refuses the credentials; check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION",
     ];
   if (status === 401 || status === 403 || name === "AccessDenied")
-    return ["permission-denied", `the credentials need the permission ${permission} there`];
+    return ["permission-denied", `the credentials need ${permission} there`];
+  if (name === "NoSuchKey") return ["bad-config", CHECK_ENDPOINT];
   if (status === 404 || name === "InvalidBucketName")
     return ["bad-config", "check that the bucket exists at AWS_ENDPOINT_URL, in AWS_REGION"];
   return [

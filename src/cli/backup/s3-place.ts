@@ -9,10 +9,14 @@
 
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
+import { note } from "../console/terminal.ts";
 import { PackedSink } from "./packed-file.ts";
 import type { Extent, FileSink, Listed, Place } from "./place.ts";
-import { S3Requests, type S3Request, type S3Response, documentIn } from "./s3-requests.ts";
-import { type Variables, s3SettingsIn } from "./s3-settings.ts";
+import { type S3Response, documentIn } from "./s3-documents.ts";
+import { CHECK_ENDPOINT, type S3Failure } from "./s3-failures.ts";
+import { S3Requests, type S3Request } from "./s3-requests.ts";
+import { s3SettingsIn } from "./s3-settings.ts";
+import { type Variables, shownEndpoint } from "./s3-variables.ts";
 
 const REMOVALS_AT_ONCE = 16;
 const ADDRESS = /^s3:\/\/([a-z0-9][a-z0-9._-]*)(?:\/(.*))?$/i;
@@ -44,7 +48,14 @@ export class S3Place implements Place {
     const folders = path.split("/").filter((folder) => folder !== "");
     if (bucket === undefined || folders.some((folder) => /^\.\.?$/.test(folder)))
       throw new HutchError("usage", `Cannot use "${address}": want s3://BUCKET/PATH`);
-    const requests = new S3Requests(s3SettingsIn(variables, bucket, address));
+    const settings = s3SettingsIn(variables, bucket, address);
+    const { endpoint } = settings;
+    // The AWS command line ignores the other variables, so they may be meant for an application.
+    if (endpoint !== undefined && !endpoint.variable.startsWith("AWS_ENDPOINT_URL"))
+      note(
+        `hutch: ${endpoint.variable} chose the endpoint ${shownEndpoint(endpoint)}; AWS_ENDPOINT_URL overrides it`,
+      );
+    const requests = new S3Requests(settings);
     const prefix = folders.map((folder) => `${folder}/`).join("");
     return new S3Place(requests, [`s3://${bucket}`, ...folders].join("/"), prefix);
   }
@@ -65,14 +76,14 @@ export class S3Place implements Place {
   async write(name: string, body: Uint8Array): Promise<void> {
     const digest = Bun.CryptoHasher.hash("md5", body);
     // Some services ignore the header. Their ETag is the MD5 of what they have stored, or says nothing.
-    const check = async ({ headers }: S3Response): Promise<string | undefined> => {
+    const check = async ({ headers }: S3Response): Promise<S3Failure | undefined> => {
       const isConfirmed =
         headers.get("etag")?.toLowerCase().includes(digest.toHex()) === true ||
         headers.get("x-amz-server-side-encryption")?.startsWith("aws:kms") === true;
       const stored = isConfirmed ? body : await this.read(name);
       return stored !== undefined && equalBytes(stored, body)
         ? undefined
-        : "the upload was damaged";
+        : { code: "unavailable", said: "the upload was damaged", advice: "check the network" };
     };
     await this.#send(name, {
       action: "write",
@@ -139,27 +150,47 @@ export class S3Place implements Place {
   }
 
   async *#pages(options: Readonly<Record<string, string>>): AsyncGenerator<Listing> {
-    let query: Record<string, string> = { ...options, "list-type": "2", prefix: this.#prefix };
+    let query: Record<string, string> = { ...options, prefix: this.#prefix };
     for (;;) {
-      const { status, bytes } = await this.#requests.send({
-        action: "list",
-        key: "",
-        shown: this.shown,
-        query,
-      });
-      if (status === 404) return;
-      const page = documentIn(bytes)?.["ListBucketResult"] as Listing | undefined;
-      const token = page?.IsTruncated === "true" ? page.NextContinuationToken : "";
-      if (page === undefined || token === undefined)
-        throw new HutchError(
-          "io-error",
-          `Cannot list "${this.shown}": the response is no whole listing; check that AWS_ENDPOINT_URL ` +
-            "is the address of the service's S3 interface",
-          { data: { place: this.shown } },
-        );
+      const page = await this.#page(query);
+      if (page === undefined) break;
       yield page;
       if (page.IsTruncated !== "true") return;
-      query = { ...query, "continuation-token": token };
+      query = { ...query, "continuation-token": page.NextContinuationToken! }; // `#page` has checked it
     }
+    // The folder is missing, or the endpoint includes the bucket and every listing is taken for a key. This fails then.
+    await this.#page({ prefix: "", "max-keys": "1" });
   }
+
+  /** `undefined` if the service reports the prefix as a missing key. */
+  async #page(query: Readonly<Record<string, string>>): Promise<Listing | undefined> {
+    let whole: Listing | undefined;
+    const check = ({ headers, bytes }: S3Response): S3Failure | undefined => {
+      const page = documentIn(bytes)?.["ListBucketResult"] as Listing | undefined;
+      if (page !== undefined && isWhole(page, query["continuation-token"]))
+        return void (whole = page);
+      // A web page, such as the console of the service, will not turn into a listing.
+      const isWebPage = /html/.test(headers.get("content-type") ?? "");
+      const code = isWebPage ? "io-error" : "unavailable";
+      return { code, said: "the response is no whole listing", advice: CHECK_ENDPOINT };
+    };
+    await this.#requests.send({
+      action: "list",
+      key: "",
+      shown: this.shown,
+      query: { ...query, "list-type": "2" },
+      check,
+    });
+    return whole;
+  }
+}
+
+/** A truncated page needs a new token, or the listing would never end. */
+function isWhole(page: Listing, sentToken: string | undefined): boolean {
+  const { Contents = [], CommonPrefixes = [], IsTruncated, NextContinuationToken: token } = page;
+  return (
+    (IsTruncated !== "true" || (Boolean(token) && token !== sentToken)) &&
+    [Contents].flat().every(({ Key }) => typeof Key === "string") &&
+    [CommonPrefixes].flat().every(({ Prefix }) => typeof Prefix === "string")
+  );
 }

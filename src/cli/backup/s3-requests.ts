@@ -3,12 +3,20 @@
  * minutes, and a permanent one ends the request at once.
  */
 import { AwsV4Signer } from "aws4fetch";
-import { utf8Text } from "../../base/bytes.ts";
-import { HutchError, attempt } from "../../base/errors.ts";
+import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import { note, visible } from "../console/terminal.ts";
-import { type S3Failure, failureOfNetwork, failureOfRefusal } from "./s3-failures.ts";
+import type { Credentials } from "./s3-credential-source.ts";
+import { S3Credentials } from "./s3-credentials.ts";
+import { type S3Response, refusalIn } from "./s3-documents.ts";
+import {
+  type S3Failure,
+  type S3Refusal,
+  failureOfNetwork,
+  failureOfRefusal,
+} from "./s3-failures.ts";
 import type { S3Settings } from "./s3-settings.ts";
+import { shownEndpoint } from "./s3-variables.ts";
 
 export const S3_PATIENCE_MS = 300_000;
 /** The patience for a service that has never responded, whose address may be wrong, and after a request gave up. */
@@ -17,13 +25,18 @@ const PAUSE_MS_MIN = 200;
 const PAUSE_MS_MAX = 10_000;
 /** A request that is retried for longer than this says so, once for each outage. */
 const SILENCE_MS_MAX = 3000;
-/** An attempt that takes longer counts as failed. A part of 8 MiB needs a link of 1 Mbit/s for that. */
-const ATTEMPT_MS_MAX = 70_000;
-const SAID_CHARACTERS_MAX = 300;
+/**
+ * An upload looks idle while it drains from the buffers of the kernel or a proxy, which can hold all of it. It gets
+ * the time for that at this rate, which adds 168 s for a part of 8 MiB.
+ */
+const DRAIN_BYTES_PER_MS_MIN = 50;
+/** A request gets new credentials this often if the storage refuses them as expired. */
+const RENEWALS_MAX = 2;
 
 const ACTIONS = {
   write: { method: "PUT", permission: "s3:PutObject" },
-  read: { method: "GET", permission: "s3:GetObject" },
+  // Without the second permission, S3 refuses the read of a missing object instead of reporting it as missing.
+  read: { method: "GET", permission: "s3:GetObject and s3:ListBucket" },
   list: { method: "GET", permission: "s3:ListBucket" },
   remove: { method: "DELETE", permission: "s3:DeleteObject" },
 } as const;
@@ -37,43 +50,45 @@ export interface S3Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** Returns what is wrong with a successful response, which is then retried like a transient failure. */
-  readonly check?: (response: S3Response) => Promise<string | undefined> | string | undefined;
-}
-
-export interface S3Response {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly bytes: Uint8Array;
+  /** Returns what is wrong with a successful response. */
+  readonly check?: (response: S3Response) => Promise<S3Failure | undefined> | S3Failure | undefined;
 }
 
 export class S3Requests {
   readonly #settings: S3Settings;
+  readonly #credentials: S3Credentials;
+  /** Holds the keys of `#signer` only, one for each day. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
+  #signer: Credentials | undefined;
   #patienceMs = SHORT_PATIENCE_MS;
   #hasGivenUp = false;
   #isOutageTold = false;
 
   constructor(settings: S3Settings) {
     this.#settings = settings;
+    this.#credentials = new S3Credentials(settings);
   }
 
   /** A missing object gives the status 404, and a range beyond its end 416. Every other refusal rejects. */
   async send(request: S3Request): Promise<S3Response> {
-    const startMs = performance.now();
+    let startMs = performance.now();
+    let renewals = 0;
     for (let attempts = 1; ; attempts++) {
       const outcome = await this.#attempt(request);
       if ("status" in outcome) {
         this.#isOutageTold = false;
         return outcome;
       }
+      if (outcome.isExpired && renewals++ < RENEWALS_MAX && this.#credentials.discard()) continue;
+      // A slow transfer must not use up the time for its own retries.
+      if (attempts === 1 && this.#patienceMs === S3_PATIENCE_MS) startMs = performance.now();
       const forMs = performance.now() - startMs;
-      if (outcome.code !== "unavailable") throw errorOf(request, outcome);
+      if (outcome.code !== "unavailable") throw this.#errorOf(request, outcome);
       if (forMs >= this.#patienceMs || attempts >= this.#settings.attemptsMax) {
         this.#hasGivenUp = true;
         this.#patienceMs = SHORT_PATIENCE_MS;
         const said = `${attempts} attempts in ${Math.round(forMs / 1000)} s have failed (${outcome.said})`;
-        throw errorOf(request, { ...outcome, said });
+        throw this.#errorOf(request, { ...outcome, said });
       }
       if (forMs >= SILENCE_MS_MAX) this.#tellOutage(outcome);
       const longestMs = Math.min(
@@ -85,6 +100,16 @@ export class S3Requests {
     }
   }
 
+  /** The advice names the variable that has really chosen the endpoint, and its value. */
+  #errorOf({ action, shown }: S3Request, { code, said, advice }: S3Failure): HutchError {
+    const { endpoint } = this.#settings;
+    const remedy = advice.replace("AWS_ENDPOINT_URL", (usual) =>
+      endpoint === undefined ? usual : `${endpoint.variable} (${shownEndpoint(endpoint)})`,
+    );
+    const message = `Cannot ${action} "${shown}": ${said}; ${remedy}`;
+    return new HutchError(code, message, { retry: "no", data: { place: shown } });
+  }
+
   #tellOutage({ said }: S3Failure): void {
     if (this.#isOutageTold || this.#patienceMs < S3_PATIENCE_MS) return;
     this.#isOutageTold = true;
@@ -94,41 +119,35 @@ export class S3Requests {
   }
 
   async #attempt(request: S3Request): Promise<S3Response | S3Failure> {
+    const keys = await this.#credentials.current();
+    if ("code" in keys) return keys;
     let response: S3Response;
     try {
-      response = await this.#exchange(request);
+      response = await this.#exchange(request, keys);
     } catch (thrown) {
       return failureOfNetwork(thrown, this.#settings.bundleFault);
     }
     if (!this.#hasGivenUp) this.#patienceMs = S3_PATIENCE_MS;
-    const { status, headers, bytes } = response;
-    if (status < 300) {
-      const said = await request.check?.(response);
-      return said === undefined
-        ? response
-        : { code: "unavailable", said, advice: "check the network" };
-    }
-    const error = Object(documentIn(bytes)?.["Error"]);
-    const [name, message] = [error.Code, error.Message].map((text) =>
-      typeof text === "string" ? text.slice(0, SAID_CHARACTERS_MAX) : "",
-    ) as [string, string];
-    // A proxy may replace the document. A listing still fails then, because a wrong address must not look empty.
-    const isBare = status === 404 && name === "" && request.action !== "list";
-    const isMissing = (name === "NoSuchKey" || isBare) && request.action !== "write";
-    if (isMissing || status === 416) return response;
-    return failureOfRefusal({ status, name, message, headers }, ACTIONS[request.action].permission);
+    if (response.status < 300) return (await request.check?.(response)) ?? response;
+    const refusal = refusalIn(response);
+    if (isMissing(request, refusal) || response.status === 416) return response;
+    return failureOfRefusal(refusal, ACTIONS[request.action].permission);
   }
 
-  async #exchange({ action, key, query = {}, headers = {}, body }: S3Request): Promise<S3Response> {
-    const { bucketUrl, region, accessKeyId, secretAccessKey, sessionToken, authorities } =
-      this.#settings;
+  async #exchange(
+    { action, key, query = {}, headers = {}, body }: S3Request,
+    keys: Credentials,
+  ): Promise<S3Response> {
+    const { bucketUrl, region, authorities, idleMsMax } = this.#settings;
+    if (keys !== this.#signer) this.#signingKeys.clear();
+    this.#signer = keys;
     const { method } = ACTIONS[action];
     const search = Object.entries(query).map(([name, value]) => `${name}=${encoded(value)}`);
     const path = key.split("/").map(encoded).join("/");
     const url = bucketUrl + path + (search.length === 0 ? "" : `?${search.join("&")}`);
     const signed = await new AwsV4Signer({
-      ...{ method, url, headers, region, accessKeyId, secretAccessKey },
-      ...(sessionToken !== undefined && { sessionToken }),
+      ...{ method, url, headers, region },
+      ...keys,
       service: "s3",
       cache: this.#signingKeys,
     }).sign();
@@ -141,7 +160,7 @@ export class S3Requests {
       ...(authorities !== undefined && { tls: { ca: authorities } }),
       decompress: false,
       redirect: "manual",
-      signal: AbortSignal.timeout(ATTEMPT_MS_MAX),
+      timeout: idleMsMax + Math.ceil((body?.length ?? 0) / DRAIN_BYTES_PER_MS_MIN),
     });
     return { status: response.status, headers: response.headers, bytes: await response.bytes() };
   }
@@ -153,12 +172,12 @@ function encoded(text: string): string {
   return encodeURIComponent(text).replaceAll(/[!'()*]/g, hexOf);
 }
 
-/** `undefined` for a body that is no XML, such as the page of a proxy. */
-export function documentIn(bytes: Uint8Array): Readonly<Record<string, unknown>> | undefined {
-  return attempt(SyntaxError, () => Object(Bun.XML.parse(utf8Text(bytes) ?? "")));
-}
-
-function errorOf({ action, shown }: S3Request, { code, said, advice }: S3Failure): HutchError {
-  const message = `Cannot ${action} "${shown}": ${said}; ${advice}`;
-  return new HutchError(code, message, { retry: "no", data: { place: shown } });
+/**
+ * A proxy may replace the error document. A listing still fails then, because a wrong address must not look empty. So
+ * does the listing of a whole bucket, which cannot be a missing key.
+ */
+function isMissing({ action, query }: S3Request, { status, name }: S3Refusal): boolean {
+  if (status !== 404 || action === "write") return false;
+  if (action === "list") return name === "NoSuchKey" && query?.["prefix"] !== "";
+  return name === "NoSuchKey" || name === "";
 }

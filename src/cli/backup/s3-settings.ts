@@ -2,24 +2,34 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { getCACertificates } from "node:tls";
-import { HutchError, attempt, messageOf } from "../../base/errors.ts";
-
-export type Variables = Readonly<Record<string, string | undefined>>;
+import { attempt, messageOf } from "../../base/errors.ts";
+import { type CredentialSource, credentialSourceIn } from "./s3-credential-source.ts";
+import {
+  type Endpoint,
+  type Variables,
+  awsOrigin,
+  badVariable,
+  firstOf,
+  urlIn,
+} from "./s3-variables.ts";
 
 export interface S3Settings {
   /** The address of the bucket, with a slash at its end. */
   readonly bucketUrl: string;
   readonly region: string;
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken: string | undefined;
+  /** `undefined` for AWS itself. */
+  readonly endpoint: Endpoint | undefined;
+  readonly credentials: CredentialSource;
   /** The authorities of `AWS_CA_BUNDLE` and the usual ones as PEM; `undefined` for the usual ones alone. */
   readonly authorities: string | undefined;
   /** The reason why the file of `AWS_CA_BUNDLE` adds no authority. */
   readonly bundleFault: string | undefined;
   readonly attemptsMax: number;
+  /** An attempt fails when no byte has moved for this long. */
+  readonly idleMsMax: number;
 }
 
+const IDLE_MS_MAX = 70_000;
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 /** A name with a dot would not match the service's wildcard certificate. */
 const HOST_LABEL = /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/;
@@ -28,29 +38,26 @@ const AWS_HOST =
 
 /** @throws HutchError `bad-config` for a variable that is missing or malformed */
 export function s3SettingsIn(variables: Variables, bucket: string, address: string): S3Settings {
-  const first = (...names: string[]): string | undefined =>
-    names.map((name) => variables[name]?.trim()).find((value) => value);
-  const accessKeyId = first("AWS_ACCESS_KEY_ID");
-  const secretAccessKey = first("AWS_SECRET_ACCESS_KEY");
-  if (accessKeyId === undefined || secretAccessKey === undefined)
-    throw new HutchError(
-      "bad-config",
-      `Cannot use "${address}": no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
-    );
-  const endpoint = first("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT", "S3_ENDPOINT");
-  if (endpoint !== undefined && !(/^https?:\/\//i.test(endpoint) && URL.canParse(endpoint)))
-    throw badVariable("AWS_ENDPOINT_URL", endpoint, "want a URL such as https://s3.example.com");
+  const first = (...names: string[]): string | undefined => firstOf(variables, ...names);
+  const chosen = urlIn(
+    variables,
+    "AWS_ENDPOINT_URL_S3",
+    "AWS_ENDPOINT_URL",
+    "AWS_ENDPOINT",
+    "S3_ENDPOINT",
+  );
+  const endpoint = chosen?.url.href;
   const region = first("AWS_REGION", "AWS_DEFAULT_REGION", "S3_REGION") ?? regionOf(endpoint);
   if (!/^[\w.-]+$/.test(region))
     throw badVariable("AWS_REGION", region, "want a name such as eu-central-1");
   return {
     bucketUrl: bucketUrlOf(bucket, endpoint, region, first("AWS_S3_ADDRESSING_STYLE")),
     region,
-    accessKeyId,
-    secretAccessKey,
-    sessionToken: first("AWS_SESSION_TOKEN", "S3_SESSION_TOKEN"),
+    endpoint: chosen,
+    credentials: credentialSourceIn(variables, region, address),
     ...authoritiesIn(first("AWS_CA_BUNDLE")),
     attemptsMax: attemptsIn(first("AWS_MAX_ATTEMPTS")),
+    idleMsMax: IDLE_MS_MAX,
   };
 }
 
@@ -70,8 +77,7 @@ function bucketUrlOf(
   const style = given.toLowerCase();
   if (!["path", "virtual", "auto"].includes(style))
     throw badVariable("AWS_S3_ADDRESSING_STYLE", given, "want path, virtual or auto");
-  const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
-  const { protocol, host, pathname } = new URL(endpoint ?? `https://s3.${region}.${domain}`);
+  const { protocol, host, pathname } = new URL(endpoint ?? awsOrigin("s3", region));
   const base = pathname.replace(/\/*$/, "/");
   const isVirtual =
     style === "virtual" || (style === "auto" && endpoint === undefined && HOST_LABEL.test(bucket));
@@ -105,8 +111,4 @@ function attemptsIn(text: string | undefined): number {
   if (text === undefined) return Infinity;
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw badVariable("AWS_MAX_ATTEMPTS", text, "want a positive whole number");
-}
-
-function badVariable(name: string, value: string, why: string): HutchError {
-  return new HutchError("bad-config", `Cannot use ${name} "${value}": ${why}`);
 }
