@@ -56,6 +56,10 @@ export interface LinkSummary {
   readonly bucket: string;
   /** The name of the cluster, or its addresses until the first contact. */
   readonly cluster: string;
+  /** Absent until the first contact. */
+  readonly clusterId?: string;
+  /** The names or ids of the clusters that are linked to only one end of this link; absent if there are none. */
+  readonly unpaired?: readonly string[];
   readonly addresses: readonly string[];
   /**
    * `waiting`: the other cluster does not name this one. `copying`: the first check has not finished. `incomplete`: the

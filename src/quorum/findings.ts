@@ -16,6 +16,7 @@ export const FINDING_CODES = [
   "certificate-expires",
   "link-down",
   "link-incomplete",
+  "link-missing",
   "backup-missing",
   "backup-stale",
   "memory-exhausted",

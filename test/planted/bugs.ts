@@ -80,6 +80,7 @@ export const OWN_RUN_NAMES = [
   "slow node",
   "large",
   "linked",
+  "link group",
   "many buckets",
   "quotas",
   "kind changes",

@@ -34,6 +34,18 @@ export const LINKS: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "left-cluster-still-in-group",
+    what: "A cluster that has left a group is merged unasked, because a member still names it.",
+    foundBy: "link group",
+    edits: [
+      {
+        file: "cluster/links/link-group.ts",
+        find: " && names(other, greeting.cluster)",
+        replace: "",
+      },
+    ],
+  },
+  {
     name: "link-checks-nothing",
     what: "Only what the stream brings is there: the check offers nothing.",
     foundBy: "linked",

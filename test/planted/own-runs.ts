@@ -28,6 +28,7 @@ import { runIngestion } from "../support/scenarios/ingest-run.ts";
 import { runKindChanges } from "../support/scenarios/kind-change-run.ts";
 import { runLargeLink } from "../support/scenarios/large-link-run.ts";
 import { runLarge } from "../support/scenarios/large-run.ts";
+import { runLinkGroup } from "../support/scenarios/link-group-run.ts";
 import { linkedLate, runLinked } from "../support/scenarios/linked-run.ts";
 import { runLongOutages } from "../support/scenarios/long-outage-run.ts";
 import { runManyBuckets } from "../support/scenarios/many-buckets-run.ts";
@@ -131,6 +132,7 @@ export const OWN_RUNS = {
   "slow node": (seed) => runSlowNode(seed),
   large: (seed) => runLarge(seed),
   linked: (seed) => linkedLate(seed) || runLinked(seed),
+  "link group": (seed) => runLinkGroup(seed),
   "many buckets": (seed) => runManyBuckets(seed),
   quotas: (seed) => (runQuotas(seed), ""),
   "kind changes": (seed) => runKindChanges(seed),

@@ -204,7 +204,7 @@ export const CHANGE_COMMANDS: Commands = {
       .option("--merge", "link although both hold keys; tombstones replicate too")
       .option(...YES)
       .examples("hutch link shop --url http://eu:7001 --with http://us:7001")
-      .does(async () => (await import("../links/links.ts")).link),
+      .does(async () => (await import("../links/link-commands.ts")).link),
 
   unlink: (program) =>
     clientCommand(program, "unlink <BUCKET>", "stop replicating a bucket to another cluster")
@@ -214,7 +214,7 @@ export const CHANGE_COMMANDS: Commands = {
       .requiredOption("--from <CLUSTER>", "the other cluster, by name or address")
       .option(...YES)
       .examples("hutch unlink shop --from us")
-      .does(async () => (await import("../links/links.ts")).unlink),
+      .does(async () => (await import("../links/link-commands.ts")).unlink),
 
   links: (program) =>
     viewCommand(program, "links", "show the replication to other clusters")

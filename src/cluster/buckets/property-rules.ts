@@ -19,7 +19,7 @@ export const CACHE_BYTES_MIN = 64 * 1024;
 export const CACHE_BYTES_MAX = 2048 * MIB;
 /** The maximum number of linked clusters of a bucket, and the maximum length of the address list of one cluster. */
 export const LINKS_MAX = 8;
-const LINK_CHARACTERS_MAX = 320;
+export const LINK_CHARACTERS_MAX = 320;
 /** An origin: no user, no path. */
 const ORIGIN = /^https?:\/\/[^\s/?#@,"\\]+$/;
 /** The maximum length of a value that a message quotes. */

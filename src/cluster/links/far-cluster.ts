@@ -84,6 +84,11 @@ export class FarCluster {
     return this.state === "up";
   }
 
+  /** The id of the cluster to which the link leads; `undefined` until one was accepted. */
+  get id(): Uint8Array | undefined {
+    return this.#known;
+  }
+
   /** The display name. */
   get name(): string {
     return this.greeting?.name ?? this.link;

@@ -4,6 +4,7 @@ import { isLinked } from "../buckets/bucket-entry.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { forgetLinks } from "./link-cursors.ts";
+import { unpairedWith } from "./link-group.ts";
 import { Link } from "./link.ts";
 import type { Restored } from "./restored.ts";
 
@@ -69,7 +70,13 @@ export class LinkTable {
   }
 
   summaries(): readonly LinkSummary[] {
-    return [...this.all.map(({ summary }) => summary), ...this.#heldBack()];
+    return [...this.all.map((link) => this.#summaryOf(link)), ...this.#heldBack()];
+  }
+
+  #summaryOf({ far, summary }: Link): LinkSummary {
+    const linked = this.of(far.bucket).map((link) => link.far);
+    const unpaired = unpairedWith(far, linked, this.#node.identity.clusterId);
+    return unpaired.length === 0 ? summary : { ...summary, unpaired };
   }
 
   #heldBack(): readonly LinkSummary[] {

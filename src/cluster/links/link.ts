@@ -48,9 +48,11 @@ export class Link {
     const isCopying = far.isUp && !this.#cursors.hasBegun;
     const { refusedKeys } = check;
     const isIncomplete = far.isUp && refusedKeys.length > 0;
+    const id = far.id ?? far.greeting?.cluster;
     return {
       bucket: far.bucket,
       cluster: far.name,
+      ...(id && { clusterId: hex(id) }),
       addresses: far.link.split(","),
       state: isIncomplete ? "incomplete" : isCopying ? "copying" : far.state,
       why: isIncomplete ? whyIncomplete(refusedKeys) : far.why,

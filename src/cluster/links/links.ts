@@ -4,6 +4,7 @@
  *
  *   link-table.ts     the running links
  *   far-cluster.ts    whether the other cluster is reachable, and its bucket is compatible
+ *   link-group.ts     whether all clusters of a bucket are linked to each other
  *   link-stream.ts    sends every write at once, and may lose some
  *   link-check.ts     finds and sends everything that the other cluster lacks
  *   link-answers.ts   handles the requests of the other cluster
@@ -30,6 +31,7 @@ import type { Tombstones } from "../tombstones/tombstones.ts";
 import { FarCluster, FarFailure } from "./far-cluster.ts";
 import type { Link } from "./link.ts";
 import { LinkAnswers } from "./link-answers.ts";
+import { isInGroup } from "./link-group.ts";
 import type { ReadState } from "./link-stream.ts";
 import { LinkTable, WHY_FORKED } from "./link-table.ts";
 import { OwnersWord } from "./owners-word.ts";
@@ -175,7 +177,8 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
 
   /**
    * Checks that the bucket may be linked to these clusters. Throws `unavailable` if a new one does not respond, and
-   * `link-conflict` if both sides hold data, because each would receive keys that the other has deleted.
+   * `link-conflict` if both sides hold data, because each would receive keys that the other has deleted. Clusters
+   * that share the bucket already are exempt.
    */
   async expectFree(
     bucketName: string,
@@ -190,17 +193,23 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     if (this.#node.outbound === undefined)
       throw new HutchError("not-implemented", "Cannot link: this node has no way to others");
     if (isMerging || (await this.#coordinator.isUntouched(bucketName))) return;
-    await Promise.all(added.map((link) => this.#expectUntouched(bucketName, link)));
+    await Promise.all(added.map((link) => this.#expectNoMerge(bucketName, link)));
   }
 
-  async #expectUntouched(bucketName: string, link: string): Promise<void> {
+  async #expectNoMerge(bucketName: string, link: string): Promise<void> {
     const { outbound } = this.#node;
     const far = new FarCluster(this.#node, outbound!, bucketName, link, undefined);
     far.greetings.stop();
     const greeting = await far.greet(true);
     if (greeting === undefined)
       throw new HutchError("unavailable", `Cannot link bucket "${bucketName}": ${far.why}`);
-    if (far.state !== "refused" && greeting.holds === "nothing") return;
+    if (far.state !== "refused") {
+      if (greeting.holds === "nothing") return;
+      const linked = this.#table.of(bucketName).map((each) => each.far);
+      // The last greetings may be older than the last change of the group.
+      await Promise.all(linked.filter(({ state }) => state !== "down").map((each) => each.greet()));
+      if (isInGroup(greeting, linked)) return;
+    }
     const why =
       far.why ||
       'both sides hold keys, or tombstones that are not garbage-collected yet; with "merge": true each gets ' +

@@ -181,6 +181,8 @@ export const ADMIN_SCHEMAS = {
   Link: objectOf<LinkSummary>({
     bucket: TEXT,
     cluster: TEXT,
+    clusterId: optional(TEXT),
+    unpaired: optional(about("The clusters that are linked to only one end of this link.", TEXTS)),
     addresses: TEXTS,
     state: word("waiting", "copying", "up", "incomplete", "down", "refused", "restored"),
     why: TEXT,

@@ -308,6 +308,9 @@ function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
   const all = nodes.flatMap(({ name, failingLinks }) =>
     failingLinks.map((link) => ({ name, ...link })),
   );
+  const missing = nodes.flatMap(({ name, missingLinks = [] }) =>
+    missingLinks.map((link) => ({ name, ...link })),
+  );
   const incomplete = all.filter(({ state }) => state === "incomplete");
   const down = all.filter(({ state }) => state !== "incomplete");
   const links = (some: typeof all): string =>
@@ -333,6 +336,19 @@ function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
         remedy: "`hutch links` on that node names a refused key. Write it again, or delete it.",
       },
       (names) => `Replication of ${links(incomplete)} omits keys of ${names} that are refused.`,
+    ),
+    ...about(
+      missing,
+      {
+        code: "link-missing",
+        severity: "problem",
+        remedy:
+          "Run `hutch link` for the missing pair, or `hutch unlink` wherever a cluster that has left is still linked.",
+      },
+      (_, { cluster, third }) =>
+        `Not all clusters of ${listed(missing.map(({ bucket }) => `bucket ${bucket}`))} are linked to each other, ` +
+        "so tombstones accumulate and EACH_QUORUM can miss a cluster: " +
+        `${third} is linked to only one of ${cluster} and this cluster.`,
     ),
   ];
 }

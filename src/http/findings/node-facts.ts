@@ -61,6 +61,10 @@ export const NODE_FACTS = z.object({
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),
+  missingLinks: z
+    .array(z.object({ bucket: z.string(), cluster: z.string(), third: z.string() }))
+    .optional()
+    .describe("the third cluster is linked to only one of this cluster and the linked one"),
   uncallable: z
     .array(z.object({ name: z.string(), address: z.string() }))
     .optional()
@@ -88,9 +92,13 @@ export function selfOf({ self }: HttpServices): SelfApi {
 
 export function ownFacts(services: HttpServices): NodeFacts {
   const { access, keyHash, links } = services;
-  const failing = (links?.summaries() ?? []).filter(
-    ({ state }) => !WORKING_LINK_STATES.includes(state),
-  );
+  const summaries = links?.summaries() ?? [];
+  const missingLinks = summaries
+    .flatMap(({ bucket, cluster, unpaired = [] }) =>
+      unpaired.map((third) => ({ bucket, cluster, third })),
+    )
+    .slice(0, FAILING_LINKS_MAX);
+  const failing = summaries.filter(({ state }) => !WORKING_LINK_STATES.includes(state));
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
   const memoryShortage = services.memory?.shortage;
   const fullCaches = services.kv.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
@@ -101,6 +109,7 @@ export function ownFacts(services: HttpServices): NodeFacts {
     ...(fullCaches.length > 0 && { fullCaches }),
     ...(nearlyFullCollections.length > 0 && { nearlyFullCollections }),
     ...(uncallable.length > 0 && { uncallable }),
+    ...(missingLinks.length > 0 && { missingLinks }),
     tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
     failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({
       bucket,

@@ -48,6 +48,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["certificate-expires", certificate(NOW + 13 * 24 * HOUR)],
   ["link-down", link("down")],
   ["link-incomplete", link("incomplete")],
+  ["link-missing", { missingLinks: [{ bucket: "b", cluster: "eu", third: "ap" }] }],
   ["memory-exhausted", { memoryShortage: { heldBytes: 9e8, limitBytes: 1e9 } }],
   ["value-nearly-full", { nearlyFullCollections: [{ bucket: "app", share: 0.9 }] }],
   ["cache-full", { fullCaches: ["sessions"] }],

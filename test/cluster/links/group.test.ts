@@ -1,0 +1,6 @@
+import { expect, test } from "bun:test";
+import { runLinkGroup } from "../../support/scenarios/link-group-run.ts";
+
+test("a missing pair is a finding, and needs no merge unless its cluster has left the group", () => {
+  expect(runLinkGroup(1)).toBe("");
+}, 120_000);

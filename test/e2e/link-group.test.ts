@@ -1,0 +1,98 @@
+/** `hutch link` and `hutch unlink` among three clusters of one node. The tests mostly wait, so they run at once. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { Site, type Store, expectExit, expectFailure } from "../backup/fixture.ts";
+import { eventually } from "../harness/until.ts";
+
+setDefaultTimeout(120_000);
+
+const site = new Site();
+let eu: Store, us: Store, ap: Store;
+beforeAll(async () => {
+  const start = (name: string) => site.node(["--cluster", name]);
+  [eu, us, ap] = await Promise.all([start("eu"), start("us"), start("ap")]);
+});
+afterAll(() => site[Symbol.asyncDispose]());
+
+const link = (bucket: string, from: Store, url: string, ...more: string[]) =>
+  from.run("link", bucket, "--with", url, "--yes", ...more);
+const linksOf = async (store: Store, bucket: string) => (await store.properties(bucket))["links"];
+
+/** A second address of a cluster. */
+function proxyTo(store: Store, refusesLinks = false): string {
+  const server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const { method, headers } = request;
+      const { pathname } = new URL(request.url);
+      if (refusesLinks && pathname.startsWith("/v1/links/"))
+        return new Response(null, { status: 401 });
+      const body = method === "GET" ? null : await request.bytes();
+      return fetch(store.url + pathname, { method, headers, body, decompress: false });
+    },
+  });
+  site.defer(() => server.stop(true));
+  return server.url.origin;
+}
+
+async function linkedToUs(bucket: string): Promise<void> {
+  await eu.put(`${bucket}/tea`, "green");
+  await us.put(`${bucket}/coffee`, "black");
+  expectExit(await link(bucket, eu, us.url, "--merge"), 0);
+}
+
+test.concurrent("a third cluster is linked to both others", async () => {
+  await linkedToUs("group");
+  expect(expectExit(await link("group", eu, ap.url), 0).stderr).toContain("are linked too");
+  expect(await linksOf(us, "group")).toEqual([eu.url, ap.url]);
+  await us.put("group/order", "paid", { "X-Consistency": "EACH_QUORUM" });
+  expect((await ap.bodies("group"))["order"]).toBe("paid");
+});
+
+test.concurrent(
+  "with a token, the command for the last pair is printed, and needs no --merge",
+  async () => {
+    await linkedToUs("token");
+    const { stderr } = expectExit(
+      await link("token", eu.with({ HUTCH_TOKEN: "secret" }), ap.url),
+      0,
+    );
+    expect(stderr).toContain(`link token --url ${us.url} --with ${ap.url}`);
+    expect(await linksOf(us, "token")).toEqual([eu.url]);
+    await ap.put("token/milk", "white");
+    expectExit(await link("token", us, ap.url), 0);
+    expect(await linksOf(ap, "token")).toEqual([eu.url, us.url]);
+  },
+);
+
+test.concurrent(
+  "a second address joins the link, and unlink removes every link to a cluster",
+  async () => {
+    await linkedToUs("twice");
+    const second = proxyTo(us);
+    expectExit(await link("twice", eu, second), 0);
+    expect(await linksOf(eu, "twice")).toEqual([`${us.url},${second}`]);
+    await eu.setBucket("twice", { links: [us.url, second] });
+    await eventually(() => eu.put("twice/both", "up", { "X-Consistency": "EACH_QUORUM" }));
+    expectFailure(
+      await eu.run("unlink", "twice", "--from", new URL(second).host),
+      "Both clusters keep their keys",
+    );
+    expectExit(await eu.run("unlink", "twice", "--from", "us", "--yes"), 0);
+    expect(await linksOf(eu, "twice")).toEqual([]);
+  },
+);
+
+test.concurrent(
+  "a link that does not come up fails, and leaves both clusters as they were",
+  async () => {
+    await eu.setBucket("failing", { conflicts: "lww" });
+    expectFailure(await link("failing", eu, us.url), "buckets set failing --conflicts lww");
+    await us.setBucket("failing", { conflicts: "lww" });
+    expectFailure(await link("failing", eu, eu.url), "it is this cluster");
+    expectFailure(await link("failing", eu, proxyTo(us, true), "--follow"), /is down.*401/s);
+    for (const store of [eu, us]) await store.put("failing/key", "own");
+    expectFailure(await link("failing", eu, us.url), "both sides hold keys");
+    for (const store of [eu, us]) expect(await linksOf(store, "failing")).toEqual([]);
+  },
+);
