@@ -21,7 +21,8 @@ export interface S3Refusal {
 
 /** Some of these come with the status 400. A damaged upload is among them, because the next one may arrive whole. */
 const TRANSIENT =
-  /^(SlowDown|RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict|TooManyRequests|RequestLimitExceeded|IDPCommunicationError|.*Throttl.*)$/;
+  /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict|IDPCommunicationError)$/;
+const THROTTLED = /^(SlowDown|TooManyRequests|RequestLimitExceeded|.*Throttl.*)$/;
 /** `save --keep` removes its unfinished backup from a full storage, so only codes that are about space count. */
 const FULL =
   /^(QuotaExceeded|.*(Bucket|Storage)QuotaExceeded|.*StorageFull|InsufficientStorage(Space)?)$/;
@@ -45,7 +46,7 @@ export function failureOfRefusal(refusal: S3Refusal, permission: string): S3Fail
 /** Only the status and the code decide. The message is free text. */
 export function isTransient({ status, name }: S3Refusal): boolean {
   if (status >= 500) return status !== 501 && status !== 507;
-  return status === 408 || status === 429 || TRANSIENT.test(name);
+  return status === 408 || status === 429 || TRANSIENT.test(name) || THROTTLED.test(name);
 }
 
 export function wordsOf({ status, name, message }: S3Refusal): string {
