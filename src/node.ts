@@ -257,6 +257,8 @@ async function assemble(
   local.state.start();
   mechanisms.start();
   await recoverBucketsAtStart(local);
+  // A simulated node has no meter, so this timer takes no part in the schedule of a seed.
+  if (ports.meter !== undefined) services.history.start(local);
   return {
     app,
     id: coordinator.nodeId,
@@ -270,6 +272,7 @@ async function assemble(
       await mechanisms.stop();
     },
     close: async () => {
+      services.history.stop();
       admin.close();
       await cluster?.close();
       bootstrap?.close();

@@ -89,9 +89,12 @@ export class Histogram {
     }
   }
 
-  /** The difference from an `earlier` copy of this histogram. With an empty histogram, the result is a copy. */
-  since(earlier: Histogram): Histogram {
-    const difference = new Histogram();
+  /**
+   * The difference from an `earlier` copy of this histogram. With an empty histogram, the result is a copy.
+   *
+   * @param difference is overwritten and returned; it may be `earlier`
+   */
+  since(earlier: Histogram, difference: Histogram = new Histogram()): Histogram {
     for (let index = 0; index < BUCKET_COUNT; index++)
       difference.#buckets[index] = this.#buckets[index]! - earlier.#buckets[index]!;
     difference.count = this.count - earlier.count;

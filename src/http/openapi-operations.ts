@@ -164,6 +164,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "GET /v1/admin/snapshots/{name}/files/{file}/digest": json("getSnapshotFileDigest", "FileDigest"),
   "GET /v1/admin/snapshots/{name}/files/{file}": ok("readSnapshotFile", BYTES),
   "POST /v1/admin/backups/{kind}": empty("recordBackup"),
+  "GET /v1/admin/history": json("getHistory", "History"),
   "GET /v1/admin/live": ok("streamLiveSamples", EVENTS),
 
   "GET /healthz": json("getHealth", "Health"),

@@ -15,7 +15,7 @@ import type { StorePorts } from "../storage/store.ts";
 
 /** The environment of one node. `workers` runs the jobs of the store with the retention of `causality/retention.ts`. */
 export interface NodePorts extends StorePorts {
-  /** If omitted, there are no process metrics. */
+  /** If omitted, there are no process metrics, and the dashboard's charts have no history. */
   readonly meter?: ProcessMeter;
   /** If omitted, the node's load is not measured, and there is no scaling advice. */
   readonly load?: LoadMeter;

@@ -206,6 +206,7 @@ test("the responses about a node", async () => {
     "jobs",
     "snapshots",
     "facts",
+    "history",
     "settings",
   ])
     await get(`/v1/admin/${path}`);

@@ -156,6 +156,11 @@ const OF_A_NODE: readonly Route[] = [
     problems: ["not-acceptable", "overloaded", "shutting-down"],
     handle: getLive,
   },
+  view(
+    "/v1/admin/history",
+    "List the rates and latencies of the last 15 minutes",
+    ({ services }) => ({ samples: services.history.samples }),
+  ),
 ];
 
 export const adminRoutes: readonly Route[] = OF_A_NODE.map((route) => ({

@@ -47,6 +47,7 @@ import {
   optional,
   word,
 } from "./json-schema.ts";
+import type { LiveLatency, LiveRates, PastSample } from "./live-api.ts";
 
 function integers(...names: readonly string[]): ReturnType<typeof object> {
   return object(Object.fromEntries(names.map((name) => [name, INTEGER])));
@@ -229,6 +230,20 @@ export const ADMIN_SCHEMAS = {
     state: optional(word("sound", "healing", "waiting", "lost")),
     jobs: JOBS,
   }),
+  History: object({ samples: list(named("PastSample")) }),
+  PastSample: objectOf<PastSample>({
+    atMs: NUMBER,
+    rates: objectOf<LiveRates>({
+      reads: NUMBER,
+      writes: NUMBER,
+      deletes: NUMBER,
+      refused: NUMBER,
+      failed: NUMBER,
+    }),
+    latency: object({ read: named("Latency"), write: named("Latency") }),
+    nodesDown: INTEGER,
+  }),
+  Latency: objectOf<LiveLatency>({ count: INTEGER, p50: NUMBER, p95: NUMBER, p99: NUMBER }),
   SuspectList: object({
     suspects: list(
       object({ id: TEXT, bucket: TEXT, sinceMs: NUMBER, broughtBy: TEXT, values: INTEGER }),

@@ -29,6 +29,12 @@ export interface LiveSample {
   readonly replacedUnread: number;
 }
 
+/** One second of `GET /v1/admin/history`. */
+export interface PastSample extends Pick<LiveSample, "atMs" | "rates" | "latency"> {
+  /** The members that the reporting node saw as down. */
+  readonly nodesDown: number;
+}
+
 export interface LiveRates {
   /** Reads that were served, including those of absent keys. */
   readonly reads: number;

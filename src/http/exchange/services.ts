@@ -20,6 +20,7 @@ import { HotAnswers } from "../gate/hot-answers.ts";
 import { CommandMonitor } from "../gate/command-monitor.ts";
 import { HotKeys } from "../observe/hot-keys.ts";
 import { LISTENERS_MAX, LiveFeed } from "../observe/live-feed.ts";
+import { RateHistory } from "../observe/rate-history.ts";
 import { SlowRequests } from "../observe/slow-requests.ts";
 import { AnswerPlaces } from "../request/answer-places.ts";
 import { BodyReader } from "../request/body-reader.ts";
@@ -115,6 +116,7 @@ export function httpServices(options: AppOptions) {
     hotAnswers: new HotAnswers(kv, counters, requestIds, access, memory),
     hotKeys,
     live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger),
+    history: new RateHistory(counters, clock),
     /** For listeners to the live feed. */
     listeners: new AnswerPlaces(undefined, LISTENERS_MAX),
     /** For streaming responses. */

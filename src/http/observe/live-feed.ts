@@ -6,7 +6,6 @@
  * A sample is made only while a listener waits for it, and is shared by all listeners. A slow
  * listener misses samples. A node that drains ends all streams: they would keep it from ending.
  */
-import { Histogram } from "../../base/metrics.ts";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -14,13 +13,9 @@ import type { Logger } from "../../ports/logger.ts";
 import type { AdminApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { HotKeys } from "./hot-keys.ts";
-import {
-  type HttpCounters,
-  OPERATIONS,
-  type Operation,
-  type OutcomeTimes,
-} from "../request/http-counters.ts";
-import type { LiveLatency, LiveRepair, LiveSample } from "../api/live-api.ts";
+import type { HttpCounters } from "../request/http-counters.ts";
+import type { LiveRepair, LiveSample } from "../api/live-api.ts";
+import { RateMeter } from "./rate-meter.ts";
 
 /** Each costs a frame a second; people with a page open are few. */
 export const LISTENERS_MAX = 32;
@@ -161,66 +156,6 @@ export class LiveFeed {
       replacedUnread: this.#kv.counters.replacedUnread,
     };
   }
-}
-
-/** Converts operation counters into rates since the previous call. */
-class RateMeter {
-  readonly #counters: HttpCounters;
-  #before: HttpCounters["kv"];
-  #beforeMs: number;
-
-  constructor(counters: HttpCounters, nowMs: number) {
-    this.#counters = counters;
-    this.#before = copyOf(counters);
-    this.#beforeMs = nowMs;
-  }
-
-  measure(nowMs: number): Pick<LiveSample, "rates" | "latency"> {
-    const now = copyOf(this.#counters);
-    const before = this.#before;
-    const seconds = Math.max(0.001, (nowMs - this.#beforeMs) / 1000);
-    const rate = (
-      outcome: keyof OutcomeTimes,
-      operations: readonly Operation[] = OPERATIONS,
-    ): number => {
-      const counts = operations.map((one) => now[one][outcome].count - before[one][outcome].count);
-      return Math.round((10 * counts.reduce((sum, count) => sum + count)) / seconds) / 10;
-    };
-    this.#before = now;
-    this.#beforeMs = nowMs;
-    const rates = {
-      reads: rate("ok", ["read"]),
-      writes: rate("ok", ["write"]),
-      deletes: rate("ok", ["delete"]),
-      refused: rate("refused"),
-      failed: rate("failed"),
-    };
-    const latency = {
-      read: latencyOf(now.read.ok.since(before.read.ok)),
-      write: latencyOf(now.write.ok.since(before.write.ok)),
-    };
-    return { rates, latency };
-  }
-}
-
-const NOTHING = new Histogram();
-
-function copyOf({ kv }: HttpCounters): HttpCounters["kv"] {
-  const copied = ({ ok, refused, failed }: OutcomeTimes): OutcomeTimes => ({
-    ok: ok.since(NOTHING),
-    refused: refused.since(NOTHING),
-    failed: failed.since(NOTHING),
-  });
-  return { read: copied(kv.read), write: copied(kv.write), delete: copied(kv.delete) };
-}
-
-function latencyOf(times: Histogram): LiveLatency {
-  return {
-    count: times.count,
-    p50: times.quantileMs(0.5),
-    p95: times.quantileMs(0.95),
-    p99: times.quantileMs(0.99),
-  };
 }
 
 function repairOf({

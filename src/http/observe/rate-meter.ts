@@ -1,0 +1,75 @@
+/**
+ * Converts the counters of operations into the rates and latencies since the previous call. It
+ * reuses its histograms, because an idle node calls it every second and seldom collects garbage.
+ */
+import { Histogram } from "../../base/metrics.ts";
+import type { LiveLatency, LiveRates, LiveSample } from "../api/live-api.ts";
+import type { HttpCounters } from "../request/http-counters.ts";
+
+const NOTHING = new Histogram();
+const NO_LATENCY: LiveLatency = { count: 0, p50: 0, p95: 0, p99: 0 };
+
+export class RateMeter {
+  readonly #kv: HttpCounters["kv"];
+  readonly #readsBefore: Histogram;
+  readonly #writesBefore: Histogram;
+  #before: Totals;
+  #beforeMs: number;
+
+  constructor({ kv }: HttpCounters, nowMs: number) {
+    this.#kv = kv;
+    this.#readsBefore = kv.read.ok.since(NOTHING);
+    this.#writesBefore = kv.write.ok.since(NOTHING);
+    this.#before = totalsOf(kv);
+    this.#beforeMs = nowMs;
+  }
+
+  measure(nowMs: number): Pick<LiveSample, "rates" | "latency"> {
+    const now = totalsOf(this.#kv);
+    const before = this.#before;
+    const seconds = Math.max(0.001, (nowMs - this.#beforeMs) / 1000);
+    const rate = (name: keyof Totals): number =>
+      Math.round((10 * (now[name] - before[name])) / seconds) / 10;
+    this.#before = now;
+    this.#beforeMs = nowMs;
+    return {
+      rates: {
+        reads: rate("reads"),
+        writes: rate("writes"),
+        deletes: rate("deletes"),
+        refused: rate("refused"),
+        failed: rate("failed"),
+      },
+      latency: {
+        read: takeLatency(this.#kv.read.ok, this.#readsBefore),
+        write: takeLatency(this.#kv.write.ok, this.#writesBefore),
+      },
+    };
+  }
+}
+
+type Totals = Readonly<Record<keyof LiveRates, number>>;
+
+function totalsOf({ read, write, delete: deletion }: HttpCounters["kv"]): Totals {
+  return {
+    reads: read.ok.count,
+    writes: write.ok.count,
+    deletes: deletion.ok.count,
+    refused: read.refused.count + write.refused.count + deletion.refused.count,
+    failed: read.failed.count + write.failed.count + deletion.failed.count,
+  };
+}
+
+/** Returns the latency since `before`, and makes `before` a copy of `now`. */
+function takeLatency(now: Histogram, before: Histogram): LiveLatency {
+  if (now.count === before.count) return NO_LATENCY;
+  const times = now.since(before, before);
+  const latency = {
+    count: times.count,
+    p50: times.quantileMs(0.5),
+    p95: times.quantileMs(0.95),
+    p99: times.quantileMs(0.99),
+  };
+  now.since(NOTHING, before);
+  return latency;
+}

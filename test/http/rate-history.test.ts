@@ -1,0 +1,54 @@
+import { estimateShallowMemoryUsageOf } from "bun:jsc";
+import { expect, test } from "bun:test";
+import { RateHistory } from "../../src/http/observe/rate-history.ts";
+import { HttpCounters } from "../../src/http/request/http-counters.ts";
+import { ManualClock } from "../support/fakes/fake-kv.ts";
+
+function started(downCount: number) {
+  const [counters, clock] = [new HttpCounters(), new ManualClock()];
+  const history = new RateHistory(counters, clock);
+  const node = { view: { down: Array.from({ length: downCount }, (_, index) => `n${index}`) } };
+  history.start(node);
+  return { kv: counters.kv, clock, history, node };
+}
+
+/** Counts shared objects each time, and 16 bytes more for each member, so it overestimates. */
+function bytesOf(value: unknown): number {
+  if (typeof value === "string") return 32 + 2 * value.length;
+  if (!(value instanceof Object)) return 0;
+  const members = Object.values(value).map((member) => 16 + bytesOf(member));
+  return members.reduce((sum, bytes) => sum + bytes, estimateShallowMemoryUsageOf(value));
+}
+
+test("RateHistory records each second by itself, until it is stopped", () => {
+  const { kv, clock, history, node } = started(0);
+  for (const ms of [100, 100]) kv.read.ok.record(ms);
+  clock.advance(1000);
+  kv.read.ok.record(1);
+  kv.write.failed.record(1);
+  node.view = { down: ["n2"] };
+  clock.advance(1000);
+  kv.read.ok.record(4);
+  clock.advance(1000);
+  clock.advance(1000);
+  history.stop();
+  clock.advance(1000);
+  const rows = history.samples.map(({ rates, latency, nodesDown }) =>
+    [rates.reads, rates.failed, Math.round(latency.read.p99), nodesDown].join(),
+  );
+  expect(rows).toEqual(["2,0,106,0", "1,1,1,1", "1,0,4,1", "0,0,0,1"]);
+});
+
+test("RateHistory keeps 15 minutes in less than 2 MiB, also among 1,000 members", () => {
+  const [few, many] = [2, 999].map((downCount) => {
+    const { kv, clock, history } = started(downCount);
+    for (let second = 0; second < 3600; second++) {
+      for (const { ok } of [kv.read, kv.write]) ok.record(second / 7);
+      clock.advance(1000);
+    }
+    expect(history.samples).toHaveLength(900);
+    expect(clock.wallMs() - history.samples[0]!.atMs).toBe(899_000);
+    return bytesOf(history.samples);
+  });
+  expect(Math.max(few!, many!)).toBeLessThan(2 * 2 ** 20);
+});
