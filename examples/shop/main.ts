@@ -27,4 +27,4 @@ const app = new Hono()
   .route("/live", live(hutch));
 
 const server = Bun.serve({ hostname: "127.0.0.1", port: PORT, fetch: app.fetch });
-console.log(`The shop is at ${server.url}`);
+console.log(`The shop is at ${server.url} and uses HUTCH_URL=${urls.join()}`);

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { buckets } from "../../examples/shop/buckets.ts";
 import { findUser, setEmail } from "../../examples/shop/email.ts";
@@ -10,6 +10,7 @@ import { type DevNode, start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
+import { hutch } from "../harness/node-process.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 
 const text = pageText("docs/recipes.md");
@@ -20,6 +21,8 @@ const files = blocksOf(text)
     ({ line, lines }) =>
       [text.split("\n")[line - 3]!.split("`")[1]!, `${lines.join("\n")}\n`] as const,
   );
+const [, copied] = /^cp node_modules\/hutch\/(\S+) \.$/m.exec(text)!;
+files.push([basename(copied!), pageText(copied!)]);
 const PIXEL =
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg==";
 const IMAGE = Buffer.concat([Buffer.from(PIXEL, "base64"), Buffer.alloc(3_000_000)]);
@@ -49,15 +52,16 @@ async function startShop(more: object) {
     stderr: "inherit",
   });
   const { value } = await child.stdout.getReader().read();
-  const url = new URL(/http\S+/.exec(new TextDecoder().decode(value))![0]).origin;
+  const printed = new TextDecoder().decode(value);
+  const url = new URL(/http\S+/.exec(printed)![0]).origin;
   const stop = async () => {
     child.kill();
     await child.exited;
   };
-  return { url, [Symbol.asyncDispose]: stop };
+  return { url, printed, [Symbol.asyncDispose]: stop };
 }
 
-test("the page shows exactly the files of the example, and the real limit of watches", () => {
+test("the page gives exactly the files of the example, and the real limit of watches", () => {
   const names = readdirSync(join(ROOT, "examples/shop"));
   const sources = names.map((name) => [name, pageText(`examples/shop/${name}`)]);
   expect(Object.fromEntries(files)).toEqual(Object.fromEntries(sources));
@@ -74,16 +78,17 @@ test("the shop starts its own node, and refuses request 301 of a minute", async 
 });
 
 test("a feature flag closes the shop within its bound, and its deletion opens it", async () => {
-  await using shop = await startShop({ HUTCH_URL: node.url });
-  const flags = client.bucket("flags");
-  const statusAfter = async (change: Promise<unknown>) => {
-    await change;
+  await using shop = await startShop({});
+  const environment = { HUTCH_URL: /HUTCH_URL=(\S+)/.exec(shop.printed)![1]! };
+  const [close, open] = text.match(/(?<=`npx hutch )[^`]+/g)!;
+  const statusAfter = async (command: string) => {
+    expect((await hutch(command.split(" "), { environment })).exitCode).toBe(0);
     await Bun.sleep(1010);
     return (await fetch(shop.url)).status;
   };
   expect((await fetch(shop.url)).status).toBe(200);
-  expect(await statusAfter(flags.put("closed", true))).toBe(503);
-  expect(await statusAfter(flags.delete("closed"))).toBe(200);
+  expect(await statusAfter(close)).toBe(503);
+  expect(await statusAfter(open!)).toBe(200);
 });
 
 describe("the four mistakes happen, and their remedies work", () => {
