@@ -38,7 +38,6 @@ const NOT_RUN: Readonly<Record<string, number>> = {
   "docs/scaling.md": 1,
   "docs/security.md": 1,
   "docs/simulator.md": 3,
-  "docs/tour.md": 1,
   "docs/two-data-centres.md": 1,
 };
 const CODE = ["sh", "console", "ts", "json", "python"];

@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
+import { pageText } from "../harness/pages.ts";
 import type { BenchReport } from "../../src/cli/bench/bench-report.ts";
 import { NodeProcess, hutch, runInTerminal, startCommand } from "../harness/node-process.ts";
 import { freePort } from "../harness/free-port.ts";
@@ -47,6 +48,8 @@ describe("hutch bench", () => {
     const first = await run("bench", ...small, "--duration", "500ms", "--json", file);
     expect([first.exitCode, first.stderr]).toEqual([0, expect.stringContaining("loaded 200 keys")]);
     expect(first.stdout).toContain("no errors");
+    expect(first.stderr).not.toContain("warning");
+    expect(first.stderr).toContain("hutch delete bench --prefix user00000\n");
     const report = JSON.parse(readFileSync(file, "utf8")) as BenchReport;
     expect(report.succeeded).toBe(
       report.latencies["read"]!.count + report.latencies["write"]!.count,
@@ -59,6 +62,38 @@ describe("hutch bench", () => {
     expect(second.stdout).toMatch(/operations\/s +[\d,]+ +[\d,]+ +\d+\.\d\dx/);
   });
 
+  const brief = ["--keys", "10", "--connections", "2", "--warmup", "0", "--duration", "200ms"];
+  const removalIn = (stderr: string) => /hutch (delete .*)/.exec(stderr)![1]!.split(" ");
+
+  test("warns of a bucket with data, and its command removes inserted keys too", async () => {
+    await fetch(`${url}/v1/kv/sessions/user01`, { method: "PUT", body: "mine" });
+    const { stderr } = await hutch([
+      "bench",
+      ...brief,
+      "--bucket",
+      "sessions",
+      "--workload",
+      "d",
+      "--url",
+      url,
+    ]);
+    expect(stderr).toStartWith('hutch: warning: bucket "sessions" already has keys');
+    expect(removalIn(stderr).slice(-2)).toEqual(["--url", url]);
+    expect((await run(...removalIn(stderr), "--yes")).exitCode).toBe(0);
+    expect((await run("list", "sessions")).stdout).toBe("user01\n");
+  });
+
+  test("warns of evictions from a cache, and its command empties the cache", async () => {
+    await run("buckets", "set", "pages", "--cache", "1MiB");
+    const { stderr } = await run("bench", ...brief, "--bucket", "pages");
+    expect(stderr).toContain(
+      "evicted; the benchmark writes the keys from user00000000 to user00000009",
+    );
+    expect((await run(...removalIn(stderr), "--yes")).exitCode).toBe(0);
+    expect((await fetch(`${url}/v1/kv/pages/user00000000`)).status).toBe(404);
+    await fetch(`${url}/v1/buckets/pages`, { method: "DELETE" });
+  });
+
   test("errors are shown by code: 69 where nothing was answered well, or nobody answers", async () => {
     const none = ["--no-load", "--bucket", "empty", "--read-ratio", "1", "--duration", "200ms"];
     const missing = await run("bench", ...small, ...none);
@@ -66,6 +101,7 @@ describe("hutch bench", () => {
       69,
       expect.stringContaining("404 key-not-found"),
     ]);
+    expect(missing.stderr).not.toContain("hutch delete");
     const away = await run("bench", "--url", `http://127.0.0.1:${freePort()}`);
     expect([away.exitCode, away.stderr]).toEqual([69, expect.stringContaining("Cannot reach")]);
     expect((await run("bench", "--consistency", "r=9")).exitCode).toBe(78);
@@ -300,14 +336,20 @@ describe("hutch cluster --scale", () => {
 });
 
 describe("hutch tour", () => {
-  test("every step is answered as it says", async () => {
+  test("its steps are those of docs/tour.md, and each is answered as it says", async () => {
     // Of another node, as a container has them.
     const environment = { HUTCH_AUTH_TOKENS: "/etc/hutch/tokens.json" };
     const { exitCode, stdout, stderr } = await hutch(["tour", "--yes"], { environment });
     expect([exitCode, stderr]).toEqual([0, "starting three nodes for the tour ...\n"]);
-    for (const title of ["Write a key", "Kill a node", "See the hint", "Bring it back", "Repair"])
-      expect(stdout).toMatch(new RegExp(`^\\d\\. ${title}$`, "m"));
-    expect(stdout).toContain("milk, eggs, bread");
+    const page = pageText("docs/tour.md");
+    expect(stdout.match(/(?<=^\d\. ).+/gm)).toEqual(page.match(/(?<=^## ).+/gm));
+    const writesIn = (text: string) =>
+      [...text.matchAll(/\$ (?:curl .*PUT \S+kv\/(\S+).* -d|hutch put (\S+)) ('.+?'|\w+)/g)].map(
+        ([, sent, put, value]) => `${sent ?? put} ${value!.replaceAll("'", "")}`,
+      );
+    expect(writesIn(stdout)).toEqual(writesIn(page));
+    expect(writesIn(stdout)).toContain("cart/7 tea, honey, sugar");
+    expect(stdout.match(/n4 is a replica/g)).toHaveLength(1);
     expect(stdout).toContain('"equal": true');
   });
 });

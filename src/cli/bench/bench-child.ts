@@ -10,7 +10,13 @@ import { type KeyChoice, latest, scrambledZipfian, uniform } from "../../load/ke
 import { Load, type LoadOptions } from "../../load/load-generator.ts";
 import { hutchProtocol } from "../../load/protocol.ts";
 import { Tally } from "../../load/tally.ts";
-import { KeySpace, type Workload, eachKeyOnce, mixed } from "../../load/workload.ts";
+import {
+  KeySpace,
+  type Operation,
+  type Workload,
+  eachKeyOnce,
+  mixed,
+} from "../../load/workload.ts";
 import { type BenchNews, type BenchPhase, figuresOf } from "./bench-figures.ts";
 import type { BenchShare } from "./bench-plan.ts";
 import { serveOrders } from "../console/self.ts";
@@ -37,7 +43,9 @@ async function runPhase(
   tell: (news: BenchNews) => void,
   stopped: Promise<void>,
 ): Promise<void> {
-  const load = new Load(loadOptions(phase, share));
+  const options = loadOptions(phase, share);
+  const workload = new KeyRange(options.workload);
+  const load = new Load({ ...options, workload });
   const { plan } = share;
   await load.start();
   try {
@@ -58,9 +66,29 @@ async function runPhase(
     // Responses after the end belong to no measured interval, but their failures are reported.
     if (late.failed > 0)
       tell({ type: "figures", figures: { ...figuresOf(withoutAnswers(late)), ms: 0, cores: 0 } });
-    tell({ type: "over", overdue });
+    tell({ type: "over", overdue, keyMax: workload.keyMax });
   } finally {
     await load.stop();
+  }
+}
+
+/** Notes the highest key of a workload, for the command that removes its keys. */
+class KeyRange implements Workload {
+  keyMax = 0;
+  readonly #inner: Workload;
+
+  constructor(inner: Workload) {
+    this.#inner = inner;
+  }
+
+  next(operation: Operation): boolean {
+    if (!this.#inner.next(operation)) return false;
+    this.keyMax = Math.max(this.keyMax, operation.key);
+    return true;
+  }
+
+  inserted(key: number): void {
+    this.#inner.inserted(key);
   }
 }
 

@@ -16,8 +16,8 @@ export type BenchPhase = "load" | "run";
 
 export type BenchNews =
   | { readonly type: "figures"; readonly figures: BenchFigures }
-  /** `overdue`: operations of an open loop that were due and never sent. */
-  | { readonly type: "over"; readonly overdue: number }
+  /** `overdue`: operations of an open loop that were due and never sent. `keyMax`: the highest key used. */
+  | { readonly type: "over"; readonly overdue: number; readonly keyMax: number }
   | { readonly type: "failed"; readonly detail: string };
 
 export function figuresOf(tally: Tally): BenchFigures {

@@ -12,6 +12,7 @@ import { shownUrl, socketOf } from "../../client/node-url.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Target } from "../../load/lane.ts";
 import { type BenchNews, type BenchPhase, BenchTotals } from "./bench-figures.ts";
+import { BenchKeys } from "./bench-keys.ts";
 import { compareLines, histogramLines, liveLine, reportLines } from "./bench-lines.ts";
 import { type BenchPlan, type BenchShare, benchPlan } from "./bench-plan.ts";
 import { benchReport, readReport } from "./bench-report.ts";
@@ -38,8 +39,10 @@ export async function bench(options: Options): Promise<void> {
   const then =
     options["compare"] === undefined ? undefined : readReport(String(options["compare"]));
   await checkNodes(urls, plan, options);
+  const keys = new BenchKeys(plan, options);
+  await keys.warnOfData();
   const crew = new BenchCrew(sharesOf(plan, urls, options));
-  const totals = await measure(plan, crew, options);
+  const totals = await measure(plan, crew, options).finally(() => keys.showRemoval(crew.keyMax));
   const report = benchReport(plan, urls.map(shownUrl), totals, new Date().toISOString());
   const json = `${JSON.stringify(report, null, 2)}\n`;
   const { json: file } = options;
@@ -52,7 +55,7 @@ export async function bench(options: Options): Promise<void> {
       print(line);
     if (then !== undefined) for (const line of compareLines(then, report, width)) print(line);
   }
-  if (crew.isStopped) note("stopped early; the figures are of what was measured until then");
+  if (crew.isStopped) note("stopped early; the figures cover the time until then");
   if (report.succeeded === 0) process.exitCode = EXIT.unavailable;
 }
 
@@ -118,7 +121,7 @@ function headline(plan: BenchPlan, nodes: number): string {
   const mix = Object.entries(shares)
     .map(([kind, share]) => `${Math.round(share * 1000) / 10} % ${kind}`)
     .join(", ");
-  const how = rate === undefined ? "as fast as it goes" : `${rate.toLocaleString("en")} a second`;
+  const how = rate === undefined ? "without a rate limit" : `${rate.toLocaleString("en")} a second`;
   return (
     `${styled("bold", `workload ${workload}`, process.stderr)}: ${mix}; ${distribution} over ` +
     `${keyCount.toLocaleString("en")} keys of ${valueBytes} bytes; ${counted(connections, "connection")} ` +
@@ -174,6 +177,8 @@ class BenchCrew {
   totals = new BenchTotals();
   #stretch = new BenchTotals();
   isStopped = false;
+  /** The highest key of the phases that have ended. */
+  keyMax = 0;
   #processes: readonly HelperProcess<BenchOrder, BenchNews>[] = [];
   #running = 0;
   #phase = Promise.withResolvers<void>();
@@ -232,6 +237,7 @@ class BenchCrew {
     if (news.type === "failed")
       return this.#fail("node-unreachable", `Cannot put load on the cluster: ${news.detail}`);
     this.totals.overdue += news.overdue;
+    this.keyMax = Math.max(this.keyMax, news.keyMax);
     if (--this.#running === 0) this.#phase.resolve();
   }
 

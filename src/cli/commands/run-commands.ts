@@ -116,7 +116,7 @@ export const RUN_COMMANDS: Commands = {
   tour: (program) =>
     program
       .command("tour")
-      .summary("demonstrate quorums, a node failure, siblings and repair")
+      .summary("demonstrate siblings, a node failure and rebalancing")
       .description(
         "Starts a temporary cluster, demonstrates it with curl, also while a node is down, " +
           "and removes it again.",

@@ -1,6 +1,6 @@
 /**
- * The cluster of `hutch tour`: three nodes on free ports, data in a directory that goes with them, logs kept for the
- * case that something fails.
+ * The cluster of `hutch tour`: three nodes and a later fourth on free ports, data in a directory that goes with
+ * them, logs kept for the case that something fails.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,11 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { SETTING_KEYS, variableName } from "../../config.ts";
-import { planCluster } from "../cluster/cluster-plan.ts";
-import { type ChildNode, Crew } from "../cluster/crew.ts";
+import { type NodePlan, planCluster } from "../cluster/cluster-plan.ts";
+import { ChildNode, Crew } from "../cluster/crew.ts";
 import { TypingMistake } from "../console/terminal.ts";
 
 const NODES = 3;
+const NODES_MAX = NODES + 1;
 /** Below the ports that the system gives to outgoing connections, so that a node that restarts finds its own again. */
 const PORT_MIN = 12_000;
 const PORT_MAX = 32_000;
@@ -24,6 +25,7 @@ const LOG_LINES_MAX = 20;
 
 export class TourCluster extends Crew {
   readonly #directory: string;
+  readonly #fourth: NodePlan;
   readonly #lines: string[] = [];
 
   constructor() {
@@ -31,17 +33,18 @@ export class TourCluster extends Crew {
     for (const name of ["HUTCH_CONFIG", ...SETTING_KEYS.map(variableName)])
       delete process.env[name];
     const directory = mkdtempSync(join(tmpdir(), "hutch-tour-"));
-    const port = freePorts(2 * NODES);
+    const port = freePorts(2 * NODES_MAX);
     const options = {
       nodes: `${NODES}`,
-      racks: `${NODES}`,
+      racks: `${NODES_MAX}`,
       basePort: `${port}`,
-      peerBasePort: `${port + NODES}`,
+      peerBasePort: `${port + NODES_MAX}`,
       dataDir: directory,
       partitions: "16",
     };
     super(planCluster(options, { preset: "local" }));
     this.#directory = directory;
+    this.#fourth = planCluster({ ...options, nodes: `${NODES_MAX}` }, { preset: "local" })[NODES]!;
   }
 
   async start(): Promise<void> {
@@ -67,6 +70,11 @@ export class TourCluster extends Crew {
     const node = this.nodes[index]!;
     void node.start();
     await this.#until(() => node.isReady);
+  }
+
+  async startFourth(): Promise<void> {
+    this.nodes.push(new ChildNode(this.#fourth, this));
+    await this.restart(NODES);
   }
 
   /** Ends all nodes and removes their data. */

@@ -7,6 +7,7 @@
 import { STATUS_CODES } from "node:http";
 import { createInterface } from "node:readline/promises";
 import { HutchError } from "../../base/errors.ts";
+import type { LayoutSummary } from "../../quorum/administration.ts";
 import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { terminalWidth } from "../console/screen.ts";
@@ -44,17 +45,13 @@ export async function tour(options: Options): Promise<void> {
   } finally {
     await cluster.remove();
   }
-  print();
-  print(
-    "That was the tour; its cluster is gone. Start one that stays: " + asCalled("hutch cluster"),
-  );
 }
 
 async function pause(): Promise<void> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C belongs to the tour here, too.
   terminal.on("SIGINT", () => process.emit("SIGINT"));
-  await terminal.question(styled("dim", "\nEnter goes on ", process.stderr));
+  await terminal.question(styled("dim", "\nPress Enter to continue ", process.stderr));
   terminal.close();
 }
 
@@ -64,92 +61,114 @@ interface Step {
   act(cluster: TourCluster): Promise<void>;
 }
 
-const key = (cluster: TourCluster, node: number, name: string): string =>
-  `${cluster.url(node)}/v1/kv/tour/${name}`;
+const hello = (cluster: TourCluster, node: number): string =>
+  `${cluster.url(node)}/v1/kv/demo/hello`;
+const cart = (cluster: TourCluster, node: number): string => `${cluster.url(node)}/v1/kv/cart/7`;
+const hints = (cluster: TourCluster): TourRequest => ({
+  url: `${cluster.url(0)}/v1/admin/hints`,
+  status: 200,
+});
+const PUT = { method: "PUT", status: 204 } as const;
 
+/** The sections of `docs/tour.md`, with the same keys and values. */
 const STEPS: readonly Step[] = [
   {
-    title: "Write a key",
+    title: "Start a cluster",
+    words: "Three nodes run on this machine, and each key has three replicas.",
+    act: (cluster) => showMembers(cluster, 3),
+  },
+  {
+    title: "Put and get",
     words:
       "Any node takes any request. It responds once two of the three replicas have the write: a quorum.",
     async act(cluster) {
-      const url = key(cluster, 0, "hello");
-      await tell({ method: "PUT", url, body: "world", shown: ["X-Acks"], status: 204 });
+      await tell({ ...PUT, url: hello(cluster, 0), body: "world", shown: ["X-Acks"] });
+      await tell({ url: hello(cluster, 1), status: 200 });
     },
   },
   {
-    title: "Read it from all",
-    words: "Another node coordinates this read, and waits for all three replicas.",
-    async act(cluster) {
-      const headers = { "X-Consistency": "ALL" };
-      const url = key(cluster, 1, "hello");
-      await tell({ url, headers, shown: ["X-Replies"], status: 200 });
-    },
-  },
-  {
-    title: "Kill a node",
-    words:
-      "The second node is killed without a warning. Writes and reads go on: two of three are left.",
-    async act(cluster) {
-      print(styled("cyan", `  $ kill -9 ${cluster.pid(1)}`));
-      await cluster.kill(1);
-      const url = key(cluster, 0, "while-away");
-      const body = "written without n2";
-      await tell({ method: "PUT", url, body, shown: ["X-Acks"], status: 204 });
-      await tell({ url: key(cluster, 2, "while-away"), status: 200 });
-    },
-  },
-  {
-    title: "See the hint",
-    words: "The write that n2 missed is kept for it on disk as a hint.",
-    async act(cluster) {
-      const request = { url: `${cluster.url(0)}/v1/admin/hints`, status: 200 };
-      await tell(request, (body) => hintsIn(body) > 0);
-    },
-  },
-  {
-    title: "Bring it back",
-    words: "It starts again on its data; the hints are delivered, and all three replicas agree.",
-    async act(cluster) {
-      await cluster.restart(1);
-      const hints = { url: `${cluster.url(0)}/v1/admin/hints`, status: 200 };
-      await tell(hints, (body) => hintsIn(body) === 0);
-      const explain = { url: `${key(cluster, 1, "while-away")}?explain=1`, status: 200 };
-      await tell(explain, (body) => body.includes('"equal":true'));
-    },
-  },
-  {
-    title: "Write at the same time",
+    title: "Concurrent writes",
     words:
       "Two clients read the same cart, and both write it. Neither has seen the other's write, so both are " +
       "kept as siblings: nothing is lost, and the next reader sees both.",
     async act(cluster) {
-      const cart = (node: number): string => key(cluster, node, "cart");
-      const put = { method: "PUT", status: 204 } as const;
-      const first = await sendRequest({ ...put, url: cart(0), body: "milk" });
-      const headers = contextOf(first);
-      await tell({ ...put, headers, url: cart(0), body: "milk, eggs" });
-      await tell({ ...put, headers, url: cart(2), body: "milk, bread" });
-      const both = await tell({ url: cart(1), status: 300 });
-      print();
-      print("A write with the context of that read resolves them:");
-      print();
-      await tell({ ...put, headers: contextOf(both), url: cart(1), body: "milk, eggs, bread" });
-      await tell({ url: cart(0), status: 200 });
+      await tell({ ...PUT, url: cart(cluster, 0), body: "tea" });
+      const headers = contextOf(
+        await tell({ url: cart(cluster, 0), shown: [CONTEXT], status: 200 }),
+      );
+      await tell({ ...PUT, headers, url: cart(cluster, 0), body: "tea, honey" });
+      await tell({ ...PUT, headers, url: cart(cluster, 2), body: "tea, sugar" });
+      const url = cart(cluster, 1);
+      const both = await tell({ url, status: 300 });
+      say("A write with the context of that read resolves them:");
+      await tell({ ...PUT, headers: contextOf(both), url, body: "tea, honey, sugar" });
+      await tell({ url, status: 200 });
     },
   },
   {
-    title: "Repair",
-    words: "Anti-entropy compares replicas by Merkle trees in the background; this runs it now.",
+    title: "Kill a node",
+    words: "n2 is killed without a warning. Reads and writes continue on the other two replicas.",
     async act(cluster) {
-      const url = `${cluster.url(0)}/v1/admin/repair`;
-      const { body } = await tell({ method: "POST", url, status: 202 });
-      const { id } = JSON.parse(body) as { id: string };
-      const job = { url: `${cluster.url(0)}/v1/admin/jobs/${id}`, status: 200 };
-      await tell(job, (text) => text.includes('"state":"done"'));
+      print(styled("cyan", `  $ kill -9 ${cluster.pid(1)}`));
+      await cluster.kill(1);
+      await tell({ ...PUT, url: hello(cluster, 0), body: "world, again", shown: ["X-Acks"] });
+      await tell({ url: hello(cluster, 2), status: 200 });
+      say("The write that n2 missed is kept for it on disk as a hint:");
+      await tell(hints(cluster), (body) => hintsIn(body) > 0);
+    },
+  },
+  {
+    title: "Restart the node",
+    words: "n2 starts again on its data. The hint is delivered, and all three replicas agree.",
+    async act(cluster) {
+      await cluster.restart(1);
+      await tell(hints(cluster), (body) => hintsIn(body) === 0);
+      const explain = { url: `${hello(cluster, 1)}?explain=1`, status: 200 };
+      await tell(explain, (body) => body.includes('"equal":true'));
+    },
+  },
+  {
+    title: "Add and remove a node",
+    words: "n4 starts and receives its share of the partitions, while the cluster keeps serving.",
+    async act(cluster) {
+      await cluster.startFourth();
+      await showMembers(cluster, 4);
+      await tell({ url: cart(cluster, 3), status: 200 });
+      say("It hands its partitions back before it leaves:");
+      await tell({
+        method: "POST",
+        url: `${cluster.url(0)}/v1/cluster/nodes/n4/leave`,
+        status: 202,
+      });
+      await showMembers(cluster, 3);
+    },
+  },
+  {
+    title: "Stop the cluster",
+    words: "The nodes stop, and the tour removes their data.",
+    async act(cluster) {
+      await cluster.remove();
+      print(`To start a cluster that keeps its data: ${asCalled("hutch cluster")}`);
     },
   },
 ];
+
+function say(sentence: string): void {
+  for (const line of ["", sentence, ""]) print(line);
+}
+
+/** Waits until the layout has settled with `count` members, and lists them. */
+async function showMembers(cluster: TourCluster, count: number): Promise<void> {
+  // The response comes from our own server.
+  const layoutIn = (body: string): LayoutSummary => JSON.parse(body) as LayoutSummary;
+  const request = { url: `${cluster.url(0)}/v1/cluster/layout`, status: 200 };
+  const { body } = await sendUntil(request, (text) => {
+    const { nodes, change } = layoutIn(text);
+    return change === null && nodes.length === count && nodes.every((node) => node.partitions > 0);
+  });
+  for (const { id, partitions } of layoutIn(body).nodes)
+    print(`  ${id} is a replica of ${partitions} partitions`);
+}
 
 /** For a write that follows this response. */
 function contextOf({ headers }: TourAnswer): Readonly<Record<string, string>> {
@@ -166,6 +185,15 @@ function hintsIn(body: string): number {
 /** Shows the curl line, and then the response once it is as expected. */
 async function tell(request: TourRequest, isSo = (_body: string) => true): Promise<TourAnswer> {
   print(styled("cyan", `  $ ${curlLine(request)}`));
+  const answer = await sendUntil(request, isSo);
+  show(request, answer);
+  return answer;
+}
+
+async function sendUntil(
+  request: TourRequest,
+  isSo: (body: string) => boolean,
+): Promise<TourAnswer> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   let answer = await sendRequest(request);
   for (; !isSo(answer.body); answer = await sendRequest(request)) {
@@ -173,7 +201,6 @@ async function tell(request: TourRequest, isSo = (_body: string) => true): Promi
       throw new HutchError("internal", `The tour timed out; the last response: ${answer.body}`);
     await Bun.sleep(LOOK_EVERY_MS);
   }
-  show(request, answer);
   return answer;
 }
 
