@@ -99,7 +99,9 @@ test("hutch cluster --autoscale grows under load, shrinks after it, and fails no
       writeFileSync(resize, `#!/bin/sh\necho "$HUTCH_NODES $HUTCH_WANTED" >${directory}/told\n`);
       chmodSync(resize, 0o700);
       const scale = (...args: readonly string[]) => hutch(["scale", "--url", urls[1]!, ...args]);
-      expect((await scale("--min", "5")).stdout).toStartWith("3 nodes should be 5, by the limits");
+      expect((await scale("--min", "5")).stdout).toStartWith(
+        "scale from 3 to 5 nodes: the cluster is outside its size limits",
+      );
       const range = ["--min", "5", "--max", "6"];
       expect(await scale(...range, "--exec", resize)).toMatchObject({ exitCode: 0, stderr: "" });
       expect(readFileSync(join(directory, "told"), "utf8")).toBe("3 5\n");

@@ -153,5 +153,5 @@ test("every record is there byte for byte, no deleted one is back, all owners ar
 
 test("nothing is kept for anybody any more", async () => {
   const hints = await cluster.run(["hints"]);
-  expect(hints.stdout).toBe("no node holds anything for another one\n");
+  expect(hints.stdout).toBe("no hints are pending\n");
 });

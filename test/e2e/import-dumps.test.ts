@@ -100,7 +100,7 @@ test("an import that resumes still counts the keys that it left out before", asy
     site.storeAt(proxy.url.origin).run("import", "long-dump", dump, "--database", "0");
   expect((await run()).exitCode).not.toBe(0);
   const { stderr } = expectExit(await run(), 0);
-  expect(stderr).toContain("going on at line");
+  expect(stderr).toContain("resuming at line");
   expect(stderr).toContain("left out 30 keys that had expired");
   expect(stderr).toContain("left out 1 key of other databases");
 });

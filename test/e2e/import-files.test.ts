@@ -134,7 +134,7 @@ test("a pipe, and a file beside which nothing can be written, are imported to th
     [piped.exitCode, piped.stderr.toString()],
   ] as const) {
     expect([exitCode, said]).toEqual([0, expect.stringContaining("imported 2500, failed 0")]);
-    expect(said.match(/an interruption would begin anew/g)).toHaveLength(1);
+    expect(said.match(/an interrupted run cannot be resumed/g)).toHaveLength(1);
   }
 });
 

@@ -79,7 +79,7 @@ describe("an import that was cut short", () => {
 
   test("goes on where it was in the same cluster and bucket", async () => {
     const said = await next(here, "first", file);
-    expect(said).toContain("going on at line ");
+    expect(said).toContain("resuming at line ");
     expect(said).not.toContain(all);
   });
 
@@ -88,7 +88,7 @@ describe("an import that was cut short", () => {
     writeFileSync(bad, `no record\n${lines("1")}`);
     await cutShort(`${bad}.hutch-progress`, ["import", "bad", bad]);
     const { exitCode, stderr } = await run(here, "import", "bad", bad);
-    expect([exitCode, stderr]).toEqual([78, expect.stringMatching(/going on at[^]*, failed 1\n/)]);
+    expect([exitCode, stderr]).toEqual([78, expect.stringMatching(/resuming at[^]*, failed 1\n/)]);
   });
 
   test("begins anew in another cluster, in another bucket, and where it is read in another way", async () => {
@@ -166,7 +166,7 @@ describe("an export", () => {
         // The last line was not written to its end.
         writeFileSync(part, Buffer.concat([written, Buffer.from('{"key":"k0')]));
         const { exitCode, stderr } = await run(node, "export", bucket, file);
-        expect([exitCode, stderr.includes("going on with")]).toEqual([0, goesOn]);
+        expect([exitCode, stderr.includes("resuming the export")]).toEqual([0, goesOn]);
         expect(contentOf(file)).toBe(await exported(node, bucket));
         expect([existsSync(part), existsSync(bookmark)]).toEqual([false, false]);
       }

@@ -41,11 +41,11 @@ export async function stageLayout(options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const changes =
     options["weights"] === undefined ? [changeFrom(options)] : await weighAll(client, options);
-  if (changes.length === 0) return note("all nodes weigh what they should");
+  if (changes.length === 0) return note("all nodes already have the recommended weights");
   const layout = (await client.post(`${LAYOUT}/stage`, { changes })) as LayoutSummary;
   printAnswer(layout, options, layoutLines);
   if (layout.preview === undefined) return note("nothing is staged any more");
-  note("`hutch layout apply` makes it so, `hutch layout revert` drops it");
+  note("`hutch layout apply` applies the changes, `hutch layout revert` discards them");
 }
 
 /** Returns the recommended weight changes for all nodes together, because weights are relative. */
@@ -61,7 +61,7 @@ async function weighAll(client: Client, options: Options): Promise<readonly Chan
   if (silent !== undefined)
     throw new HutchError(
       "unavailable",
-      `Cannot weigh the nodes: ${silent.id} does not say what it has; start it, or upgrade it to this version`,
+      `Cannot weigh the nodes: ${silent.id} does not report its capacity; start it, or upgrade it to this version`,
     );
   return changedWeights(nodes, wanted);
 }
@@ -112,8 +112,8 @@ export async function revertLayout(options: Options): Promise<void> {
     return note("nothing is staged, and no change is under way");
   const question =
     layout.staged.length > 0
-      ? "Drop what is staged?"
-      : `Go back from version ${layout.change!.version} to what was before?`;
+      ? "Discard the staged changes?"
+      : `Go back from version ${layout.change!.version} to the previous layout?`;
   if (options["json"] !== true) printAnswer(layout, options, layoutLines);
   if (!(await confirm(question, options))) return;
   printAnswer((await client.post(`${LAYOUT}/revert`)) as LayoutSummary, options, layoutLines);
@@ -122,7 +122,7 @@ export async function revertLayout(options: Options): Promise<void> {
 export async function leave(node: string, options: Options): Promise<void> {
   await changeNode(
     { id: node, action: "leave" },
-    `Let ${node} hand over all it holds, and go?`,
+    `Let ${node} hand over its data and leave the cluster?`,
     options,
   );
 }
@@ -130,7 +130,7 @@ export async function leave(node: string, options: Options): Promise<void> {
 export async function remove(node: string, options: Options): Promise<void> {
   await changeNode(
     { id: node, action: "remove" },
-    `Remove ${node} for good, without what only it holds?`,
+    `Remove ${node} permanently, and lose any data that only it has?`,
     options,
   );
 }
@@ -139,7 +139,7 @@ export async function replace(node: string, options: Options): Promise<void> {
   const heir = String(options["with"]);
   await changeNode(
     { id: node, action: "replace", with: heir },
-    `Put ${heir} in the place of ${node}, which is lost for good?`,
+    `Replace the lost node ${node} permanently with ${heir}?`,
     options,
   );
 }

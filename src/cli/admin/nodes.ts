@@ -209,5 +209,5 @@ export function hintsLines(
   const gap = uncountedLines(uncounted);
   if (targets.length > 0) return [...tableLines(HINTS_COLUMNS, targets, width), ...gap];
   if (gap.length > 0) return ["the nodes that responded hold no hints", ...gap];
-  return ["no node holds anything for another one"];
+  return ["no hints are pending"];
 }

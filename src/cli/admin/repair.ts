@@ -12,7 +12,7 @@ import { ask } from "../console/answers.ts";
 import { note, styled, visible } from "../console/terminal.ts";
 import type { Job, RepairSummary } from "../../quorum/administration.ts";
 import { spanText } from "../console/progress.ts";
-import { bar, countText, sizeText } from "../console/table.ts";
+import { bar, countText, counted, sizeText } from "../console/table.ts";
 import { VIEW_TIMEOUT_MS, showView } from "../console/view.ts";
 import { confirm } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
@@ -81,9 +81,23 @@ async function startWork(client: Client, work: string, options: Options): Promis
 const BAR_PLACES = 20;
 
 async function showRepair(options: Options): Promise<void> {
-  const lines = (answer: RepairSummary): readonly string[] => repairLines(answer, Date.now());
   const client = await connectToOne(options, VIEW_TIMEOUT_MS);
-  await showView(options, () => ask(client, "/v1/admin/repair"), lines);
+  let downCount = 0;
+  const look = async (): Promise<RepairSummary> => {
+    if (options["json"] !== true) downCount = (await ask(client, "/v1/cluster")).nodes.down;
+    return ask(client, "/v1/admin/repair");
+  };
+  await showView(options, look, (answer) => [
+    ...repairLines(answer, Date.now()),
+    ...downLines(downCount),
+  ]);
+}
+
+function downLines(count: number): string[] {
+  if (count === 0) return [];
+  return [
+    styled("yellow", `incomplete  the replicas on ${counted(count, "down node")} are not compared`),
+  ];
 }
 
 function repairLines({ totals, partitions, jobs }: RepairSummary, nowMs: number): string[] {
@@ -94,10 +108,10 @@ function repairLines({ totals, partitions, jobs }: RepairSummary, nowMs: number)
   const verified =
     partitions.length === 0
       ? "no partition yet"
-      : `${countText(partitions.length)} partitions, the longest ago ${spanText((nowMs - oldestMs) / 1000)}`;
+      : `${countText(partitions.length)} partitions, the oldest ${spanText((nowMs - oldestMs) / 1000)} ago`;
   const found = differed === 0 ? "none" : styled("yellow", `${countText(differed)} partitions`);
   const failed =
-    totals.exchangesFailed === 0 ? "" : styled("yellow", `, ${totals.exchangesFailed} broke off`);
+    totals.exchangesFailed === 0 ? "" : styled("yellow", `, ${totals.exchangesFailed} failed`);
   const running = jobs.filter(({ state }) => state === "running");
   return [
     `compared    ${verified}`,

@@ -122,7 +122,7 @@ function hotLines(samples: readonly LiveSample[], width: number): string[] {
     `${bar(count / total, BAR_PLACES)} ${((count / total) * 100).toFixed(1).padStart(5)} %`;
   const columns: readonly Column<HotKey>[] = [
     {
-      title: "asked for most",
+      title: "hottest keys",
       widthMin: 16,
       cell: (key) => `${key.bucket}/${percentText(key.path) ?? key.path}`,
     },

@@ -136,13 +136,13 @@ async function letLastGo(
     cluster.lastStays();
     throw isTooFew(error) ? tooFew(count, error) : error;
   }
-  tell(`${id} hands over what it holds`);
+  tell(`${id} hands over its data`);
   const { exitCode, how } = await end;
   if (cluster.isStopping) throw ended();
   if (exitCode !== 0 || !(await hasLeft(cluster, last)))
     throw new HutchError(
       "unavailable",
-      `Cannot let ${id} go: it ${how} before it had handed over what it holds; start it with ` +
+      `Cannot let ${id} go: it ${how} before it had handed over its data; start it with ` +
         `\`${clusterCommand(`--start ${id}`, last.plan)}\``,
     );
   cluster.forget(last);

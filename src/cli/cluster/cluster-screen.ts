@@ -33,7 +33,9 @@ export function showScreen(nodes: readonly ChildNode[]): void {
   print(`a conflict, to try: ${styled("cyan", `${plans[0]!.url}/ui#/conflicts`)}`);
   const [, second] = plans;
   if (second !== undefined)
-    print(`a dead node, to try: ${styled("cyan", clusterCommand(`--kill ${second.id}`, second))}`);
+    print(
+      `to try a node failure: ${styled("cyan", clusterCommand(`--kill ${second.id}`, second))}`,
+    );
   print();
   print(styled("dim", "Ctrl-C stops it; your data is kept"));
 }

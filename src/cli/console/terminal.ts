@@ -135,7 +135,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "rate-limited": "retry in a moment",
   "too-many-siblings": "`hutch get` the key, and put one value with the context of that read",
   "too-old": "`hutch watch --since 0` begins with all that is there",
-  "wrong-type": "`hutch get` shows what it holds; after `hutch delete` it begins anew",
+  "wrong-type": "`hutch get` shows the value; after `hutch delete`, the key can take another type",
   "bucket-not-empty":
     "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties only a cache",
   "disk-full": "free disk space on the node; reads and deletes still work",

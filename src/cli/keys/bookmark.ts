@@ -49,7 +49,7 @@ export class Bookmark {
   save(place: unknown): void {
     if (this.isKept) this.#write(`{"subject":${this.#subject},"place":${JSON.stringify(place)}}\n`);
     if (this.isKept || this.#isSaid) return;
-    note(`an interruption would begin anew: ${this.#whyNone}`);
+    note(`an interrupted run cannot be resumed: ${this.#whyNone}`);
     this.#isSaid = true;
   }
 

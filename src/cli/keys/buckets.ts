@@ -139,7 +139,7 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
       const message = `${thrown.message} with \`hutch delete ${bucket} --all\``;
       throw new HutchError(thrown.code, message, { cause: thrown });
     });
-  note(`bucket ${bucket} has the usual properties again`);
+  note(`bucket ${bucket} has the default properties again`);
 }
 
 function pathOf(bucket: string): string {

@@ -64,7 +64,7 @@ export function explainLines(
     : styled("yellow", differenceOf(owners));
   return [
     `${visible(address)} is in partition ${partition}: ${verdict}`,
-    ...(lead === undefined ? [] : [`${lead.node} decides on it, since term ${lead.term}`]),
+    ...(lead === undefined ? [] : [`${lead.node} is its leader, since term ${lead.term}`]),
     "",
     ...tableLines(COLUMNS, [...owners, ...fallbacks], width),
   ];

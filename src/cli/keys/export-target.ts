@@ -170,7 +170,7 @@ class PartFile extends ExportTarget {
     this.#beganAt = place.beganAt;
     this.#bytes = this.#bytesMarked = place.bytes;
     this.lastKey = fromBase64url(place.lastKey);
-    note(`going on with the export of ${visible(place.beganAt)}; --fresh begins anew`);
+    note(`resuming the export of ${visible(place.beganAt)}; --fresh starts over`);
   }
 
   protected override async put(bytes: Uint8Array, lastKey?: Uint8Array): Promise<void> {

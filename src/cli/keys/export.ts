@@ -33,7 +33,7 @@ export async function exportFile(bucket: string, file: string, options: Options)
   const isPacked = /\.gz$/i.test(file);
   const separator = TABBED_NAME.test(file) ? "\t" : ",";
   const subject = isCsv
-    ? "a table has no end to go on at"
+    ? "the export of a table cannot be resumed"
     : await subjectIn(client, { export: bucket, ...(isPacked && { packed: "gzip" }) });
   const target = openTarget(file, subject, options["fresh"] === true);
   target.isPacked = isPacked;

@@ -71,7 +71,7 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
   const bookmark = await bookmarkOf(client, bucket, source, options);
   const place = placeOf(bookmark, options);
-  if (place.line > 1) note(`going on at line ${place.line}`);
+  if (place.line > 1) note(`resuming at line ${place.line}`);
   const report = new Report(source);
   Object.assign(report.leftOut, place.leftOut);
   const failedBefore = place.failed ?? 0;

@@ -193,7 +193,7 @@ export async function listKeys(place: string, options: Options): Promise<void> {
     wanted -= page.keys.length + (page.prefixes?.length ?? 0);
     cursor = page.complete ? undefined : page.cursor;
   } while (cursor !== undefined && cursor !== "" && wanted > 0);
-  if (!isLimited && cursor) note("there are more keys; --limit NUMBER shows so many");
+  if (!isLimited && cursor) note("there are more keys; --limit NUMBER shows more");
 }
 
 /** An incomplete listing is still shown, but scripts must not mistake it for a complete one. */

@@ -40,9 +40,7 @@ async function giveBack(lease: Lease, address: string): Promise<void> {
   try {
     await lease.release();
   } catch (thrown) {
-    note(
-      `hutch: ${visible(address)} could not be given back and ends by itself: ${messageOf(thrown)}`,
-    );
+    note(`hutch: ${visible(address)} could not be released, and will expire: ${messageOf(thrown)}`);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The recommended node count: the query, the advice as text, and the actuator (`Hand`) that applies it. */
 import { messageOf } from "../../base/errors.ts";
+import { loadPercent, loadText } from "../../base/load-text.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Client } from "../../client/client.ts";
 import type { ScaleLimits, ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
@@ -38,21 +39,13 @@ export async function askAdvice(client: Client, question: ScaleQuestion): Promis
   return (await client.json(`/v1/cluster/scale?${query}`)) as ScaleSummary;
 }
 
-const REASONS = {
-  busy: "how busy the nodes are",
-  requests: "their requests",
-  memory: "the memory of the fullest",
-  disk: "the disk of the fullest",
-  limits: "the limits that were given",
-} as const satisfies Record<ScaleSummary["because"], string>;
-
-/** `4 nodes should be 6, by their requests: load 1.42, target 1`. */
+/** `scale from 4 to 6 nodes: the request rate is 142 % of its target`. */
 export function adviceText({ nodes, wanted, load, because, hold }: ScaleSummary): string {
-  const count = counted(nodes, "node");
-  const reason = `by ${REASONS[because]}: load ${load}, target 1`;
-  if (wanted !== nodes) return `${count} should be ${wanted}, ${reason}`;
-  if (hold === "") return `${count} are as many as there should be, ${reason}`;
-  return `${count} should be another number, ${reason}. It has to wait: ${hold}`;
+  const reason = loadText(load, because);
+  if (wanted !== nodes) return `scale from ${nodes} to ${counted(wanted, "node")}: ${reason}`;
+  const keep = `keep ${counted(nodes, "node")}`;
+  if (hold === "") return `${keep}: ${reason}`;
+  return `${keep} for now: ${reason}, but scaling is on hold: ${hold}`;
 }
 
 /** Whole minutes are close enough. */
@@ -64,7 +57,7 @@ function aboutTime(seconds: number): string {
 
 const COLUMNS: readonly Column<ScaleSummary["of"][number]>[] = [
   { title: "node", widthMin: 8, cell: ({ node }) => node },
-  { title: "load", align: "right", cell: ({ load }) => load.toFixed(2) },
+  { title: "load", align: "right", cell: ({ load }) => loadPercent(load) },
 ];
 
 export function adviceLines(advice: ScaleSummary, width: number): readonly string[] {

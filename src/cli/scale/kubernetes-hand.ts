@@ -59,7 +59,7 @@ export class KubernetesHand implements Hand {
   }
 
   async #shrink(last: string): Promise<void> {
-    note(`${last} hands over what it holds`);
+    note(`${last} hands over its data`);
     await this.#client.post(`/v1/cluster/nodes/${last}/leave`, { force: false });
     this.#leaving = last;
   }

@@ -35,7 +35,7 @@ function welcome(config: Config): void {
   const url = urlOf(config);
   print();
   print(`  dashboard  ${styled("cyan", `${url}/ui`)}`);
-  print(`  conflicts  ${styled("cyan", `${url}/ui#/conflicts`)}  (two carts that clash, to try)`);
+  print(`  conflicts  ${styled("cyan", `${url}/ui#/conflicts`)}  (try a write conflict)`);
   print(`  for .env   ${styled("cyan", `HUTCH_URL=${url}`)}  (${asCalled("hutch env")} >> .env)`);
   print(
     `  from Redis ${styled("cyan", `UPSTASH_REDIS_REST_URL=${url}/redis/app`)}  (its code runs as it is)`,

@@ -11,6 +11,7 @@
  * nothing, and load caused by a layout change does not count. All members count, up or not: a node that is down is no
  * reason to add one.
  */
+import { loadPercent } from "../../base/load-text.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { ScaleAdvice, ScaleLimits, ScaleSignal } from "../../quorum/scaling.ts";
 import { SHARE_MIN } from "../pacing/background-pace.ts";
@@ -205,7 +206,7 @@ interface Plan {
 function overloadHold({ nodes, spanMs }: ClusterLoad, { max }: ScaleLimits, load: number): string {
   if (load <= LOAD_HIGH) return "";
   if (nodes.length >= max) return `more nodes are needed, but the maximum is ${max}`;
-  return `the load has to stay above ${LOAD_HIGH} for ${formatDurationMs(SPANS_UP * spanMs)}`;
+  return `the load has to stay above ${loadPercent(LOAD_HIGH)} for ${formatDurationMs(SPANS_UP * spanMs)}`;
 }
 
 /** Why the cluster should not change to `target` nodes yet; "" if nothing has to wait. */
@@ -227,7 +228,7 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
     const [known, wanted] = [knownSpans, wantedSpans].map((count) =>
       formatDurationMs(count * spanMs),
     );
-    return `it is ${known} since the nodes were started or changed, and has to be ${wanted}`;
+    return `only ${known} of the required ${wanted} have passed since the nodes were started or changed`;
   }
   if (isMore && disk > LOAD_HIGH) return "";
   if (isMore && cluster.isMachineFull && limits.perNode === 0)

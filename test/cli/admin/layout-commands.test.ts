@@ -125,8 +125,10 @@ describe("changes of the ring from the shell", () => {
         admin.scale.summary = async () => ({ ...summary, of });
         return run("layout", "stage", "--weights", "auto", ...args);
       };
-      expect((await weigh({ n1: 3, n2: 3 })).stderr).toBe("all nodes weigh what they should\n");
-      expect((await weigh({ n1: 2 })).stderr).toContain("n2 does not say what it has");
+      expect((await weigh({ n1: 3, n2: 3 })).stderr).toBe(
+        "all nodes already have the recommended weights\n",
+      );
+      expect((await weigh({ n1: 2 })).stderr).toContain("n2 does not report its capacity");
       expect((await weigh({ n1: 1, n2: 2 }, "--node", "n1")).exitCode).toBe(64);
       expect((await run("layout", "stage", "--weight", "2")).stderr).toContain("pass --node");
       expect(admin.layout.asked).toEqual([]);

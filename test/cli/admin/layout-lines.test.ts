@@ -153,7 +153,7 @@ describe("hutch layout stage", () => {
 });
 
 test("hutch hints: a line per node that something is held for", () => {
-  expect(hintsLines({ targets: [] }, WIDE)).toEqual(["no node holds anything for another one"]);
+  expect(hintsLines({ targets: [] }, WIDE)).toEqual(["no hints are pending"]);
   const oldest = "2026-11-21T13:44:29.000Z";
   expect(hintsLines({ targets: [{ node: "n3", count: 1200, bytes: 2048, oldest }] }, WIDE)).toEqual(
     ["for node  hints     data  oldest", "n3        1,200  2.0 KiB  2026-11-21T13:44:29.000Z"],

@@ -29,7 +29,7 @@ test("hutch lease exits as its command did, also where the key cannot be given b
     expect(await lease(`echo "$HUTCH_FENCING_TOKEN"`)).toEqual({
       exitCode: 0,
       stdout: "7\n",
-      stderr: "hutch: locks/job could not be given back and ends by itself: nobody is there\n",
+      stderr: "hutch: locks/job could not be released, and will expire: nobody is there\n",
     });
     expect((await lease("exit 3")).exitCode).toBe(3);
   });

@@ -25,7 +25,7 @@ test("hutch list says that there are more keys, unless it was told how many to s
       const { stdout, stderr } = await hutch(["list", "demo", ...more], { directory, environment });
       return [stdout.split("\n").length - 1, stderr];
     };
-    expect(await list()).toEqual([1000, "there are more keys; --limit NUMBER shows so many\n"]);
+    expect(await list()).toEqual([1000, "there are more keys; --limit NUMBER shows more\n"]);
     expect(await list("--limit", "1000")).toEqual([1000, ""]);
     expect(await list("--limit", "9999")).toEqual([1001, ""]);
     expect(await list("--prefix", "k99")).toEqual([11, ""]);

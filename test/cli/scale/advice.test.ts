@@ -19,17 +19,20 @@ const ADVICE: ScaleSummary = {
 
 test("adviceText() says what should be, and what waits", () => {
   expect(adviceText(ADVICE)).toBe(
-    "5 nodes should be 6, by how busy the nodes are: load 1.24, target 1",
+    "scale from 5 to 6 nodes: the utilisation of the request threads is 124 % of its target",
   );
   const held = { ...ADVICE, wanted: 5, hold: "n2 is not up and ready" };
-  expect(adviceText(held)).toEndWith("target 1. It has to wait: n2 is not up and ready");
+  expect(adviceText(held)).toMatch(/^keep 5 nodes for now: .* on hold: n2 is not up and ready$/);
+  expect(adviceText({ ...ADVICE, wanted: 5, load: 0.9, because: "disk" })).toBe(
+    "keep 5 nodes: the disk use of the fullest node is 90 % of its target",
+  );
 });
 
 test("adviceLines() shows what the change costs, and the load of each node", () => {
   const lines = adviceLines(ADVICE, 80).join("\n");
   expect(lines).toContain("moves about 9.0 GiB, which takes about 77m");
-  expect(lines).toMatch(/n1 +1\.30/);
-  expect(lines).toMatch(/n2 +0\.50/);
+  expect(lines).toMatch(/n1 +130 %/);
+  expect(lines).toMatch(/n2 +50 %/);
 });
 
 test("--autoscale takes a range, with what a node should have", () => {
@@ -68,7 +71,7 @@ test("followAdvice() passes --max-change-time on, and prints each reason to wait
   } finally {
     spy.mockRestore();
   }
-  expect(printed.match(/(?<=wait: ).*/g)).toEqual([
+  expect(printed.match(/(?<=hold: ).*/g)).toEqual([
     "it is 59s since",
     "n2 is not up",
     "n3 is not up",

@@ -142,7 +142,7 @@ test.each([
         n3: replyOf(busyWith(0.9, { settledSeconds: 5 })),
       },
     },
-    /^it is 1m since/,
+    /^only 1m of/,
   ],
 ] as [string, World, RegExp][])("ScaleReport.summary() waits for %s", async (_, world, hold) => {
   const advice = await reportOn(world).summary();

@@ -93,12 +93,20 @@ describe("advise() holds back", () => {
       clusterOf(high, { obstacle: "n2 is not up" }),
       /^n2 is not up$/,
     ],
-    ["growth soon after a change", clusterOf(high, { settledSpans: 6 }), /^it is 6m since .* 7m$/],
-    ["shrinking after a change", clusterOf(calm, { settledSpans: 29 }), /^it is 29m since .* 30m$/],
+    [
+      "growth soon after a change",
+      clusterOf(high, { settledSpans: 6 }),
+      /^only 6m of the required 7m /,
+    ],
+    [
+      "shrinking after a change",
+      clusterOf(calm, { settledSpans: 29 }),
+      /^only 29m of the required 30m /,
+    ],
     [
       "shrinking where a node is not measured for so long",
       clusterOf([...calm, nodeWith({}, { spans: [CALM] })]),
-      /^it is 1m since/,
+      /^only 1m of/,
     ],
     ["growth on a full machine", clusterOf(high, { isMachineFull: true }), /no idle core/],
     [
@@ -115,7 +123,7 @@ describe("advise() holds back", () => {
     [
       "growth for a load that has just begun",
       clusterOf(many(4, {}, { spans: [{ ...CALM, busy: 1 }] })),
-      /above 1.1 for 7m$/,
+      /above 110 % for 7m$/,
     ],
     [
       "fewer nodes than copies",
