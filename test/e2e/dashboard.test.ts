@@ -608,6 +608,43 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     expect(await page.evaluate<unknown>("window.isSamePage")).toBe(true);
   });
 
+  test("a page that is opened after the incident shows it, and no partition as verified", async () => {
+    await until("the outage is recorded", async () =>
+      (await (await fetch(`${cluster.url(1)}/v1/admin/history?node=n1`)).text()).includes(
+        '"nodesDown":1',
+      ),
+    );
+    const late = await watchedPage(browser, [cluster.url(0)]);
+    await late.page.goto(`${cluster.url(0)}/ui`);
+    // No key is read or written any more, so only the history can fill the chart.
+    await late.page
+      .locator("figure", { hasText: "Latency on n1" })
+      .getByText("a node was down")
+      .waitFor();
+    await late.page.locator(".fact", { hasText: "Repair" }).getByText("incomplete").waitFor();
+    expect(await late.page.locator("tr", { hasText: "n3" }).getByText("–").count()).toBe(3);
+    const { stdout } = await hutch(["repair", "--show", "--url", cluster.url(0)]);
+    expect(stdout).toContain("incomplete  the replicas on 1 down node");
+    await late.page.goto(`${cluster.url(0)}/ui#/repair`);
+    await late.page.getByText("n3 is down. The replicas there").waitFor();
+    await late.page
+      .getByTitle("a replica is down")
+      .nth(Number(PARTITIONS) - 1)
+      .waitFor();
+    await late.close();
+    expect(late.troubles).toEqual([]);
+  });
+
+  test("without the history, as from a released node, the charts begin with the page", async () => {
+    const { page: old, close } = await watchedPage(browser, [cluster.url(0)]);
+    await old.route("**/v1/admin/history*", (route) => route.fulfill({ status: 404 }));
+    await old.goto(`${cluster.url(0)}/ui`);
+    await old.getByText("The charts begin when this page was opened").waitFor();
+    await put(cluster.key(0, "demo", "held"), "again");
+    await old.locator("figure canvas").first().waitFor();
+    await close();
+  });
+
   test("the hints for a node that is down fit 390 pixels", async () => {
     await put(cluster.key(0, "demo", "hinted"), "later");
     await page.setViewportSize({ width: 390, height: 800 });

@@ -1,10 +1,17 @@
 /** Parts of the dashboard that need no browser: words, numbers, events, history, places. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { LiveSample } from "../../src/http/api/live-api.ts";
+import type { LiveSample, PastSample } from "../../src/http/api/live-api.ts";
 import { EventParser } from "../../src/client/event-parser.ts";
 import type { LinkSummary } from "../../src/quorum/administration.ts";
-import { type Past, SAMPLES_MAX, latencyIn, remembered } from "../../src/ui/live/live.ts";
+import {
+  SAMPLES_MAX,
+  latencyIn,
+  pointsOf,
+  remembered,
+  withRecorded,
+} from "../../src/ui/live/history.ts";
+import { bucketToBrowse } from "../../src/ui/buckets/bucket-facts.ts";
 import { healthOf } from "../../src/ui/overview/health.ts";
 import { byNumber, coloursOf } from "../../src/ui/parts/colours.ts";
 import {
@@ -18,7 +25,7 @@ import {
   listed,
 } from "../../src/ui/parts/format.ts";
 import { SEGMENTS_MAX } from "../../src/ui/ring/arcs.ts";
-import { cellsOf, colourOfAge } from "../../src/ui/repair/verified.ts";
+import { cellsOf, colourOfAge, hasReplicaDown } from "../../src/ui/repair/verified.ts";
 
 import { wordsOfAdvice } from "../../src/ui/layout/advice.ts";
 
@@ -59,10 +66,10 @@ test("how many nodes there should be is one sentence", () => {
   const moves = { bytes: 0, seconds: 0 };
   const of = (more: object) => wordsOfAdvice({ ...advice, moves, ...more });
   expect(of({})).toBe(
-    "The cluster has the recommended number of nodes: the load is 0.7, and the target is 1.",
+    "The cluster has the recommended number of nodes: the utilisation of the request threads is 70 % of its target.",
   );
-  expect(of({ wanted: 5, load: 1.6 })).toStartWith(
-    "The recommended size is 5 nodes: the load is 1.6",
+  expect(of({ wanted: 5, load: 1.6, because: "requests" })).toStartWith(
+    "The recommended size is 5 nodes: the request rate is 160 %",
   );
   expect(of({ hold: "n2 is not up and ready" })).toContain("on hold because n2 is not up");
 });
@@ -194,11 +201,11 @@ describe("EventParser", () => {
 });
 
 test("the history keeps five minutes, and no latency where nothing was asked", () => {
-  let history: readonly Past[] = [];
+  let history: readonly PastSample[] = [];
   for (let i = 0; i < SAMPLES_MAX + 10; i++)
     history = remembered(history, sampleOf(["up"], { atMs: i * 1000 }));
   expect(history).toHaveLength(SAMPLES_MAX);
-  expect([history[0]!.atMs, history.at(-1)!.atMs]).toEqual([10_000, 309_000]);
+  expect([history[0]!.atMs, history.at(-1)!.atMs]).toEqual([10_000, 909_000]);
   expect(latencyIn(history[0]!, "read", "p99")).toBe(null);
   const asked = { count: 1, p50: 2, p95: 3, p99: 4 };
   const latency = { read: asked, write: asked };
@@ -224,4 +231,30 @@ describe("cells of the repair strip", () => {
     expect(cells[0]).toMatchObject({ from: 0, to: 63, ageMs: 90, lastPeer: "p1" });
     expect(cells[1]).toMatchObject({ from: 64, to: 127, ageMs: 5 });
   });
+});
+
+test("only the partitions of a node that is down lack a replica", () => {
+  const ring = ["n2", "n3"].map((id, partition) => ({ partition, owners: ["n1", id], state: "" }));
+  const lacking = cellsOf(2, [], 0).map((cell) => hasReplicaDown(cell, ring, new Set(["n3"])));
+  expect(lacking).toEqual([false, true]);
+});
+
+test.each([
+  ["the page was just opened", [3, 4], [1, 2, 3], "1 2 3 4"],
+  ["the node has restarted", [1, 2], [20, 21], "1 2 gap 20 21"],
+  ["the node has no samples", [1, 2], [], "1 2"],
+  ["the clock was set back", [], [1, 2, 3, 4, 2, 3], "1 2 3"],
+  ["the machine has slept", [], [1, 2, 5000], "5000"],
+])("the charts join the page's samples and the node's: %s", (_, own, recorded, expected) => {
+  const at = (seconds: readonly number[]) =>
+    seconds.flatMap((second) => remembered([], sampleOf(["up"], { atMs: second * 1000 })));
+  const points = pointsOf(withRecorded(at(own), at(recorded)));
+  expect(points.map(({ past }) => (past ? past.atMs / 1000 : "gap")).join(" ")).toBe(expected);
+});
+
+test("the key browser opens on a bucket that has keys to list", () => {
+  const of = (name: string, keys: number) => ({ name, size: { keys, bytes: keys } });
+  const cache = { ...of("b", 9), cache: { bytesMax: 1, policy: "lru" } };
+  expect(bucketToBrowse([of("a", 0), cache, of("c", 1)])).toBe("c");
+  expect([[cache], [{ name: "old" }], []].map(bucketToBrowse)).toEqual(["b", "old", undefined]);
 });

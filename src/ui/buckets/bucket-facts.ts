@@ -77,3 +77,10 @@ export function selectBuckets(
     .filter((bucket) => bucket.name.includes(wanted) || kindOf(bucket).includes(wanted))
     .toSorted((a, b) => sizeOf(b) - sizeOf(a) || (a.name < b.name ? -1 : 1));
 }
+
+/** The bucket with the most keys to list. A cache cannot be listed, so it comes last. */
+export function bucketToBrowse(buckets: readonly BucketFacts[]): string | undefined {
+  const ordered = selectBuckets(buckets, "", "keys");
+  return (ordered.find(({ cache, problem }) => !cache && problem === undefined) ?? ordered[0])
+    ?.name;
+}

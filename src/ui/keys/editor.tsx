@@ -44,7 +44,7 @@ export function Editor({ initial, onSave, ...editing }: EditorProps): preact.JSX
           TTL
           <input
             value={draft.ttl}
-            placeholder="as the bucket says; 60s, 5m, 7d, keep"
+            placeholder="bucket default; 60s, 5m, 7d, keep"
             onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
           />
         </label>

@@ -17,7 +17,7 @@ import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import type { StoredKey } from "./stored-key.ts";
 
 /** The empty level is not sent, so the bucket's own level applies. */
-export const LEVELS = [["", "as the bucket says"], "ONE", "QUORUM", "ALL", "STRONG"] as const;
+export const LEVELS = [["", "bucket default"], "ONE", "QUORUM", "ALL", "STRONG"] as const;
 export type Level = "" | Extract<(typeof LEVELS)[number], string>;
 
 const consistencyOf = (level: Level): { consistency?: string } =>

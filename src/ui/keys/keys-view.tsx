@@ -8,7 +8,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import type { ListAnswer } from "../../client/client.ts";
 import { client } from "../api.ts";
-import type { BucketFacts } from "../buckets/bucket-facts.ts";
+import { type BucketFacts, bucketToBrowse } from "../buckets/bucket-facts.ts";
 import type { Place } from "../shell/place.ts";
 import { useChanges } from "./changes.ts";
 import { filledPage, isEmptyPage } from "./filled-page.ts";
@@ -73,11 +73,11 @@ export function KeysView({ place }: { readonly place: Place }): preact.JSX.Eleme
 }
 
 /**
- * Selects the first bucket if the URL names none. It adds no history entry, so the back button does
+ * Selects a bucket with keys if the URL names none. It adds no history entry, so the back button does
  * not stop here.
  */
 function useFirstBucket(at: KeysPlace, buckets: readonly BucketFacts[] | undefined): void {
-  const first = buckets?.[0]?.name;
+  const first = bucketToBrowse(buckets ?? []);
   useEffect(() => {
     if (keysPlaceHere().bucket === "" && first !== undefined)
       move({ bucket: first }, "no step back");

@@ -4,22 +4,15 @@
  * stays on the screen, marked as stale. One `Live` for the page; it stops while the page is hidden.
  */
 import { useEffect, useState } from "preact/hooks";
-import { EventParser, type LiveEvent } from "../../client/event-parser.ts";
+import { EventParser } from "../../client/event-parser.ts";
 import { sleep } from "../../client/platform.ts";
 import { webPlatform } from "../../client/web-platform.ts";
-import type { LiveSample } from "../../http/api/live-api.ts";
-import { NO_ANSWER, client, mayAskAgain, wordsOf } from "../api.ts";
+import type { LiveSample, PastSample } from "../../http/api/live-api.ts";
+import { NO_ANSWER, client, getJson, mayAskAgain, wordsOf } from "../api.ts";
 import { whileSeen } from "../parts/seen.ts";
+import { remembered, withRecorded } from "./history.ts";
 
 export type LiveStatus = "connecting" | "live" | "gone";
-
-/** The parts of a past sample that charts show. */
-export type Past = Pick<LiveSample, "atMs" | "rates" | "latency">;
-
-/** `null` if there were no requests. */
-export function latencyIn(past: Past, kind: "read" | "write", part: "p50" | "p99"): number | null {
-  return past.latency[kind].count === 0 ? null : past.latency[kind][part];
-}
 
 export interface LiveState {
   readonly status: LiveStatus;
@@ -27,7 +20,9 @@ export interface LiveState {
   readonly reason: string;
   readonly sample: LiveSample | undefined;
   /** The last minutes, oldest first. */
-  readonly history: readonly Past[];
+  readonly history: readonly PastSample[];
+  /** Whether the node did not send its history, so that the page has only its own samples. */
+  readonly lacksPast: boolean;
 }
 
 /**
@@ -36,14 +31,6 @@ export interface LiveState {
  */
 export function atShownNode(path: string, { sample }: LiveState): string {
   return sample === undefined ? "" : `${path}?node=${encodeURIComponent(sample.node)}`;
-}
-
-/** Five minutes. */
-export const SAMPLES_MAX = 300;
-
-export function remembered(history: readonly Past[], sample: LiveSample): readonly Past[] {
-  const { atMs, rates, latency } = sample;
-  return [...history.slice(1 - SAMPLES_MAX), { atMs, rates, latency }];
 }
 
 const WAIT_MIN_MS = 500;
@@ -58,6 +45,7 @@ class Live {
     reason: "",
     sample: undefined,
     history: [],
+    lacksPast: false,
   };
   readonly #listeners = new Set<() => void>();
   #stop = (): void => undefined;
@@ -110,25 +98,39 @@ class Live {
       const bytes = stream as ReadableStream<Uint8Array<ArrayBuffer>>; // never a SharedArrayBuffer
       const reader = bytes.pipeThrough(new TextDecoderStream(), { signal: either }).getReader();
       const parser = new EventParser();
+      let count = 0;
       for (;;) {
         heard();
         const { done, value } = await reader.read();
         if (done) return;
-        for (const event of parser.push(value)) this.#take(event);
+        for (const { event, data } of parser.push(value)) {
+          if (event !== "sample") continue;
+          // The node that serves the page made it, to this type.
+          const sample = JSON.parse(data) as LiveSample;
+          if (count++ === 0) void this.#begin(sample, either);
+          else
+            this.#set({ ...this.state, sample, history: remembered(this.state.history, sample) });
+        }
       }
     } finally {
       window.clearTimeout(timer);
     }
   }
 
-  #take({ event, data }: LiveEvent): void {
-    if (event !== "sample") return;
-    // The node that serves the page made it, to this type.
-    const sample = JSON.parse(data) as LiveSample;
-    // After a gap, or from one node to another, a line across it would be made up.
-    const isNext = this.state.status !== "gone" && this.state.sample?.node === sample.node;
-    const before = isNext ? this.state.history : [];
-    this.#set({ status: "live", reason: "", sample, history: remembered(before, sample) });
+  /** The first sample of a stream may cover no time, so the charts take the node's history instead. */
+  async #begin(sample: LiveSample, signal: AbortSignal): Promise<void> {
+    const isShown = (): boolean => this.state.sample?.node === sample.node;
+    const history = isShown() ? this.state.history : [];
+    this.#set({ status: "live", reason: "", sample, history, lacksPast: false });
+    try {
+      const path = atShownNode("/v1/admin/history", this.state);
+      const { samples } = await getJson<{ samples: readonly PastSample[] }>(path, signal);
+      if (isShown())
+        this.#set({ ...this.state, history: withRecorded(this.state.history, samples) });
+    } catch {
+      // Behind a load balancer, the request may reach a node of a release without this route.
+      if (isShown() && !signal.aborted) this.#set({ ...this.state, lacksPast: true });
+    }
   }
 
   #set(state: LiveState): void {

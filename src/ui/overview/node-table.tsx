@@ -12,6 +12,9 @@ import { Uncounted } from "../parts/uncounted.tsx";
 const PHI_HINT =
   "How long the node has been silent, relative to its usual interval; a higher value means it is more likely down";
 
+/** The last figures of a silent node may be of any age, and would look like lost data. */
+const UNKNOWN = "–";
+
 const REFUSED: Column<NodeSummary> = numbers(
   "Refused",
   ({ refusedLastMinute = 0 }) => formatCount(refusedLastMinute),
@@ -23,20 +26,24 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const [rows, pages] = usePages(nodes, troubleOf);
   const colourOf = coloursOf(nodes.map(({ id }) => id));
   const copies = nodes.reduce((sum, { partitions }) => sum + partitions, 0);
-  const bytesTotal = nodes.reduce((sum, { bytes }) => sum + bytes, 0);
+  const bytesTotal = nodes.reduce((sum, { bytes, uncounted }) => sum + (uncounted ? 0 : bytes), 0);
   const columns: readonly Column<NodeSummary>[] = [
     column("Node", (node) => <Name node={node} isSelf={node.id === self} />),
     column("State", ({ state, slow }) => <NodeState state={state} slow={slow} />),
-    numbers("Phi", ({ id, phi }) => (id === self ? "" : phi.toFixed(1)), PHI_HINT),
+    numbers("Suspicion (phi)", ({ id, phi }) => (id === self ? "" : phi.toFixed(1)), PHI_HINT),
     column("Zone", ({ zone }) => zoneText(zone)),
     column("Share of replicas", ({ partitions }) => (
       <Meter part={copies === 0 ? 0 : partitions / copies} />
     )),
-    column("Share of data", ({ bytes }) => (
-      <Meter part={bytesTotal === 0 ? 0 : bytes / bytesTotal} />
-    )),
-    numbers("Data on disk", ({ bytes }) => formatBytes(bytes)),
-    numbers("Keys", ({ keys }) => formatCount(keys), "Keys of which this node is a replica"),
+    column("Share of data", ({ bytes, uncounted }) =>
+      uncounted ? UNKNOWN : <Meter part={bytesTotal === 0 ? 0 : bytes / bytesTotal} />,
+    ),
+    numbers("Data on disk", ({ bytes, uncounted }) => (uncounted ? UNKNOWN : formatBytes(bytes))),
+    numbers(
+      "Keys",
+      ({ keys, uncounted }) => (uncounted ? UNKNOWN : formatCount(keys)),
+      "Keys of which this node is a replica",
+    ),
     numbers("Pending hints", ({ hintsFor }) => formatCount(hintsFor)),
     ...(nodes.some(({ refusedLastMinute }) => refusedLastMinute) ? [REFUSED] : []),
   ];

@@ -4,13 +4,15 @@
  */
 import { uncountedIn } from "../../base/uncounted.ts";
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
-import { type LiveState, latencyIn, useLive } from "../live/live.ts";
+import { latencyIn, pointsOf } from "../live/history.ts";
+import { type LiveState, useLive } from "../live/live.ts";
 import { type Looked, look } from "../conflicts/look.ts";
 import { Card } from "../parts/card.tsx";
 import { Chart, type Line } from "../parts/chart.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatBytes, formatCount, formatMs, formatPercent, formatRate } from "../parts/format.ts";
+import { formatBytes, formatCount, formatMs, formatRate } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
+import { roundOf } from "../repair/verified.ts";
 import { Caches, Links, useLinks } from "./buckets.tsx";
 import { Findings, useFindings } from "./findings.tsx";
 import { healthOf } from "./health.ts";
@@ -60,9 +62,11 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
   const { cluster, nodes, disk, hints, repair } = sample;
   const present = nodes.filter(({ state }) => state !== "left");
   const copies = Math.min(cluster.n, present.length);
-  // A node that did not respond reports no keys, so the others stand in for it.
+  // A node that did not respond has no current count, so the others stand in for it.
   const countedShare = 1 - uncountedIn(present).length / Math.max(1, present.length);
-  const keys = present.reduce((sum, node) => sum + node.keys, 0) / (copies * countedShare || 1);
+  const keys =
+    present.reduce((sum, node) => sum + (node.uncounted ? 0 : node.keys), 0) /
+    (copies * countedShare || 1);
   const bytes = present.reduce((sum, node) => sum + node.bytes, 0);
   const held = hints.reduce((sum, { count }) => sum + count, 0);
   return (
@@ -72,12 +76,7 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
       <Fact name="Data on disk" value={formatBytes(bytes)} unit="in total" />
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
       <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
-      <Fact
-        name="Repair"
-        href="#/repair"
-        value={repair.progress === null ? "idle" : formatPercent(repair.progress)}
-        unit={repair.progress === null ? "" : "of this round"}
-      />
+      <Fact name="Repair" href="#/repair" {...roundOf(repair.progress, cluster.nodes.down)} />
     </dl>
   );
 }
@@ -125,49 +124,62 @@ function KeyFacts({ estimate }: { readonly estimate: number }) {
 const about = (count: number): string => `≈ ${formatCount(count)}`;
 
 function Charts({ state }: { readonly state: LiveState }) {
-  const { history, sample } = state;
-  const seconds = history.map(({ atMs }) => atMs / 1000);
+  const { history, sample, lacksPast } = state;
+  const node = sample?.node ?? "";
+  const points = pointsOf(history);
+  const seconds = points.map(({ atMs }) => atMs / 1000);
+  const shaded = points.map(({ past }) => (past?.nodesDown ? 1 : null));
   const rates = (name: keyof LiveRates, colour: string): Line => ({
     name,
     colour,
-    values: history.map((past) => past.rates[name]),
+    values: points.map(({ past }) => past?.rates[name] ?? null),
   });
   const latencies = (kind: "read" | "write", part: "p50" | "p99", colour: string): Line => ({
     name: `${kind} ${part}`,
     colour,
-    values: history.map((past) => latencyIn(past, kind, part)),
+    values: points.map(({ past }) => (past ? latencyIn(past, kind, part) : null)),
   });
   const hasFailed = history.some((past) => past.rates.failed > 0);
   return (
-    <div class="columns">
-      <Chart
-        key={hasFailed ? "with failures" : "all well"}
-        title={`Operations per second on ${sample?.node ?? ""}`}
-        seconds={seconds}
-        format={formatRate}
-        topMin={5}
-        quiet={<SendOne />}
-        lines={[
-          rates("reads", "var(--accent)"),
-          rates("writes", "#0ea5a0"),
-          rates("deletes", "#8e6a5b"),
-          ...(hasFailed ? [rates("failed", "var(--bad-mark)")] : []),
-        ]}
-      />
-      <Chart
-        title="Latency, this second"
-        seconds={seconds}
-        format={formatMs}
-        topMin={1}
-        quiet={<p>No requests to measure.</p>}
-        lines={[
-          latencies("read", "p50", "var(--accent)"),
-          latencies("read", "p99", "#c084fc"),
-          latencies("write", "p50", "#0ea5a0"),
-          latencies("write", "p99", "#e08c00"),
-        ]}
-      />
-    </div>
+    <>
+      <div class="columns">
+        <Chart
+          key={hasFailed ? "with failures" : "all well"}
+          title={`Operations per second on ${node}`}
+          shaded={shaded}
+          seconds={seconds}
+          format={formatRate}
+          topMin={5}
+          quiet={<SendOne />}
+          lines={[
+            rates("reads", "var(--accent)"),
+            rates("writes", "#0ea5a0"),
+            rates("deletes", "#8e6a5b"),
+            ...(hasFailed ? [rates("failed", "var(--bad-mark)")] : []),
+          ]}
+        />
+        <Chart
+          title={`Latency on ${node}`}
+          shaded={shaded}
+          seconds={seconds}
+          format={formatMs}
+          topMin={1}
+          quiet={<p>No requests to measure.</p>}
+          lines={[
+            latencies("read", "p50", "var(--accent)"),
+            latencies("read", "p99", "#c084fc"),
+            latencies("write", "p50", "#0ea5a0"),
+            latencies("write", "p99", "#e08c00"),
+          ]}
+        />
+      </div>
+      {lacksPast && (
+        <p class="soft">
+          The charts begin when this page was opened, because the history of {node} is not
+          available.
+        </p>
+      )}
+    </>
   );
 }
 

@@ -15,6 +15,8 @@ export interface ChartProps {
   readonly title: string;
   readonly seconds: Line["values"];
   readonly lines: readonly Line[];
+  /** 1 at the times when a node was down. */
+  readonly shaded: Line["values"];
   readonly format: (value: number) => string;
   /** The minimum upper bound of the axis. */
   readonly topMin: number;
@@ -23,6 +25,8 @@ export interface ChartProps {
 }
 
 const HEIGHT = 170;
+/** Translucent, so that the grid stays visible. */
+const SHADE = "#e5484d22";
 
 export function Chart({ title, quiet, ...plot }: ChartProps) {
   const { lines, format } = plot;
@@ -34,14 +38,26 @@ export function Chart({ title, quiet, ...plot }: ChartProps) {
         {!isQuiet && <Legend lines={lines} format={format} />}
       </div>
       {isQuiet ? <div class="chart chart-quiet">{quiet}</div> : <Plot {...plot} />}
+      {!isQuiet && plot.shaded.includes(1) && (
+        <p class="legend">
+          <span>
+            <i class="swatch is-area" style={{ background: SHADE }} aria-hidden="true" />a node was
+            down
+          </span>
+        </p>
+      )}
     </figure>
   );
 }
 
-function Plot({ seconds, lines, format, topMin }: Omit<ChartProps, "title" | "quiet">) {
+function Plot({ seconds, shaded, lines, format, topMin }: Omit<ChartProps, "title" | "quiet">) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | undefined>(undefined);
-  const data = [seconds, ...lines.map(({ values }) => values)] as unknown as UPlot.AlignedData;
+  const data = [
+    seconds,
+    shaded,
+    ...lines.map(({ values }) => values),
+  ] as unknown as UPlot.AlignedData;
   useEffect(() => {
     const element = place.current!;
     const made = new UPlot(optionsOf(lines, format, topMin, element.clientWidth), data, element);
@@ -106,6 +122,7 @@ function optionsOf(
     cursor: { show: false },
     scales: {
       x: { range: (_, from, to) => [Math.min(from, to - WINDOW_SECONDS), to] },
+      shade: { range: [0, 1] },
       y: { range: (_, __, top) => [0, Math.max(topMin, (top ?? 0) * 1.15)] },
     },
     axes: [
@@ -116,17 +133,30 @@ function optionsOf(
         space: 70,
         values: "{HH}:{mm}:{ss}",
       },
-      { ...axis, size: 62, space: 36, values: (_, ticks) => ticks.map((tick) => format(tick)) },
+      {
+        ...axis,
+        scale: "y",
+        size: 62,
+        space: 36,
+        values: (_, ticks) => ticks.map((tick) => format(tick)),
+      },
     ],
     series: [
       {},
+      { scale: "shade", fill: () => colourOf(SHADE), width: 0, points: { show: false } },
       ...lines.map(({ colour }) => ({
         stroke: () => colourOf(colour),
-        width: 1.75,
-        points: { show: false },
+        width: 1.5,
+        points: { show: false, size: 4, filter: isolatedPoints },
       })),
     ],
   };
+}
+
+/** A value without a neighbour is part of no line, so it is drawn as a dot. */
+function isolatedPoints({ data }: UPlot, series: number): number[] {
+  const has = (index: number): boolean => typeof data[series]![index] === "number";
+  return [...data[0].keys()].filter((index) => has(index) && !has(index - 1) && !has(index + 1));
 }
 
 /** A canvas resolves neither custom properties nor `light-dark()`, so an element resolves them. */

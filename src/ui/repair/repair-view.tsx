@@ -1,5 +1,6 @@
 /** The anti-entropy of this node, and when each partition was last found or made consistent. */
-import type { Job, RepairSummary } from "../../quorum/administration.ts";
+import { fewNames } from "../../base/uncounted.ts";
+import type { Job, RepairSummary, RingSummary } from "../../quorum/administration.ts";
 import { client } from "../api.ts";
 import { atShownNode, useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
@@ -8,7 +9,15 @@ import { Fact } from "../parts/fact.tsx";
 import { formatBytes, formatCount, formatPercent, sinceText } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";
 import { Failure, useWork } from "../parts/work.tsx";
-import { AGES, type Cell, cellsOf, colourOfAge } from "./verified.ts";
+import {
+  AGES,
+  type Cell,
+  REPLICA_DOWN,
+  cellsOf,
+  colourOfAge,
+  hasReplicaDown,
+  roundOf,
+} from "./verified.ts";
 import { Button } from "../parts/button.tsx";
 
 const PATH = "/v1/admin/repair";
@@ -19,6 +28,10 @@ export function RepairView() {
   const path = atShownNode(PATH, shown);
   const { value, error, again } = useAnswer<RepairSummary>(path, { everyMs: RELOAD_MS });
   const { sample } = shown;
+  const down = new Set(sample?.nodes.filter(({ state }) => state === "down").map(({ id }) => id));
+  const ring = useAnswer<RingSummary>(down.size === 0 ? "" : "/v1/cluster/ring", {
+    version: sample?.cluster.layoutVersion,
+  });
   if (sample === undefined || (value === undefined && error === "")) return <Waiting />;
   if (value === undefined)
     return (
@@ -31,6 +44,9 @@ export function RepairView() {
     );
   const { partitions = [], totals, running, jobs } = value;
   const cells = cellsOf(sample.cluster.q, partitions, sample.atMs);
+  const partial = new Set(
+    cells.filter((cell) => hasReplicaDown(cell, ring.value?.partitions ?? [], down)),
+  );
   return (
     <>
       <div class="page-head">
@@ -40,15 +56,17 @@ export function RepairView() {
           of the other replicas (anti-entropy). Keys that differ are repaired in both directions.
         </p>
       </div>
-      <Failure words={error} />
+      <Failure words={error || ring.error} />
+      {down.size > 0 && (
+        <p class="notice is-warn">
+          {fewNames([...down])} {down.size === 1 ? "is" : "are"} down. The replicas there are
+          neither compared nor repaired, and may lack writes.
+        </p>
+      )}
       <dl class="facts">
         <Fact
           name="This round"
-          value={
-            running === undefined
-              ? "idle"
-              : formatPercent(running.done / Math.max(1, running.total))
-          }
+          {...roundOf(running ? running.done / Math.max(1, running.total) : null, down.size)}
         />
         <Fact name="Rounds completed" value={formatCount(totals?.rounds ?? 0)} />
         <Fact name="Trees found equal" value={formatCount(totals?.treesEqual ?? 0)} />
@@ -65,11 +83,11 @@ export function RepairView() {
         title="Last verified, by partition"
         beside={<CompareButton path={path} jobs={jobs} onStarted={again} />}
       >
-        <Strip cells={cells} />
+        <Strip cells={cells} partial={partial} />
         <div class="legend">
-          {AGES.map(({ name, colour }) => (
+          {[...AGES, REPLICA_DOWN].map(({ name, colour }) => (
             <span key={name}>
-              <i class="swatch" style={{ background: colour }} />
+              <i class="swatch is-area" style={{ background: colour }} />
               {name}
             </span>
           ))}
@@ -79,8 +97,14 @@ export function RepairView() {
   );
 }
 
-function Strip({ cells }: { readonly cells: readonly Cell[] }) {
-  const never = cells.filter(({ ageMs }) => ageMs < 0).length;
+interface StripProps {
+  readonly cells: readonly Cell[];
+  /** The cells with a replica that is down. */
+  readonly partial: ReadonlySet<Cell>;
+}
+
+function Strip({ cells, partial }: StripProps) {
+  const never = cells.filter((cell) => cell.ageMs < 0 || partial.has(cell)).length;
   const oldest = Math.max(-1, ...cells.map(({ ageMs }) => ageMs));
   const words =
     `${cells.length - never} of ${cells.length} ` +
@@ -91,8 +115,8 @@ function Strip({ cells }: { readonly cells: readonly Cell[] }) {
         <i
           key={cell.from}
           class={cell.differed ? "differed" : ""}
-          style={{ background: colourOfAge(cell.ageMs) }}
-          title={titleOf(cell)}
+          style={{ background: partial.has(cell) ? REPLICA_DOWN.colour : colourOfAge(cell.ageMs) }}
+          title={titleOf(cell) + (partial.has(cell) ? `; ${REPLICA_DOWN.name}` : "")}
         />
       ))}
     </div>
