@@ -8,14 +8,16 @@
  * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step for which the
  * disk has no room is made smaller (`fit-compaction.ts`), and a disk without room for the smallest is waited out.
  */
-import { CorruptionError, messageOf } from "../../base/errors.ts";
+import { CorruptionError, messageOf, attempt } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
+import { DiskError } from "../../ports/disk.ts";
 import type { Admission } from "../admission.ts";
 import { isPassing } from "../failure.ts";
 import type { CompactJob } from "../jobs.ts";
 import { sumsOf } from "../levels/level-sums.ts";
 import type { Levels } from "../levels/levels.ts";
 import { blobValueBytesAt, type StoreOptions } from "../options.ts";
+import { snapshotNames } from "../snapshot-files.ts";
 import { largestCompactionBytes, type SpaceGuard } from "../space-guard.ts";
 import type { Quarantine } from "../quarantine.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
@@ -106,6 +108,14 @@ export class Compactor {
     }
   }
 
+  /** A snapshot keeps the inputs of every step, so smaller steps would only use up the reserve. */
+  fitted(step: Compaction): Compaction {
+    const { manifest, ports } = this.tables;
+    const smaller = fitCompaction(manifest.state.levels, step, this.space.freeBytes);
+    if (smaller === step) return step;
+    return attempt(DiskError, () => snapshotNames(ports.disk))?.length === 0 ? smaller : step;
+  }
+
   async drained(): Promise<void> {
     while (this.running !== undefined) await this.running;
   }
@@ -158,7 +168,7 @@ export class Compactor {
 
   private async compact(step: Compaction | undefined): Promise<boolean> {
     if (step === undefined) return false;
-    const compaction = fitCompaction(this.tables.manifest.state.levels, step, this.space.freeBytes);
+    const compaction = this.fitted(step);
     if (compaction.isMove === true) await this.install(compaction, compaction.inputs);
     else {
       this.isMerging = true;

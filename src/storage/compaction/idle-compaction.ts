@@ -14,7 +14,6 @@ import { levelBytes } from "../levels/levels.ts";
 import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
 import type { Compactor, IdlePick } from "./compactor.ts";
-import { fitCompaction } from "./fit-compaction.ts";
 import { isWorthFlushing, pickDeletions, pickReclaiming, pickTidying } from "./pick-idle.ts";
 import type { SpaceGuard } from "../space-guard.ts";
 
@@ -84,7 +83,7 @@ export class IdleCompaction {
 
   private readonly pick: IdlePick = (levels, options) => {
     const step = this.space.state === "ok" ? undefined : pickDeletions(levels, options);
-    const fitted = step && fitCompaction(levels, step, this.space.freeBytes);
+    const fitted = step && this.compactor.fitted(step);
     const isUrgent = fitted !== undefined && this.isUrgent(levelBytes(fitted.inputs));
     return isUrgent ? step : pickReclaiming(levels, options);
   };

@@ -118,6 +118,17 @@ test.each(["by itself", "on request"])(
   },
 );
 
+test("compactions do not use up the reserve while a snapshot keeps their inputs", async () => {
+  const scene = await Scene.filled({ diskReserveBytes: 100_000, levelBaseBytes: 1 << 20 });
+  await scene.store.compact();
+  await scene.store.diskSnapshots.take("kept", utf8("identity"));
+  await scene.remove(ALL.filter((i) => i % 20 === 0));
+  scene.disk.faults.quotaBytes = scene.disk.image.usedBytes() + 70_000;
+  await scene.idle(30);
+  expect(scene.store.hasRoomFor("put")).toBe(false);
+  expect(scene.store.hasRoomFor("delete")).toBe(true);
+});
+
 test.each([256, 65_536, 1 << 20])(
   "overwrites on a nearly full disk keep the newest values, with a base level of %d bytes",
   async (levelBaseBytes) => {
