@@ -88,7 +88,8 @@ const POLICIES: Readonly<Record<CachePolicy, string>> = {
   lru: "the least recently used key; this is the default",
   lfu: "the least frequently used key, by approximate counts that decay",
   fifo: "the oldest key",
-  "volatile-ttl": "the key that expires soonest; if no key has a TTL, as `no-eviction`",
+  "volatile-ttl":
+    "the key that expires soonest; keys without a TTL stay, and writes fail when only they are left",
   "no-eviction": `no key; the write is ${problem("cache-full")}`,
 };
 

@@ -14,7 +14,7 @@ const MEANINGS: Readonly<Record<Level, string>> = {
 
 const INTRO = `A consistency level says how many replicas must respond before a request succeeds. A write is sent to all replicas at every level. [Consistency](consistency.md) explains which level to choose.
 
-A request names its level in the header \`X-Consistency\`, the parameter \`?consistency=\` or the option \`--consistency\`. Otherwise the [bucket property](bucket-properties.md) \`consistency\` applies, which is \`${DEFAULT_BUCKET_PROPERTIES.consistency}\` by default. Only explicit counts must be in lower case.
+A request names its level in the header \`X-Consistency\`, the parameter \`?consistency=\` or the option \`--consistency\`. Otherwise the [bucket property](bucket-properties.md) \`consistency\` applies, which is \`${DEFAULT_BUCKET_PROPERTIES.consistency}\` by default. The name of a level may have any letter case, but explicit counts must be in lower case.
 
 N is the bucket's replication factor, or the number of nodes if that is smaller.`;
 
