@@ -1,6 +1,7 @@
 /**
  * Express with a login that is kept in Redis, or in what speaks like it:
  *
+ *   npx -y bun@1.5.0 run setup                     # installs the packages below
  *   export REDIS_URL=redis://127.0.0.1:6379        # a node with --redis-port 6379
  *   node examples/express-login.js
  */

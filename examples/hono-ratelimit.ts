@@ -1,6 +1,7 @@
 /**
  * An API that answers everybody ten times a minute, as it is written for Upstash:
  *
+ *   bun run setup    # installs the packages below
  *   export UPSTASH_REDIS_REST_URL=http://127.0.0.1:7001/redis/app UPSTASH_REDIS_REST_TOKEN=local
  *   bun examples/hono-ratelimit.ts
  */

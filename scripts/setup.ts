@@ -4,13 +4,16 @@
  * must be quick when nothing is to do, and before anything is installed, so it imports only what is
  * part of Bun. `process.execPath` is the Bun that runs this, also where it is reachable through npx only.
  *
+ * `./hutch` passes `--production`, which leaves out the development dependencies until something has to be built.
+ *
  * The stamp says what is installed, and by its time when all was ready: `./hutch` comes here only where something is newer.
  */
 
 import "./right-bun.ts";
 import { createHash } from "node:crypto";
-import { readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { BundleSources } from "./builds/build-sources.ts";
 import { isUiCurrent } from "./builds/build-ui.ts";
 import { isWasmCurrent } from "./builds/build-wasm.ts";
 
@@ -53,9 +56,27 @@ function runBun(...args: string[]): void {
   process.exit(1);
 }
 
+function needsDevelopmentPackages(): boolean {
+  const script = process.env["npm_lifecycle_event"];
+  if (!process.argv.includes("--production") && script !== "cluster" && script !== "hutch")
+    return true;
+  // A checkout that has them keeps them up to date.
+  if (existsSync(join(root, "node_modules", "assemblyscript"))) return true;
+  return !isWasmCurrent() || !new BundleSources("ui").areUnchanged(true);
+}
+
 const hash = manifestHash();
+if (!needsDevelopmentPackages()) {
+  const production = `${hash} production`;
+  if (!isInstalled(production)) {
+    process.stderr.write("setup: installing dependencies (20 MB)\n");
+    runBun("install", "--frozen-lockfile", "--production");
+  }
+  stamp(production, began);
+  process.exit(0);
+}
 if (!isInstalled(hash)) {
-  process.stderr.write("setup: installing dependencies\n");
+  process.stderr.write("setup: installing development dependencies (300 MB)\n");
   runBun("install", "--frozen-lockfile");
   stamp(hash, new Date(0));
   // A process that has looked around before does not see what has come.

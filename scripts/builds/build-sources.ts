@@ -33,11 +33,16 @@ export class BundleSources {
     renameSync(temporary, this.#list);
   }
 
-  areUnchanged(): boolean {
+  /** @param mayLackPackages whether a package that is not installed counts as unchanged */
+  areUnchanged(mayLackPackages = false): boolean {
     if (!existsSync(this.#list)) return false;
     const text = readFileSync(this.#list, "utf8");
     const paths = text.match(/(?<=^[0-9a-f]{16} ).+$/gm) ?? [];
-    return paths.length > 0 && text === this.#textOf(paths);
+    const isAbsentPackage = (path: string): boolean =>
+      path.startsWith("node_modules/") && !existsSync(join(this.#folder, path));
+    if (paths.length === 0) return false;
+    if (!mayLackPackages) return text === this.#textOf(paths);
+    return paths.every((path) => isAbsentPackage(path) || text.includes(this.#textOf([path])));
   }
 
   #textOf(paths: readonly string[]): string {

@@ -1,6 +1,14 @@
 /** `./hutch` in a clone, on a machine that has Node and no Bun: from any folder, ready by itself, and nobody on the network is asked twice. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { chmodSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { NodeProcess } from "../harness/node-process.ts";
@@ -40,9 +48,11 @@ describe("./hutch", () => {
   test("the first time fetches Bun and makes the checkout ready, and says so", async () => {
     const { stdout, stderr } = await machine.run([hutch, "--version"]);
     expect(stderr.trim().split("\n")).toEqual([
-      `hutch: fetching Bun ${Bun.version}, which it runs on (100 MB, once)`,
-      "setup: installing dependencies",
+      `hutch: fetching Bun ${Bun.version}, which it runs on (150 MB, once)`,
+      "setup: installing dependencies (20 MB)",
     ]);
+    const isInstalled = (name: string) => existsSync(join(clone, "node_modules", name));
+    expect(Object.keys(manifest.devDependencies).filter(isInstalled)).toEqual([]);
     expect(stdout).toBe(VERSION);
   });
 
@@ -77,6 +87,10 @@ describe("./hutch", () => {
     writeFileSync(page, `${readFileSync(page, "utf8")}\n.changed { color: red }\n`);
     const later = new Date(Date.now() + 1000);
     utimesSync(page, later, later);
+    expect((await machine.run([hutch, "--version"])).stderr).toBe(
+      "setup: installing development dependencies (300 MB)\nsetup: building the dashboard\n",
+    );
+    writeFileSync(page, `${readFileSync(page, "utf8")}\n.again { color: red }\n`);
     const { stderr } = await machine.run([hutch, "--version"], ours);
     expect(stderr).toBe("setup: building the dashboard\n");
     expect(asked).toBe(0);

@@ -44,7 +44,7 @@ describe.skipIf(noNpm !== "")(`npm install git+file:...${noNpm}`, () => {
   test("npx hutch on Node alone: it fetches Bun, once, and says so", async () => {
     const said = await withNode.serve(["npx", "--no-install", "hutch"], useAll);
     expect(said.split("\n")[0]).toBe(
-      `hutch: fetching Bun ${Bun.version}, which it runs on (100 MB, once)`,
+      `hutch: fetching Bun ${Bun.version}, which it runs on (150 MB, once)`,
     );
     const { stderr } = await withNode.run(["npx", "--no-install", "hutch", "version"]);
     expect(stderr).toBe("");
