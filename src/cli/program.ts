@@ -27,7 +27,7 @@ export async function run(args: readonly string[]): Promise<void> {
   process.stderr.on("error", () => undefined);
   try {
     // Without arguments, starts a node and suggests the next steps.
-    const words = args.length === 0 ? ["serve", "--welcome"] : args;
+    const words = args.length === 0 ? ["serve", "--welcome", "--development"] : args;
     await buildProgram(words[0]).parseAsync([...words], { from: "user" });
   } catch (error) {
     process.exitCode = exitAfter(error);

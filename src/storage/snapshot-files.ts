@@ -47,9 +47,10 @@ export function snapshotNames(disk: Disk): string[] {
   return entriesOf(disk).filter((name) => !name.endsWith(temporaryName("")));
 }
 
+/** Other programs leave files here, such as `.DS_Store`. A snapshot is a directory, which has no size. */
 function entriesOf(disk: Disk): string[] {
   if (!disk.list("").includes(SNAPSHOTS_DIRECTORY)) return [];
-  return disk.list(SNAPSHOTS_DIRECTORY);
+  return disk.list(SNAPSHOTS_DIRECTORY).filter((name) => disk.sizeOf(snapshotPath(name)) < 0);
 }
 
 export function summaryBytes(summary: SnapshotSummary): Uint8Array {

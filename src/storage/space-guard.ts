@@ -99,14 +99,19 @@ export class SpaceGuard {
   }
 }
 
+type FileSizes = Pick<StoreOptions, "memtableBytes" | "tableBytes">;
+
 /** The disk space that a compaction may need before it frees any. */
-export const largestCompactionBytes = ({ tableBytes }: StoreOptions): number => tableBytes * 4;
+export const largestCompactionBytes = ({ tableBytes }: FileSizes): number => tableBytes * 4;
+
+/** The disk space that flush and compaction need, whatever the size of the disk. */
+export const workingSpaceBytes = (sizes: FileSizes): number =>
+  2 * sizes.memtableBytes + largestCompactionBytes(sizes);
 
 /** The free bytes that puts must not use. */
 export function reserveBytes(options: StoreOptions, totalBytes: number): number {
   const wanted =
-    options.diskReserveBytes ||
-    Math.max(totalBytes * DISK_SHARE, 2 * options.memtableBytes + largestCompactionBytes(options));
+    options.diskReserveBytes || Math.max(totalBytes * DISK_SHARE, workingSpaceBytes(options));
   return Math.min(wanted, totalBytes / 2);
 }
 

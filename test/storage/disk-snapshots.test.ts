@@ -58,6 +58,19 @@ async function codeOf(work: Promise<unknown>): Promise<string> {
 }
 
 describe("a snapshot", () => {
+  test("is listed, taken and removed among the files of other programs", async () => {
+    const disk = new SimDisk({ seed: 1 });
+    await take(await open(disk), "monday");
+    for (const name of [".DS_Store", "._monday.tmp", "notes.txt", "monday/.DS_Store"])
+      disk.create(`snapshots/${name}`).close();
+    disk.syncDirectory("snapshots/monday");
+    const opened = await open(disk.kill());
+    await take(opened, "tuesday");
+    expect(names(opened)).toEqual(["monday", "tuesday"]);
+    await opened.store.diskSnapshots.remove("monday");
+    expect(names(opened)).toEqual(["tuesday"]);
+  });
+
   test("has all that was applied before it began, and nothing that came after it", async () => {
     const disk = new SimDisk({ seed: 1 });
     const opened = await open(disk);

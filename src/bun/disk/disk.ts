@@ -160,9 +160,13 @@ export class BunDisk implements Disk {
   }
 
   space(): { readonly freeBytes: number; readonly totalBytes: number } {
-    const { bavail, blocks, bsize } = calling("measure", "", () => fs.statfsSync(this.root));
-    this.maps.noteFree(bavail * bsize);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    const { bavail, blocks, bsize, frsize } = calling("measure", "", () =>
+      fs.statfsSync(this.root),
+    );
+    // Blocks are counted in `frsize`. `bsize` is the best size of a transfer, which is far larger on virtiofs.
+    const blockBytes = frsize || bsize;
+    this.maps.noteFree(bavail * blockBytes);
+    return { freeBytes: bavail * blockBytes, totalBytes: blocks * blockBytes };
   }
 
   lock(path: string, note: string): DiskLock {

@@ -14,8 +14,11 @@ import {
   stat,
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { isDesktopFile } from "../../base/desktop-files.ts";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import { systemReason } from "../../base/system-reason.ts";
+import { syncCalls } from "../../bun/disk/durable-sync.ts";
 import type { Extent, FileSink, Listed, Place } from "./place.ts";
 
 const READ_BYTES = 256 * 1024;
@@ -49,7 +52,7 @@ export class DirectoryPlace implements Place {
       try {
         await using file = await open(temporary, "w", 0o600);
         await file.writeFile(bytes);
-        await file.datasync();
+        await syncFile(file, "fdatasync");
         await rename(temporary, path);
       } finally {
         await rm(temporary, { force: true });
@@ -92,6 +95,7 @@ export class DirectoryPlace implements Place {
   async *list(): AsyncGenerator<Listed> {
     try {
       for await (const { name } of await opendir(this.shown)) {
+        if (isDesktopFile(name)) continue;
         const stats = await stat(join(this.shown, name)).catch(undefinedIfMissing);
         if (stats === undefined) continue;
         yield stats.isDirectory()
@@ -131,7 +135,7 @@ class PlainSink implements FileSink {
 
   sync(): Promise<Extent> {
     return trying("write", this.#path, async () => {
-      await this.#file.datasync();
+      await syncFile(this.#file, "fdatasync");
       // Writes to a file that was removed succeed, so the name is checked.
       const { size } = await stat(this.#path);
       if (size !== this.#bytes) throw new Error("another program has changed the file");
@@ -156,7 +160,12 @@ async function makeDirectory(path: string): Promise<void> {
 
 async function syncDirectory(path: string): Promise<void> {
   await using directory = await open(path, "r");
-  await directory.sync();
+  await syncFile(directory, "fsync");
+}
+
+/** The handle's own syncs leave the data in the drive's cache on macOS. */
+function syncFile({ fd }: FileHandle, call: "fsync" | "fdatasync"): Promise<void> {
+  return promisify(syncCalls[call]).call(syncCalls, fd);
 }
 
 async function trying<Result>(

@@ -75,6 +75,7 @@ export function planCluster(
       `--redis-port: ${taken} would be for HTTP or for nodes, too; ${count} nodes need ${count} ports from there on`,
     );
   const common = [
+    "--development",
     // A single node needs no seeds.
     ...(count === 1 ? [] : ["--seeds", peers.join(",")]),
     ...(typeof options["config"] === "string" ? ["--config", options["config"]] : []),

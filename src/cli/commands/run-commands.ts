@@ -19,6 +19,7 @@ export const RUN_COMMANDS: Commands = {
       .description("Runs one node in the foreground. Without seeds it is a cluster of one.")
       .option("--config <FILE>", CONFIG_OPTION)
       .addOption(new Option("--welcome").hideHelp())
+      .addOption(new Option("--development").hideHelp())
       .addOption(new Option("--shared <ADDRESS>").hideHelp())
       .examples(
         "hutch serve",

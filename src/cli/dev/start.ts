@@ -12,6 +12,7 @@ import { type Node, startNode } from "../../node.ts";
 import { type Logger, silentLogger } from "../../ports/logger.ts";
 import { harmless } from "../console/terminal.ts";
 import { createBunPorts } from "../serve/bun-ports.ts";
+import { withDevelopmentReserve } from "../serve/development-reserve.ts";
 import { Door } from "../serve/door.ts";
 import { redisClientOf } from "../serve/redis-port.ts";
 import { type DevNode, type DevOptions, runningOr, type Started } from "./dev-node.ts";
@@ -67,7 +68,7 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
         logger,
         accept: (outlet) => redisClientOf(node, outlet),
       });
-    const { config } = loadConfig({ flags: { listen }, environment: {} });
+    const config = withDevelopmentReserve(loadConfig({ flags: { listen }, environment: {} }));
     node = await startNode(config, () => createBunPorts({ dataDir, logger, server }));
   } catch (error) {
     redis?.stop();

@@ -12,6 +12,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isDesktopFile } from "../../base/desktop-files.ts";
 import { HutchError } from "../../base/errors.ts";
 import { readTextFile, writeSecretFile } from "../console/key-file.ts";
 import type { Options } from "../console/option-values.ts";
@@ -91,7 +92,7 @@ function firstOne(directory: string, options: Options): Deployment {
 function refuseFilled(folder: string, advice: string): void {
   if (!existsSync(folder)) return;
   const names = withReason("bad-config", `Cannot use "${folder}"`, () => readdirSync(folder));
-  if (names.some((name) => !name.startsWith(UNFINISHED)))
+  if (names.some((name) => !name.startsWith(UNFINISHED) && !isDesktopFile(name)))
     throw new HutchError("bad-config", `Cannot use "${folder}": it has other files; ${advice}`);
 }
 

@@ -22,6 +22,7 @@ import { configFrom } from "../console/setting-options.ts";
 import { announceOnceReady } from "./announcement.ts";
 import { ClientPort } from "./client-port.ts";
 import { dataDirOf, loneFolder, makeParent } from "./core-folders.ts";
+import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
 import { warnOfMovedZone } from "./moved-zone.ts";
@@ -35,7 +36,9 @@ import type { Options } from "../console/option-values.ts";
 
 export async function serve(options: Options): Promise<void> {
   const isWelcome = options["welcome"] === true;
-  const { config: wanted, origins, warnings } = configFrom(options);
+  const loaded = configFrom(options);
+  const { origins, warnings } = loaded;
+  const wanted = options["development"] === true ? withDevelopmentReserve(loaded) : loaded.config;
   // A first-time user sees only the messages that are meant for people.
   const isQuiet = isWelcome && origins.logLevel === "default";
   const config: Config = isQuiet ? { ...wanted, logLevel: "warn" } : wanted;

@@ -174,6 +174,16 @@ test("a refused later run changes nothing, and a lost secret is not created agai
   expect(() => run({ machines })).toThrow("it has other files");
 });
 
+test("a folder that has only a .DS_Store counts as empty", () => {
+  fs.mkdirSync(at());
+  fs.writeFileSync(at(".DS_Store"), "");
+  run({ machines });
+  fs.mkdirSync(at("d"));
+  fs.writeFileSync(at("d/.DS_Store"), "");
+  run({ add: "d=10.0.0.4" });
+  expect([configOf("a").nodeId, configOf("d").nodeId]).toEqual(["a", "d"]);
+});
+
 test("a changed original reaches the machines, but an edited copy is kept and named", () => {
   run({ machines });
   fs.writeFileSync(at("b/cluster.keys"), "edited");
