@@ -3,9 +3,9 @@ import {
   DescriptorCounts,
   INLINE_DESCRIPTORS_MAX,
 } from "../../src/bun/meters/descriptor-counts.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lackingProc, testUnless } from "../harness/skips.ts";
 
-testUnless(process.platform === "linux" ? undefined : "needs Linux")(
+testUnless(lackingProc())(
   "few connections are counted at once, many in the background",
   async () => {
     let accepted = 0;

@@ -12,6 +12,7 @@ import {
   untilNoHints,
   untilSeen,
 } from "../harness/cluster-eyes.ts";
+import { lackingLoopbackAddresses, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 import { PeerRelay } from "../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../harness/node-process.ts";
@@ -31,22 +32,29 @@ const untilEqual = (cluster: ClusterProcess, key: string) =>
     ({ owners, equal }) => equal && owners.length === 3 && owners.every((one) => one.reachable),
   );
 
-test("the demonstration: an owner dies, a network splits, nothing is lost and nothing is picked silently", async () => {
-  const relay = await PeerRelay.start(NODES.length);
-  const options = { args: ["--partitions", "16"], argsOf: (each: number) => relay.argsOf(each) };
-  try {
-    await withCluster(
-      NODES.length,
-      async (cluster) => {
-        await anOwnerDies(cluster);
-        await aNetworkSplits(cluster, relay);
-      },
-      options,
-    );
-  } finally {
-    relay.stop();
-  }
-});
+test("the demonstration: an owner dies, and catches up when it is back", () =>
+  withCluster(NODES.length, anOwnerDies, { args: ["--partitions", "16"] }));
+
+// The relay tells the nodes apart by their addresses.
+testUnless(lackingLoopbackAddresses())(
+  "the demonstration: an owner dies, a network splits, nothing is lost and nothing is picked silently",
+  async () => {
+    const relay = await PeerRelay.start(NODES.length);
+    const options = { args: ["--partitions", "16"], argsOf: (each: number) => relay.argsOf(each) };
+    try {
+      await withCluster(
+        NODES.length,
+        async (cluster) => {
+          await anOwnerDies(cluster);
+          await aNetworkSplits(cluster, relay);
+        },
+        options,
+      );
+    } finally {
+      relay.stop();
+    }
+  },
+);
 
 async function anOwnerDies(cluster: ClusterProcess): Promise<void> {
   expect((await put(cluster.key(0, "demo", "cart"), "one apple")).status).toBe(204);

@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, test } from "bun:test";
+import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
@@ -6,7 +6,7 @@ import { DiskError, type Disk, type DiskFile } from "../../src/ports/disk.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { diskSuite } from "./disk.suite.ts";
 import { utf8 } from "./support.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lackingProc, testUnless } from "../harness/skips.ts";
 
 const base = fs.mkdtempSync(`${os.tmpdir()}/hutch-disk-`);
 let made = 0;
@@ -94,18 +94,15 @@ describe("BunDisk alone", () => {
     expect(child()).toBe("got it");
   });
 
-  testUnless(process.platform === "linux" ? undefined : "needs Linux")(
-    "no descriptor is inherited by a child process",
-    () => {
-      const disk = fresh();
-      const file = disk.create("a");
-      const lock = disk.lock("LOCK", "");
-      const child = Bun.spawnSync(["ls", "-l", "/proc/self/fd"]).stdout.toString();
-      expect(child).not.toContain(disk.root);
-      file.close();
-      lock.release();
-    },
-  );
+  testUnless(lackingProc())("no descriptor is inherited by a child process", () => {
+    const disk = fresh();
+    const file = disk.create("a");
+    const lock = disk.lock("LOCK", "");
+    const child = Bun.spawnSync(["ls", "-l", "/proc/self/fd"]).stdout.toString();
+    expect(child).not.toContain(disk.root);
+    file.close();
+    lock.release();
+  });
 
   testUnless(fs.existsSync("/dev/full") ? undefined : "needs /dev/full")(
     "a full disk is `no-space`",
@@ -134,36 +131,51 @@ describe("BunDisk alone", () => {
     }
   });
 
-  test("deleted files end off the loop when their maps are garbage, and their bytes are read until then", async () => {
-    const disk = fresh();
-    const names = Array.from({ length: 20 }, (_, number) => `table-${number}`);
-    for (const name of names) {
-      const file = disk.create(name);
-      file.append(utf8(name));
-      file.close();
-    }
-    const countHeld = () =>
-      fs.readdirSync("/proc/self/fd").filter((name) => {
-        const path = linkOf(`/proc/self/fd/${name}`);
-        return path?.startsWith(`${disk.root}/table-`) && path.endsWith(" (deleted)");
-      }).length;
-    const read = async () => {
-      const maps = names.map((name) => disk.map(name));
-      await Promise.all(names.map((name) => disk.unlinkSoon(name)));
-      expect(disk.list("")).toEqual([]);
-      Bun.gc(true);
-      await Bun.sleep(1);
-      expect(countHeld()).toBe(names.length);
-      return maps.map((map) => String(Buffer.from(map)));
-    };
-    expect(await read()).toEqual(names);
-    // The collector takes what it finds on the stack for a reference, and may spare one or two.
-    const sparedMax = names.length / 4;
-    for (let look = 0; look < 1000 && countHeld() > sparedMax; look++) {
-      Bun.gc(true);
-      await Bun.sleep(10);
-    }
-    expect(countHeld()).toBeLessThanOrEqual(sparedMax);
+  testUnless(lackingProc())(
+    "deleted files end off the loop when their maps are garbage, and their bytes are read until then",
+    async () => {
+      const disk = fresh();
+      const names = Array.from({ length: 20 }, (_, number) => `table-${number}`);
+      for (const name of names) {
+        const file = disk.create(name);
+        file.append(utf8(name));
+        file.close();
+      }
+      const countHeld = () =>
+        fs.readdirSync("/proc/self/fd").filter((name) => {
+          const path = linkOf(`/proc/self/fd/${name}`);
+          return path?.startsWith(`${disk.root}/table-`) && path.endsWith(" (deleted)");
+        }).length;
+      const read = async () => {
+        const maps = names.map((name) => disk.map(name));
+        await Promise.all(names.map((name) => disk.unlinkSoon(name)));
+        expect(disk.list("")).toEqual([]);
+        Bun.gc(true);
+        await Bun.sleep(1);
+        expect(countHeld()).toBe(names.length);
+        return maps.map((map) => String(Buffer.from(map)));
+      };
+      expect(await read()).toEqual(names);
+      // The collector takes what it finds on the stack for a reference, and may spare one or two.
+      const sparedMax = names.length / 4;
+      for (let look = 0; look < 1000 && countHeld() > sparedMax; look++) {
+        Bun.gc(true);
+        await Bun.sleep(10);
+      }
+      expect(countHeld()).toBeLessThanOrEqual(sparedMax);
+    },
+  );
+
+  test.each([
+    ["virtiofs", { bsize: 1 << 20, frsize: 4096 }],
+    ["a runtime that reports no frsize", { bsize: 4096 }],
+  ])("space() has the right unit on %s", (_, sizes) => {
+    using _statfs = spyOn(fs, "statfsSync").mockReturnValue({
+      ...sizes,
+      blocks: 10,
+      bavail: 2,
+    } as never);
+    expect(fresh().space()).toEqual({ freeBytes: 8192, totalBytes: 40_960 });
   });
 
   test("no descriptors left is `too-many-files`, and it recovers", () => {

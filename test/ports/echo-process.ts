@@ -1,5 +1,4 @@
 /** A node in a process of its own that echoes what links bring, to be stopped, killed and measured. */
-import * as fs from "node:fs";
 
 const TRANSPORT = JSON.stringify(
   new URL("../../src/bun/transport/transport.ts", import.meta.url).href,
@@ -14,6 +13,7 @@ const ECHO = `
     hello,
     open: (link) => ({ message: (bytes) => link.send(bytes), ended: quiet }),
   }));
+  process.on("message", () => process.send(process.memoryUsage.rss()));
   console.log(address);
   setTimeout(() => process.exit(), 60_000);`;
 
@@ -21,21 +21,27 @@ export interface EchoProcess {
   readonly address: string;
   signal(name: "SIGSTOP" | "SIGCONT" | "SIGKILL"): void;
   /** Resident memory, now. */
-  rssBytes(): number;
+  rssBytes(): Promise<number>;
 }
 
 const children: Bun.Subprocess[] = [];
 
 export async function echoProcess(): Promise<EchoProcess> {
-  const child = Bun.spawn([process.execPath, "-e", ECHO], { stdout: "pipe", stderr: "inherit" });
+  let reply = Promise.withResolvers<number>();
+  const child = Bun.spawn([process.execPath, "-e", ECHO], {
+    stdout: "pipe",
+    stderr: "inherit",
+    ipc: (bytes: number) => reply.resolve(bytes),
+  });
   children.push(child);
   const { value } = await child.stdout.getReader().read();
   return {
     address: new TextDecoder().decode(value).trim(),
     signal: (name) => child.kill(name),
     rssBytes: () => {
-      const status = fs.readFileSync(`/proc/${child.pid}/status`, "utf8");
-      return Number(/VmRSS:\s+(\d+)/.exec(status)![1]) * 1024;
+      reply = Promise.withResolvers();
+      child.send("rss");
+      return reply.promise;
     },
   };
 }

@@ -83,9 +83,9 @@ describe("a flood ends its own connection, takes little memory and leaves other 
     await client.transport.connect(echo.address, bytesOf("x"), 2000, asker.open);
     asker.onMessage = (bytes, link) => void setTimeout(() => link.send(bytes), 1);
     asker.link.send(bytesOf("round and round"));
-    const beforeBytes = echo.rssBytes();
+    const beforeBytes = await echo.rssBytes();
     expect(await flood(echo.address, floods[name]!)).toBe(true);
-    expect(echo.rssBytes() - beforeBytes).toBeLessThan(GROWTH_BYTES_MAX);
+    expect((await echo.rssBytes()) - beforeBytes).toBeLessThan(GROWTH_BYTES_MAX);
     const { length } = asker.messages;
     await peers.until(() => asker.messages.length > length + 5);
     expect(asker.endings).toEqual([]);

@@ -3,6 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import * as http2 from "node:http2";
 import * as net from "node:net";
 import { MESSAGE_BYTES_MAX } from "../../src/ports/transport.ts";
+import { lackingLoopbackAddresses, testUnless } from "../harness/skips.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { echoProcess, stopEchoProcesses } from "./echo-process.ts";
 import { bytesOf, Heard } from "./peer-world.ts";
@@ -72,19 +73,22 @@ describe("BunTransport and strangers", () => {
     expect(asker.endings).toEqual([]);
   });
 
-  test("connections come from the address that the node is bound to", async () => {
-    const server = await peers.bind();
-    const froms: string[] = [];
-    server.transport.onConnect((hello, from) => {
-      froms.push(from.slice(0, from.lastIndexOf(":")));
-      return { kind: "accepted", hello, open: new Heard().open };
-    });
-    for (const hostname of ["127.0.0.7", "localhost", "0.0.0.0"]) {
-      const client = await peers.bind(hostname);
-      await client.transport.connect(server.address, bytesOf("x"), 2000, new Heard().open);
-    }
-    expect(froms).toEqual(["127.0.0.7", "127.0.0.1", "127.0.0.1"]);
-  });
+  testUnless(lackingLoopbackAddresses())(
+    "connections come from the address that the node is bound to",
+    async () => {
+      const server = await peers.bind();
+      const froms: string[] = [];
+      server.transport.onConnect((hello, from) => {
+        froms.push(from.slice(0, from.lastIndexOf(":")));
+        return { kind: "accepted", hello, open: new Heard().open };
+      });
+      for (const hostname of ["127.0.0.7", "localhost", "0.0.0.0"]) {
+        const client = await peers.bind(hostname);
+        await client.transport.connect(server.address, bytesOf("x"), 2000, new Heard().open);
+      }
+      expect(froms).toEqual(["127.0.0.7", "127.0.0.1", "127.0.0.1"]);
+    },
+  );
 
   test("a link over IPv6 is a link", async () => {
     const [server, client] = [await peers.bind("::1"), await peers.bind("::1")];

@@ -2,9 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../../src/base/errors.ts";
 import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
 import { hutchProgram } from "../../harness/program.ts";
-import { testUnless } from "../../harness/skips.ts";
+import { lackingProc, testUnless } from "../../harness/skips.ts";
 
 const HEADERS = { "X-Node": "n1", ETag: `"1"`, "X-Fencing-Token": "7" };
 const GONE = JSON.stringify({ code: "unavailable", retry: "safe", detail: "nobody is there" });
@@ -95,9 +96,7 @@ describe.each([
   ["on a terminal", true],
 ])("%s, hutch lease", (_, isOnTerminal) => {
   // On a terminal it finds the processes in /proc.
-  const covered = testUnless(
-    isOnTerminal && process.platform !== "linux" ? "needs Linux" : undefined,
-  );
+  const covered = testUnless(isOnTerminal ? lackingProc() : undefined);
 
   covered("passes SIGTERM to all processes, and releases the lease after the last", () =>
     withDirectory(async (directory) => {
@@ -134,14 +133,18 @@ test("the command reads from its terminal, and Ctrl-C reaches all its processes"
     expect(run.logAtRelease()).toBe("one two\nstopped\n");
   }));
 
+/** A zombie counts as ended, because a Linux container may never reap it. */
+function isRunning(pid: string): boolean {
+  const stat = attempt(Error, () => readFileSync(`/proc/${pid}/stat`, "utf8")) ?? "";
+  return !stat.includes(") Z ") && attempt(Error, () => process.kill(Number(pid), 0)) === true;
+}
+
 test("the command does not outlive a hutch lease that is killed", () =>
   withDirectory(async (directory) => {
     await using run = leased(directory, WITH_WORKER, false);
     const pid = await run.worker();
-    const state = (): string =>
-      Bun.spawnSync(["cut", "-d", " ", "-f3", `/proc/${pid}/stat`]).stdout.toString();
-    expect(state()).toMatch(/^[RSD]/);
+    expect(isRunning(pid)).toBe(true);
     run.child.kill("SIGKILL");
-    while (/^[RSD]/.test(state())) await Bun.sleep(10);
+    while (isRunning(pid)) await Bun.sleep(10);
     expect(run.log()).toBe("");
   }));
