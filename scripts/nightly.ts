@@ -58,7 +58,9 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
     { words: ["drill", "--rounds", "6", ...seeded] },
     { words: ["elastic", "--records", "20000", ...seeded] },
     { words: ["nemesis", ...tenth, ...seeded, "--out", join(LOGS, "nemesis")] },
-    ...["late-dns", "deploy", "image", "kubernetes"].map((name) => drill(`drill:${name}`)),
+    ...["late-dns", "deploy", "image", "kubernetes", "musl", "arm64"].map((name) =>
+      drill(`drill:${name}`),
+    ),
   ];
 }
 

@@ -11,7 +11,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
@@ -20,3 +20,18 @@ jobs:
       - run: .ci/run
         env:
           HUTCH_REQUIRE_BROWSER: "1"
+
+  # The README's commands on the other platforms. The system tier needs Linux and its servers.
+  core:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: ./hutch version
+      - run: npx -y bun@1.5.0 run test
