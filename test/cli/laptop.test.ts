@@ -1,15 +1,17 @@
 /** A laptop has a large disk that is nearly full, a file manager that leaves files behind, and the syncs of macOS. */
 import { expect, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
+import * as os from "node:os";
 import { join } from "node:path";
 import { syncCalls } from "../../src/bun/disk/durable-sync.ts";
 import { DirectoryPlace } from "../../src/cli/backup/directory-place.ts";
 import { planCluster } from "../../src/cli/cluster/cluster-plan.ts";
+import { configFrom } from "../../src/cli/console/setting-options.ts";
 import { start } from "../../src/cli/dev/start.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
-import { eventually } from "../harness/until.ts";
+import { until } from "../harness/until.ts";
 
 const put = async (url: string): Promise<number> =>
   (await fetch(`${url}/v1/kv/demo/hello`, { method: "PUT", body: "world" })).status;
@@ -44,12 +46,17 @@ test.each([
     fs.writeFileSync(join(dataDir, "disk.ts"), LAPTOP_DISK);
     const program = [process.execPath, "--preload=./disk.ts", join(ROOT, "src/cli/main.ts")];
     const own = words[0] === "cluster" ? [...args, ...words.slice(1)] : words;
-    await using _node = Bun.spawn([...program, ...own], {
+    await using node = Bun.spawn([...program, ...own], {
       cwd: dataDir,
-      env: { HUTCH_LISTEN: listen, HUTCH_PEER: peer },
-      stdio: ["ignore", "ignore", "ignore"],
+      env: { HUTCH_LISTEN: listen, HUTCH_PEER: peer, HUTCH_LOG_LEVEL: "error" },
+      stdio: ["ignore", "ignore", "inherit"],
     });
-    await eventually(async () => expect(await put(url)).not.toBe(503));
+    const isReady = () =>
+      fetch(`${url}/readyz`).then(
+        ({ ok }) => ok,
+        () => node.exitCode !== null,
+      );
+    await until("the node is ready or has ended", isReady);
     expect(await put(url)).toBe(status);
   }),
 );
@@ -75,7 +82,7 @@ test("the snapshot commands and a start ignore the Finder's files in every folde
       "take tuesday --to archive",
       "verify archive",
       "fetch tuesday --from archive --node n1 --data-dir fetched",
-      "rm monday",
+      "rm monday --yes",
       "save backup",
       "verify backup",
       "restore backup --yes",
@@ -107,3 +114,11 @@ test("a directory backup syncs with the calls of the platform, and fails with th
     }
     await sink.close();
   }));
+
+test("a user without a home directory has a configuration", () => {
+  using homedir = spyOn(os, "homedir").mockImplementation(() => {
+    throw new Error("ENOENT: no such file or directory, uv_os_homedir");
+  });
+  expect(configFrom({ dataDir: "/data" }).config.dataDir).toBe("/data");
+  expect(homedir).toHaveBeenCalled();
+});

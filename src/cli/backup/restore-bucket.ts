@@ -1,11 +1,11 @@
 /** Restores the keys of one bucket, with a bookmark from which an interrupted restore continues. */
 
 import { mkdirSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { base64url, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { type RestoreCounts, noCounts } from "../../quorum/restore.ts";
+import { homeFolder } from "../console/home-folder.ts";
 import { Progress } from "../console/progress.ts";
 import { countText } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
@@ -162,7 +162,7 @@ function keyText(line: Uint8Array): string {
 
 /** In the user's state directory, since a restore never writes to the backup. */
 function bookmarkOf(subject: Subject | string): Bookmark {
-  const home = process.env["XDG_STATE_HOME"] || join(homedir(), ".local", "state");
+  const home = process.env["XDG_STATE_HOME"] || join(homeFolder(), ".local", "state");
   const directory = join(home, "hutch");
   // Where it cannot be made, the bookmark says so when it is first saved.
   attempt(Error, () => mkdirSync(directory, { recursive: true, mode: 0o700 }));

@@ -6,12 +6,12 @@
  * there, and the shell keeps it. So does one that leaves the machine unencrypted: it can be read in
  * transit.
  */
-import { homedir } from "node:os";
 import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/home.ts";
 import { isEverywhere, isLoopback, pastProxy } from "../../base/this-machine.ts";
 import type { Send } from "../../client/client.ts";
 import { socketOf } from "../../client/node-url.ts";
+import { homeFolder } from "./home-folder.ts";
 import { readSecretFile } from "./key-file.ts";
 import { noAnswer } from "./no-answer.ts";
 import { readCertificates } from "./pem-file.ts";
@@ -107,5 +107,5 @@ export function authoritiesFrom(options: Options): string {
 }
 
 function authoritiesFile({ ca }: Options): string {
-  return typeof ca === "string" ? ca : atHome(ownVariable("HUTCH_CA"), homedir());
+  return typeof ca === "string" ? ca : atHome(ownVariable("HUTCH_CA"), homeFolder());
 }

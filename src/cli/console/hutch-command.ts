@@ -4,11 +4,11 @@
  * by the names that other programs use.
  */
 
-import { homedir } from "node:os";
 import { type Argument, Command, type ErrorOptions, type Option } from "commander";
 import { atHome, isPathPlaceholder } from "../../base/home.ts";
 import { nearest } from "../../base/nearest.ts";
 import { parseWord } from "../../base/spellings.ts";
+import { homeFolder } from "./home-folder.ts";
 import { TypingMistake } from "./terminal.ts";
 
 type OtherWords = Readonly<Record<string, readonly string[]>>;
@@ -79,7 +79,7 @@ export class HutchCommand extends Command {
   /** A shell leaves `--data-dir=~/hutch` as it is. */
   override addOption(option: Option): this {
     const { argChoices, flags, long } = option;
-    if (isPathPlaceholder(flags)) option.argParser((path) => atHome(path, homedir()));
+    if (isPathPlaceholder(flags)) option.argParser((path) => atHome(path, homeFolder()));
     if (argChoices !== undefined) option.argParser((text) => choiceOf(text, argChoices, long!));
     return super.addOption(option);
   }

@@ -3,7 +3,6 @@
  * and file make together.
  */
 
-import { homedir } from "node:os";
 import { type Command, Option } from "commander";
 import { atHome } from "../../base/home.ts";
 import {
@@ -16,6 +15,7 @@ import {
 } from "../../config.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import { readConfigFile } from "./config-file.ts";
+import { homeFolder } from "./home-folder.ts";
 import { withSecretPaths } from "./secret-paths.ts";
 import { parseVariable } from "../../base/spellings.ts";
 import type { Options } from "./option-values.ts";
@@ -83,7 +83,7 @@ export function configFrom(options: Options): LoadedConfig {
     flags: settingFlags(options),
     environment: process.env,
     file: configFileOf(options),
-    home: homedir(),
+    home: homeFolder(),
   });
 }
 
@@ -96,7 +96,7 @@ export function settingText(options: Options, key: SettingKey): string {
 function configFileOf({ config }: Options): ConfigFile | undefined {
   const named = config ?? ownVariable("HUTCH_CONFIG");
   if (typeof named !== "string" || named === "") return undefined;
-  return withSecretPaths(readConfigFile(atHome(named, homedir())), process.cwd());
+  return withSecretPaths(readConfigFile(atHome(named, homeFolder())), process.cwd());
 }
 
 /** A variable of the program, such as `HUTCH_URL`, which is not a node setting; "" where it is not set. */
