@@ -297,7 +297,8 @@ export const SETTINGS = {
   diskReserveBytes: setting("storage", size("0", "100TiB"), 0,
     "The free disk space below which writes get HTTP 507 disk-full, while reads continue. Deletes continue down to " +
     "half of it. 0 means 5 % of the disk, or the space that flush and compaction need if that is more. The reserve " +
-    "is at most half of the disk. Development nodes default to the space for flush and compaction alone.", "disk-reserve"),
+    "is at most half of the disk. Development nodes default to the space for flush and compaction alone.",
+    "disk-reserve"),
   syncStuckMs: setting("storage", duration("100ms", "1h"), ms("30s"),
     "If an fsync takes longer, the node treats its disk as failed and stops with exit code 75. A longer time " +
     "tolerates slow disks, but writes hang meanwhile.", "sync-stuck"),
