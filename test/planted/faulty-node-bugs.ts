@@ -61,6 +61,15 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "replacement-drops-hints",
+    what: "A new replica takes the hints for a removed one, and then drops them as leftovers.",
+    foundBy: "shapes",
+    firstSeed: 247553874,
+    edits: [
+      { file: "cluster/node/local-node.ts", find: "this.#wouldLose(place)", replace: "false" },
+    ],
+  },
+  {
     name: "ready-before-callable",
     what: "A restarted node reports ready although no other node can call it.",
     foundBy: "faulty node",

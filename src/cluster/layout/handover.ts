@@ -29,7 +29,6 @@ import { isSharedWith } from "../anti-entropy/held-trees.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { handOverTerms } from "../strong/hand-over-terms.ts";
 import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
-import { ownersIn } from "../view/cluster-view.ts";
 import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { KeyRange } from "../keyspace/key-scan.ts";
 import { PartitionScan, whenPageCached } from "../keyspace/partition-scan.ts";
@@ -193,18 +192,14 @@ export class Handover {
   /**
    * Deletes leftover data in partitions that this node gains in layouts which it has not acknowledged yet. There may be
    * several such layouts after a full disk or downtime. Call this before acknowledging the newest: writes stored there
-   * meanwhile also have a quorum among the old replicas, which hand them over later.
+   * meanwhile also have a quorum among the old replicas, which hand them over later (`LocalNode.isOwner`).
    *
    * @param acknowledged the version up to which this has been done
    */
   dropLeftOver(acknowledged: number): Promise<void> {
-    const { view, id } = this.node;
-    const { layouts } = view;
-    if (layouts.length === 1) return Promise.resolve();
-    const older = layouts.filter(({ version }, at) => at === 0 || version <= acknowledged);
-    return this.dropAll((partition, n) =>
-      older.every((layout) => !ownersIn(layout, partition, n).includes(id)),
-    );
+    const { view } = this.node;
+    if (view.layouts.length === 1) return Promise.resolve();
+    return this.dropAll((partition, n) => view.isForeignUpTo(acknowledged, partition, n));
   }
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {

@@ -272,7 +272,21 @@ export class LocalNode {
   /** True if this node is a replica of the key in any active layout, and may store the key now. */
   isOwner(place: KeyPlace): boolean {
     if (!this.replicaSets.of(place).hasSelf) return false;
+    if (this.view.isChanging && this.#wouldLose(place)) return false;
     return this.leftOver.mayStore(place.partition, place.bucket.name);
+  }
+
+  /**
+   * A new replica empties its partitions before it acknowledges their layout, and relies on the old replicas to hand
+   * over what it has stored until then. One that was removed never does.
+   */
+  #wouldLose(place: KeyPlace): boolean {
+    const { view } = this;
+    const { trackers, removed } = view.state;
+    return (
+      view.holdersOf(place).some((id) => removed.has(id)) &&
+      view.isForeignUpTo(trackers.of(this.id).ack, place.partition, view.copiesOf(place.bucket))
+    );
   }
 
   /**

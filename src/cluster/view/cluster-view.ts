@@ -137,6 +137,13 @@ export class ClusterView {
     return this.holders(partition, this.copiesOf(bucket));
   }
 
+  /** True if this node replicates the partition neither in the oldest layout nor in one up to that version. */
+  isForeignUpTo(version: number, partition: number, copies: ReplicaCount): boolean {
+    return this.layouts
+      .filter((layout, at) => at === 0 || layout.version <= version)
+      .every((layout) => !ownersIn(layout, partition, copies).includes(this.self));
+  }
+
   /** The replicas of the partition in the newest layout. */
   nextOwners(partition: number, copies: ReplicaCount): readonly NodeId[] {
     return ownersIn(this.layout, partition, copies);
