@@ -112,6 +112,9 @@ test("a directory backup syncs with the calls of the platform, and fails with th
       using _sync = spyOn(syncCalls, call).mockImplementation(refuse);
       await expect(work()).rejects.toThrow("not flushed");
     }
+    const unsupported = Object.assign(new Error("a network share"), { code: "ENOTSUP" });
+    using _share = spyOn(syncCalls, "fdatasync").mockImplementation((_, done) => done(unsupported));
+    await expect(write()).resolves.toBeUndefined();
     await sink.close();
   }));
 

@@ -23,6 +23,7 @@ import type { Extent, FileSink, Listed, Place } from "./place.ts";
 
 const READ_BYTES = 256 * 1024;
 
+const UNSUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "ENOTTY", "EINVAL"]);
 const CODES: Readonly<Record<string, ErrorCode>> = {
   ENOSPC: "disk-full",
   EDQUOT: "disk-full",
@@ -163,9 +164,14 @@ async function syncDirectory(path: string): Promise<void> {
   await syncFile(directory, "fsync");
 }
 
-/** The handle's own syncs leave the data in the drive's cache on macOS. */
-function syncFile({ fd }: FileHandle, call: "fsync" | "fdatasync"): Promise<void> {
-  return promisify(syncCalls[call]).call(syncCalls, fd);
+/** The handle's own syncs leave the data in the drive's cache on macOS, but a network share may have no other. */
+async function syncFile(file: FileHandle, call: "fsync" | "fdatasync"): Promise<void> {
+  try {
+    await promisify(syncCalls[call]).call(syncCalls, file.fd);
+  } catch (thrown) {
+    if (!UNSUPPORTED.has((thrown as NodeJS.ErrnoException).code ?? "")) throw thrown;
+    await file.sync();
+  }
 }
 
 async function trying<Result>(
