@@ -48,6 +48,7 @@ test.concurrent.each([
   ["a 429 that speaks of a quota", refusal(429, "TooManyRequests", "Request quota exceeded")],
   ["429 QuotaExceeded", refusal(429, "QuotaExceeded")],
   ["503 InsufficientCapacity", refusal(503, "InsufficientCapacity")],
+  ["503 QuotaExceeded", refusal(503, "QuotaExceeded")],
   ["broken XML", new Response("<ListBucketResult><Contents><Ke")],
   ["an empty body", new Response("")],
   ["an error with the status 200", refusal(200, "InternalError")],
@@ -63,6 +64,8 @@ test.each([
   [403, "AccessDenied", "permission-denied", "s3:GetObject and s3:ListBucket"],
   [403, "InsufficientPermissions", "permission-denied", "s3:GetObject"],
   [403, "QuotaExceeded", "disk-full", "is full"],
+  [500, "InsufficientStorage", "disk-full", "is full"],
+  [503, "XMinioStorageFull", "disk-full", "is full"],
   [400, "XMinioAdminBucketQuotaExceeded", "disk-full", "is full"],
 ])("%d %s is %s, whatever its message says", async (status, name, code, advice) => {
   const { url } = mock(() => refusal(status, name, "Insufficient rights for quota-reports"));
@@ -80,6 +83,41 @@ test("a missing folder is empty, but an endpoint with the bucket's name or a web
   await expect(namesAt(`${url}/backups`)).rejects.toThrow(`AWS_ENDPOINT_URL (${url}/backups)`);
   next.push(new Response("<!doctype html>", { headers: { "Content-Type": "text/html" } }));
   await expect(namesAt(url)).rejects.toThrow(`AWS_ENDPOINT_URL (${url})`);
+});
+
+test("a 500 with the text of ENOSPC is a full storage", async () => {
+  const { url } = mock(() => refusal(500, "InternalError", "write /d/f: no space left on device"));
+  await expect(placeAt(url).write("f", new Uint8Array(1))).rejects.toMatchObject({
+    code: "disk-full",
+  });
+});
+
+test("a missing folder is empty for credentials that may list only their prefix", async () => {
+  const { url, next } = mock(() => refusal(403, "AccessDenied"));
+  next.push(refusal(404, "NoSuchKey"));
+  expect(await namesAt(url)).toEqual([]);
+  await expect(namesAt(url)).rejects.toThrow("s3:ListBucket");
+});
+
+test("NoSuchKey for a later page fails the listing", async () => {
+  const { url, next } = mock(() => listing());
+  next.push(
+    listing("<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"),
+    refusal(404, "NoSuchKey"),
+  );
+  await expect(namesAt(url)).rejects.toThrow("NoSuchKey");
+});
+
+test("the storage is not chosen as the STS", () => {
+  const { url } = mock(() => listing());
+  const variables = {
+    AWS_ENDPOINT_URL: url,
+    AWS_WEB_IDENTITY_TOKEN_FILE: "token",
+    AWS_ROLE_ARN: "arn:role",
+  };
+  // Reading the settings sends no request.
+  const { credentials } = s3SettingsIn(variables, "backups", "");
+  expect(credentials.kind === "web-identity" && credentials.url.hostname).toStartWith("sts.");
 });
 
 test("a silent attempt is retried, and one that progresses may outlast the idle timeout", async () => {
@@ -140,6 +178,10 @@ describe.each(["container", "web identity"])("the credentials of a %s", (kind) =
     return { issuer, storage, file, tokens, used };
   }
   const pass = (minutes: number) => setSystemTime(Date.now() + minutes * MINUTE_MS);
+
+  test.each(Object.keys(KEYS))("do not stand in for a lone %s", (variable) => {
+    expect(() => role({ [variable]: "half" })).toThrow("not only one of them");
+  });
 
   test("are fetched once, and renewed before they expire with the rotated token", async () => {
     const { file, tokens, used } = role();

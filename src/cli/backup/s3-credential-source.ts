@@ -37,7 +37,8 @@ export function credentialSourceIn(
   region: string,
   address: string,
 ): CredentialSource {
-  const source = keysIn(variables) ?? webIdentityIn(variables, region) ?? containerIn(variables);
+  const source =
+    keysIn(variables, address) ?? webIdentityIn(variables, region) ?? containerIn(variables);
   if (source !== undefined) return source;
   throw new HutchError(
     "bad-config",
@@ -46,10 +47,16 @@ export function credentialSourceIn(
   );
 }
 
-function keysIn(variables: Variables): CredentialSource | undefined {
+function keysIn(variables: Variables, address: string): CredentialSource | undefined {
   const accessKeyId = firstOf(variables, "AWS_ACCESS_KEY_ID");
   const secretAccessKey = firstOf(variables, "AWS_SECRET_ACCESS_KEY");
-  if (accessKeyId === undefined || secretAccessKey === undefined) return undefined;
+  if (accessKeyId === undefined && secretAccessKey === undefined) return undefined;
+  // A role must not stand in for the keys that were meant.
+  if (accessKeyId === undefined || secretAccessKey === undefined)
+    throw new HutchError(
+      "bad-config",
+      `Cannot use "${address}": no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, not only one of them`,
+    );
   const sessionToken = firstOf(variables, "AWS_SESSION_TOKEN", "S3_SESSION_TOKEN");
   return {
     kind: "keys",
@@ -63,8 +70,9 @@ function webIdentityIn(variables: Variables, region: string): RoleSource | undef
   const role = firstOf(variables, "AWS_ROLE_ARN");
   if (role === undefined)
     throw badVariable("AWS_WEB_IDENTITY_TOKEN_FILE", tokenFile, "set AWS_ROLE_ARN too");
+  // AWS_ENDPOINT_URL names the storage, whose vendor could assume the role with this token.
   const url =
-    urlIn(variables, "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL")?.url ??
+    urlIn(variables, "AWS_ENDPOINT_URL_STS")?.url ??
     new URL(awsOrigin("sts", region === "auto" ? "us-east-1" : region));
   const session = firstOf(variables, "AWS_ROLE_SESSION_NAME") ?? "hutch-backup";
   return { kind: "web-identity", url, tokenFile, role, session };

@@ -23,9 +23,7 @@ export interface S3Refusal {
 const TRANSIENT =
   /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict|IDPCommunicationError)$/;
 const THROTTLED = /^(SlowDown|TooManyRequests|RequestLimitExceeded|.*Throttl.*)$/;
-/** `save --keep` removes its unfinished backup from a full storage, so only codes that are about space count. */
-const FULL =
-  /^(QuotaExceeded|.*(Bucket|Storage)QuotaExceeded|.*StorageFull|InsufficientStorage(Space)?)$/;
+const FULL = /^(.*(Bucket|Storage)QuotaExceeded|.*StorageFull|InsufficientStorage(Space)?)$/;
 const EXPIRED = /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/;
 const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/;
 const REACHABLE = "check that the service is reachable";
@@ -34,13 +32,21 @@ export const CHECK_ENDPOINT =
 
 /** @param permission what the request needs, such as `s3:PutObject` */
 export function failureOfRefusal(refusal: S3Refusal, permission: string): S3Failure {
-  const { status, name } = refusal;
   const said = wordsOf(refusal);
-  if (isTransient(refusal)) return { code: "unavailable", said, advice: REACHABLE };
-  if (status === 507 || FULL.test(name))
+  if (isFull(refusal))
     return { code: "disk-full", said, advice: "the storage is full, so free some of it" };
+  if (isTransient(refusal)) return { code: "unavailable", said, advice: REACHABLE };
   const [code, advice] = remedyFor(refusal, permission);
-  return { code, said, advice, isExpired: EXPIRED.test(name) };
+  return { code, said, advice, isExpired: EXPIRED.test(refusal.name) };
+}
+
+/** `save --keep` removes its unfinished backup from a full storage, so nothing that may be a rate limit counts. */
+function isFull(refusal: S3Refusal): boolean {
+  const { status, name, message } = refusal;
+  if (status === 507 || (status !== 429 && FULL.test(name))) return true;
+  // A service on a file system passes on the text of ENOSPC, without a code for it.
+  if (status === 500 && /no space left on device/i.test(message)) return true;
+  return name === "QuotaExceeded" && !isTransient(refusal);
 }
 
 /** Only the status and the code decide. The message is free text. */

@@ -158,8 +158,17 @@ export class S3Place implements Place {
       if (page.IsTruncated !== "true") return;
       query = { ...query, "continuation-token": page.NextContinuationToken! }; // `#page` has checked it
     }
-    // The folder is missing, or the endpoint includes the bucket and every listing is taken for a key. This fails then.
-    await this.#page({ prefix: "", "max-keys": "1" });
+    await this.#expectBucket();
+  }
+
+  /** Tells a missing folder from an endpoint that includes the bucket, where every listing is taken for a key. */
+  async #expectBucket(): Promise<void> {
+    try {
+      await this.#page({ prefix: "", "max-keys": "1" });
+    } catch (thrown) {
+      // Credentials may be limited to a prefix. A service that enforces this has understood the listing.
+      if (!(thrown instanceof HutchError && thrown.code === "permission-denied")) throw thrown;
+    }
   }
 
   /** `undefined` if the service reports the prefix as a missing key. */

@@ -174,10 +174,15 @@ function encoded(text: string): string {
 
 /**
  * A proxy may replace the error document. A listing still fails then, because a wrong address must not look empty. So
- * does the listing of a whole bucket, which cannot be a missing key.
+ * does the listing of a whole bucket, which cannot be a missing key, and a later page, whose objects would be omitted.
  */
 function isMissing({ action, query }: S3Request, { status, name }: S3Refusal): boolean {
   if (status !== 404 || action === "write") return false;
-  if (action === "list") return name === "NoSuchKey" && query?.["prefix"] !== "";
+  if (action === "list")
+    return (
+      name === "NoSuchKey" &&
+      query?.["prefix"] !== "" &&
+      query?.["continuation-token"] === undefined
+    );
   return name === "NoSuchKey" || name === "";
 }
