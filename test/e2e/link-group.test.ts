@@ -17,15 +17,22 @@ const link = (bucket: string, from: Store, url: string, ...more: string[]) =>
   from.run("link", bucket, "--with", url, "--yes", ...more);
 const linksOf = async (store: Store, bucket: string) => (await store.properties(bucket))["links"];
 
-/** A second address of a cluster. */
-function proxyTo(store: Store, refusesLinks = false): string {
+/** A second address of a cluster. An old one reports its links without cluster ids, as f7d7dc4 does. */
+function proxyTo(store: Store, how: { refusesLinks?: boolean; isOld?: boolean } = {}): string {
   const server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
       const { method, headers } = request;
       const { pathname } = new URL(request.url);
-      if (refusesLinks && pathname.startsWith("/v1/links/"))
+      if (how.isOld && pathname === "/v1/links") {
+        const response = await fetch(store.url + pathname);
+        return new Response(
+          (await response.text()).replaceAll(/"clusterId": ?"\w+",/g, ""),
+          response,
+        );
+      }
+      if (how.refusesLinks && pathname.startsWith("/v1/links/"))
         return new Response(null, { status: 401 });
       const body = method === "GET" ? null : await request.bytes();
       return fetch(store.url + pathname, { method, headers, body, decompress: false });
@@ -83,16 +90,48 @@ test.concurrent(
   },
 );
 
-test.concurrent(
-  "a link that does not come up fails, and leaves both clusters as they were",
-  async () => {
-    await eu.setBucket("failing", { conflicts: "lww" });
-    expectFailure(await link("failing", eu, us.url), "buckets set failing --conflicts lww");
-    await us.setBucket("failing", { conflicts: "lww" });
-    expectFailure(await link("failing", eu, eu.url), "it is this cluster");
-    expectFailure(await link("failing", eu, proxyTo(us, true), "--follow"), /is down.*401/s);
-    for (const store of [eu, us]) await store.put("failing/key", "own");
-    expectFailure(await link("failing", eu, us.url), "both sides hold keys");
-    for (const store of [eu, us]) expect(await linksOf(store, "failing")).toEqual([]);
+test.concurrent("a link that is refused fails, and leaves both clusters as they were", async () => {
+  await eu.setBucket("failing", { conflicts: "lww" });
+  expectFailure(await link("failing", eu, us.url), "buckets set failing --conflicts lww");
+  await us.setBucket("failing", { conflicts: "lww" });
+  expectFailure(await link("failing", eu, eu.url), "it is this cluster");
+  for (const store of [eu, us]) await store.put("failing/key", "own");
+  expectFailure(await link("failing", eu, us.url), "both sides hold keys");
+  for (const store of [eu, us]) expect(await linksOf(store, "failing")).toEqual([]);
+});
+
+test.concurrent("a link that is not up fails, but stays and comes up later", async () => {
+  const how = { refusesLinks: true };
+  const run = await link("later", eu, proxyTo(us, how), "--follow");
+  expectFailure(run, /configured but not up.*read-only.*is down.*401.*link-tokens/s);
+  expect(run.stderr).not.toContain("is linked");
+  how.refusesLinks = false;
+  await eventually(() => eu.put("later/order", "paid", { "X-Consistency": "EACH_QUORUM" }));
+  expect((await us.bodies("later"))["order"]).toBe("paid");
+});
+
+test.concurrent.each(["up", "down"])(
+  "a cluster moves from an address that is %s",
+  async (state) => {
+    const [bucket, how] = [`moved-${state}`, { refusesLinks: false }];
+    const old = proxyTo(us, how);
+    await eu.put(`${bucket}/tea`, "green");
+    expectExit(await link(bucket, eu, old), 0);
+    how.refusesLinks = state === "down";
+    await eventually(async () => {
+      const { links } = (await (await fetch(`${eu.url}/v1/links`)).json()) as { links: object[] };
+      expect(links).toContainEqual(expect.objectContaining({ bucket, state }));
+    });
+    expectExit(await link(bucket, eu, us.url, "--merge"), 0);
+    const { stderr } = expectExit(await eu.run("unlink", bucket, "--from", old, "--yes"), 0);
+    expect(stderr).toContain(`remaining links: ${us.url}`);
+    expect(await linksOf(eu, bucket)).toEqual([us.url]);
   },
 );
+
+test.concurrent("beside an old node, the last pair's command has --merge", async () => {
+  await linkedToUs("old");
+  const { stderr } = expectExit(await link("old", ap, proxyTo(eu, { isOld: true })), 0);
+  expect(stderr).toContain("too old");
+  expect(stderr).toContain(`link old --url ${ap.url} --with ${us.url} --merge`);
+});

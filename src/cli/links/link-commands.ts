@@ -1,6 +1,5 @@
 /** `hutch link` and `hutch unlink`: change the group of clusters that share a bucket. */
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { nodeUrl } from "../../client/node-url.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
@@ -18,6 +17,7 @@ import {
   nameOf,
   sideOf,
 } from "./link-pair.ts";
+import { removalOf } from "./link-removal.ts";
 
 /** A cluster that the command names, or one that is linked to such a cluster. */
 type Member = Side | LinkSummary;
@@ -62,10 +62,14 @@ async function completePair(one: Member, other: Member, options: Options): Promi
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
     const [url, otherUrl] = [one, other].map((member) => visible(shellWord(entryOf(member))));
+    // Older nodes demand --merge even within a group. It is safe only while the keys reach each other anyway.
+    const isInGroup =
+      thrown.code !== "link-conflict" &&
+      [one, other].every((member) => !("state" in member) || isWorking(member));
     note(
-      `hutch: warning: ${pair} are not linked: ${messageOf(thrown)}\n` +
+      `hutch: warning: ${pair} have no working link: ${messageOf(thrown)}\n` +
         "Tombstones accumulate, and EACH_QUORUM misses a cluster, until you run " +
-        `\`hutch link ${one.bucket} --url ${url} --with ${otherUrl}\``,
+        `\`hutch link ${one.bucket} --url ${url} --with ${otherUrl}${isInGroup ? " --merge" : ""}\``,
     );
   }
 }
@@ -75,6 +79,11 @@ async function reach(member: Member, options: Options): Promise<Side> {
     throw new HutchError("usage", "a token is sent only to the clusters that the command names");
   if ("state" in member && !isWorking(member))
     throw new HutchError("unavailable", `the link to ${nameOf(member)} is ${member.state}`);
+  if (member.clusterId === undefined)
+    throw new HutchError(
+      "not-implemented",
+      `the node that links to ${nameOf(member)} is too old to report that cluster's id`,
+    );
   const side = await sideOf(member.bucket, { ...options, url: entryOf(member) });
   if (side.clusterId === member.clusterId) return side;
   throw new HutchError(
@@ -88,30 +97,28 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const path = `/v1/buckets/${checkBucket(bucket)}`;
   const from = String(options["from"]);
-  const own = await linksOf(client, bucket);
-  const [found, ...more] = own.filter((link) => isCalled(link, from));
-  if (found === undefined || !more.every((link) => isSameCluster(link, found)))
-    throw new HutchError(
-      "usage",
-      `Cannot unlink bucket "${bucket}" from "${from}": ` +
-        (found === undefined ? "want " : "several clusters have that name; want the address of ") +
-        `one of ${own.map(nameOf).join(", ") || "no links"}`,
-    );
-  const question =
-    `Stop replicating bucket ${bucket} to ${nameOf(found)}? Both clusters keep their keys. ` +
-    "If you link them again, keys that were deleted in the meantime can come back.";
-  if (!(await confirm(question, options))) return;
-  const gone = own.filter((link) => isSameCluster(link, found)).map(entryOf);
-  const before = ((await client.json(path)) as Side["properties"]).links;
-  const links = before.filter((entry) => !gone.includes(entry));
-  await client.ask("PATCH", path, { links });
-  const others = links.length === 0 ? "" : ", and unlink it from the bucket's other clusters";
-  note(
-    `bucket ${bucket} is not linked to ${visible(from)} any more; run \`hutch unlink\` in that cluster too${others}`,
+  const { found, gone, shortened, remaining } = removalOf(
+    bucket,
+    await linksOf(client, bucket),
+    from,
   );
-}
-
-function isCalled({ cluster, clusterId, addresses }: LinkSummary, text: string): boolean {
-  if ([cluster, clusterId, ...addresses].includes(text)) return true;
-  return text.split(",").every((address) => addresses.includes(nodeUrl(address) ?? ""));
+  const rest = remaining.map(nameOf).join(", ");
+  const question =
+    rest === ""
+      ? `Stop replicating bucket ${bucket} to ${nameOf(found)}? Both clusters keep their keys. ` +
+        "If you link them again, keys that were deleted in the meantime can come back."
+      : `Stop replicating bucket ${bucket} to ${visible(from)}? ` +
+        `Both clusters keep their keys, and the link to ${rest} remains.`;
+  if (!(await confirm(question, options))) return;
+  const before = ((await client.json(path)) as Side["properties"]).links;
+  const links = before.flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
+  // A node takes a shortened entry for a new link, although it was accepted before.
+  await client.ask("PATCH", path, { links, ...(shortened !== undefined && { merge: true }) });
+  const others = links.length === 0 ? "" : ", and unlink it from the bucket's other clusters";
+  const next =
+    rest === ""
+      ? `run \`hutch unlink\` in that cluster too${others}`
+      : `to stop replicating to ${rest} too, unlink that cluster by name`;
+  note(`bucket ${bucket} is not linked to ${visible(from)} any more; ${next}`);
+  note(`remaining links: ${visible(links.join(" ")) || "none"}`);
 }

@@ -1,4 +1,4 @@
-/** Links a bucket between two clusters. Either the link comes up in both, or both get their earlier links back. */
+/** Links a bucket between two clusters. It is configured in both or in neither, and succeeds only once it is up. */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { socketOf } from "../../client/node-url.ts";
@@ -74,17 +74,27 @@ export async function linkPair(
   // The first cluster checks a new link for both. Its other links then restart, which would mislead a second check.
   const isChecked = !here.links.some((link) => isSameCluster(link, there));
   await change(here, { links: withLink(here, there), merge });
-  const changed = [here];
   try {
     const readOnly = follow ? { readOnly: true } : {};
     await change(there, { links: withLink(there, here), merge: merge || isChecked, ...readOnly });
-    changed.push(there);
-    await untilUp(here, there);
   } catch (thrown) {
-    // A link that is not up would keep the bucket's tombstones, and fail its requests at EACH_QUORUM.
-    for (const side of changed) await undo(side);
+    // A one-sided link would never come up, and would keep the bucket's tombstones.
+    await undo(here);
     throw thrown;
   }
+  const why = await whyNotUp(here, there).catch(messageOf);
+  if (why === undefined) return;
+  // The link stays, because its tokens or its certificate authority may be installed next.
+  const readOnly = follow ? `, and the bucket is read-only in ${nameOf(there)}` : "";
+  throw new HutchError(
+    "unavailable",
+    `The link of bucket "${here.bucket}" is configured but not up${readOnly}: ${why}; ` +
+      "check the addresses, and the nodes' link-tokens, host-names and NODE_EXTRA_CA_CERTS. " +
+      "It then comes up by itself, which `hutch links` shows. " +
+      "Until then tombstones accumulate and EACH_QUORUM fails. " +
+      "To give it up, run `hutch unlink` in both clusters",
+    { retry: "no" },
+  );
 }
 
 function expectCompatible(here: Side, there: Side): void {
@@ -109,12 +119,14 @@ async function change({ client, bucket }: Side, properties: object): Promise<voi
   await client.ask("PATCH", `/v1/buckets/${bucket}`, properties);
 }
 
-/** Gives `other` exactly one entry. Its earlier addresses stay if they fit, unless it seems to have moved. */
+/** Gives `other` exactly one entry. Its earlier addresses stay if they fit, unless they may lead to another cluster. */
 function withLink(side: Side, other: Side): readonly string[] {
   const earlier = side.links.filter((link) => isSameCluster(link, other));
   const kept = earlier.filter(
     (link) =>
-      isWorking(link) || other.addresses.every((address) => link.addresses.includes(address)),
+      isWorking(link) ||
+      (link.state === "down" && link.clusterId === other.clusterId) ||
+      other.addresses.every((address) => link.addresses.includes(address)),
   );
   const all = [...new Set([...kept, other].flatMap(({ addresses }) => addresses))].join(",");
   const entry = all.length <= LINK_CHARACTERS_MAX ? all : entryOf(other);
@@ -126,18 +138,16 @@ function withLink(side: Side, other: Side): readonly string[] {
   return [...side.properties.links.filter((each) => !replaced.includes(each)), entry];
 }
 
-async function untilUp(here: Side, there: Side): Promise<void> {
+/** Waits for the link, and returns `undefined` once it works in both directions. */
+async function whyNotUp(here: Side, there: Side): Promise<string | undefined> {
   const startMs = performance.now();
   for (let soundMs = startMs; ; await Bun.sleep(POLL_MS)) {
     const pending = (await Promise.all([pendingOf(here, there), pendingOf(there, here)])).flat();
     const worst = pending.find(({ isFailing }) => isFailing) ?? pending[0];
-    if (worst === undefined) return;
+    if (worst === undefined) return undefined;
     const nowMs = performance.now();
     if (!worst.isFailing) soundMs = nowMs;
-    if (nowMs - soundMs > FAILING_MS_MAX || nowMs - startMs > WAIT_MS_MAX)
-      throw new HutchError("unavailable", `Cannot link bucket "${here.bucket}": ${worst.text}`, {
-        retry: "no",
-      });
+    if (nowMs - soundMs > FAILING_MS_MAX || nowMs - startMs > WAIT_MS_MAX) return worst.text;
   }
 }
 
@@ -156,10 +166,10 @@ async function pendingOf(from: Side, to: Side): Promise<readonly Pending[]> {
 }
 
 async function undo(side: Side): Promise<void> {
-  const { links, readOnly } = side.properties;
+  const { links } = side.properties;
   try {
     // The earlier links were accepted once, and need no second check.
-    await change(side, { links, readOnly, merge: true });
+    await change(side, { links, merge: true });
   } catch (thrown) {
     note(
       `hutch: warning: the link stays in ${nameOf(side)}, so run \`hutch unlink\` there: ${messageOf(thrown)}`,

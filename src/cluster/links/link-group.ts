@@ -21,7 +21,8 @@ export function isInGroup(other: Greeting, linked: readonly FarCluster[]): boole
 
 /**
  * The clusters to which only one of this cluster and `far` is linked: by name, or by id if only `far` knows them. There
- * are none while a link is not up, because a greeting omits the clusters that its sender has not reached.
+ * are none while a link is not up, because a greeting omits the clusters that its sender has not reached. For
+ * the same reason, a link of `far` that has been down since its restart looks like a missing one.
  */
 export function unpairedWith(
   far: FarCluster,

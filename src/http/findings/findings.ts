@@ -343,12 +343,13 @@ function linkFindings(nodes: readonly CheckedNode[]): Finding[] {
         code: "link-missing",
         severity: "problem",
         remedy:
-          "Run `hutch link` for the missing pair, or `hutch unlink` wherever a cluster that has left is still linked.",
+          "Check `hutch links` in each cluster. Repair a link that is down, " +
+          "`hutch link` a missing pair, or `hutch unlink` a cluster that has left.",
       },
       (_, { cluster, third }) =>
-        `Not all clusters of ${listed(missing.map(({ bucket }) => `bucket ${bucket}`))} are linked to each other, ` +
-        "so tombstones accumulate and EACH_QUORUM can miss a cluster: " +
-        `${third} is linked to only one of ${cluster} and this cluster.`,
+        `A link of ${listed(missing.map(({ bucket }) => `bucket ${bucket}`))} is missing, or down since a restart, ` +
+        "so tombstones accumulate and EACH_QUORUM can miss a cluster or fail: " +
+        `only one of ${cluster} and this cluster reaches ${third}.`,
     ),
   ];
 }

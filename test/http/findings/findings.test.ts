@@ -70,6 +70,16 @@ describe("rules", () => {
     expect(brief(findingsOf(nodes, [], NOW))).toEqual([`${code} b`]);
   });
 
+  test("link-missing allows for a link that is only down", () => {
+    const missingLinks = [{ bucket: "b", cluster: "eu", third: "ap" }];
+    expect(findingsOf([node("a", { missingLinks })], [], NOW).findings).toMatchObject([
+      {
+        message: expect.stringContaining("or down since a restart"),
+        remedy: expect.stringMatching(/`hutch links`.*is down/),
+      },
+    ]);
+  });
+
   test("the latest backup of any node counts, and a throw-away cluster needs none", () => {
     const of = (...facts: Partial<CheckedNode>[]) =>
       brief(
