@@ -51,6 +51,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     quarantined,
   });
   const burnt = amnesty.forgive(history);
+  discountRemoved(evidence);
   const violations = [
     ...checkVersions(history, finals, amnesty),
     ...checkAcknowledged(history, {
@@ -78,6 +79,19 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...(isGray(evidence.plan) && !evidence.isScripted ? checkProgress(history) : []),
   ];
   return { violations, burnt };
+}
+
+/**
+ * A removed node is no replica, whatever it reports before it learns of that. With more than one replica, the others
+ * deny it a quorum, so those responses are judged as they are.
+ */
+function discountRemoved({ cluster, history, changes }: Evidence): void {
+  for (const { node, removedMs = Infinity } of changes.losses)
+    for (const operation of history.operations) {
+      const isItsOwn = operation.attempts.at(-1)?.node === cluster.names[node];
+      if (isItsOwn && operation.bucket.n === 1 && operation.endMs >= removedMs)
+        operation.primary = 0;
+    }
 }
 
 /** The longest delays that are drawn. A handwritten plan may have longer ones, which make a node effectively dead. */

@@ -38,6 +38,7 @@ test("a shape changes nothing that the options have decided", () => {
 const KEPT_SEEDS = [
   15, // The only replica of a key is removed by force, and runs on.
   247553874, // A replacement gets the hints for the only replica before it has acknowledged its layout.
+  348345233, // The only replica serves a read after its forced removal.
   989417249, // All three disks are lost, one of them behind its cache.
   989417258, // An idle node has not noticed that its firewall stops all of its calls.
 ];
