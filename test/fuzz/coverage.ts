@@ -31,6 +31,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "base/byte-reader.ts": "every row reads through it",
   "base/line-reader.ts": "splits bytes at newlines; `test/base/line-reader.test.ts`",
   "cli/backup/manifest.ts readBackup": "a file, by `parseManifest`",
+  "cli/backup/s3-credentials.ts": "`JSON.parse` or `documentIn`, of which it takes only strings",
   "cli/backup/s3-place.ts open": "an address; `test/backup/places.test.ts`",
   "cli/backup/saved-file.ts readSavedFile": "hands the content on, and checks its length and sum",
   "cli/bench/bench-report.ts readReport": "a file, by `parseReport`",
