@@ -37,6 +37,7 @@ test("a shape changes nothing that the options have decided", () => {
 
 const KEPT_SEEDS = [
   15, // The only replica of a key is removed by force, and runs on.
+  169708897, // A node restarts before the first horizon, while a session's write is cut off.
   247553874, // A replacement gets the hints for the only replica before it has acknowledged its layout.
   348345233, // The only replica serves a read after its forced removal.
   989417249, // All three disks are lost, one of them behind its cache.
