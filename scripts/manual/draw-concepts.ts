@@ -1,5 +1,5 @@
 /**
- * Draws the pictures of docs/architecture.md into docs/images: `bun scripts/manual/draw-concepts.ts`. `test/docs/concepts.test.ts` holds them fresh.
+ * Draws the pictures of docs/architecture.md and bench/README.md into docs/images: `bun scripts/manual/draw-concepts.ts`. `test/docs/concepts.test.ts` holds them fresh.
  *
  * What can be computed is: the ring is a layout of `src/ring`, the quorum counts are those of the level QUORUM, the cart is merged by `src/causality`, the trees are
  * compared by `src/merkle`, and the sizes of the LSM tree are the defaults. So a picture that is no longer true makes the test fail.
@@ -15,6 +15,7 @@ import { assignLayout } from "../../src/ring/assignment.ts";
 import { addressOf, bucketPrefix, partitionBitsOf } from "../../src/ring/partition.ts";
 import { preferenceList } from "../../src/ring/preference-list.ts";
 import { SETTINGS } from "../../src/config.ts";
+import { ratios } from "./draw-ratios.ts";
 import { Svg } from "./svg.ts";
 
 export const IMAGES = join(import.meta.dir, "..", "..", "docs", "images");
@@ -24,7 +25,7 @@ const COPIES = 3;
 
 /** The pictures by the names of their files. */
 export function drawings(): ReadonlyMap<string, string> {
-  const all = { ring, quorum, siblings, hints, merkle, lsm };
+  const all = { ring, quorum, siblings, hints, merkle, lsm, ratios };
   return new Map(Object.entries(all).map(([name, draw]) => [`${name}.svg`, draw().toString()]));
 }
 
