@@ -6,6 +6,8 @@ import { hutch, type NodeProcess, withDirectory, withNode } from "../harness/nod
 /** No release writes a file with this suffix. */
 const COMPRESSED = ".kept-gz";
 const PLAIN_BYTES_MAX = 64 * 1024;
+/** The tombstones of the backups are older than the default, and a node sweeps within its first minute. */
+const KEEP_TOMBSTONES = ["--gc-delay", "365d"];
 
 /** Runs a `hutch` command against the node, beside the folder `backup`. Throws unless it exits with 0. */
 export type Run = (...args: readonly string[]) => Promise<void>;
@@ -26,7 +28,7 @@ export function withRestoredBackup(
       };
       await run("snapshot", "restore", "backup", "--yes");
       await body(node, run, directory);
-    }),
+    }, KEEP_TOMBSTONES),
   );
 }
 
