@@ -73,11 +73,15 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "A fallback node keeps its hints until a full replica has room.",
     [SENDER, 'outcomes.includes("full")', "false"],
   ),
-  bug("hint-bypass-leaves-one-copy", "A hint of a live value is dropped when one replica has it.", [
-    SENDER,
-    "hasExpired ? 1",
-    "true ? 1",
-  ]),
+  {
+    name: "hint-bypass-leaves-one-copy",
+    what: "A hint of a live value is dropped when one replica has it.",
+    foundBy: "full disks",
+    edits: [
+      { file: SENDER, find: "hasExpired ? 1", replace: "true ? 1" },
+      { file: SENDER, find: "!this.mustStay(stored)", replace: "true" },
+    ],
+  },
   bug(
     "full-disk-waits-for-a-tenth",
     "A full node compacts only if deletions seem to hide a tenth of it.",

@@ -40,6 +40,7 @@ const KEPT_SEEDS = [
   169708897, // A node restarts before the first horizon, while a session's write is cut off.
   247553874, // A replacement gets the hints for the only replica before it has acknowledged its layout.
   348345233, // The only replica serves a read after its forced removal.
+  572713467, // The third copy of a write is an old hint for a full replica.
   989417249, // All three disks are lost, one of them behind its cache.
   989417258, // An idle node has not noticed that its firewall stops all of its calls.
 ];

@@ -16,6 +16,7 @@ import { CorruptionError, type ErrorCode, HutchError, messageOf } from "../../ba
 import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
+import { isChunkKey } from "../buckets/chunk-bucket.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { Deliveries } from "./deliveries.ts";
@@ -218,11 +219,25 @@ export class HintSender {
       return;
     }
     const isForTarget = recipients.includes(this.target);
-    if (isForTarget && outcomes.includes("full") && hints.isTooOld(stored.hint.storedAtMs))
+    if (
+      isForTarget &&
+      outcomes.includes("full") &&
+      hints.isTooOld(stored.hint.storedAtMs) &&
+      !this.mustStay(stored)
+    )
       return this.bypassTarget(stored);
     counters.failed++;
     if (isForTarget && outcomes.some(endsPass)) this.isBusy = true;
     else this.refusedCount++;
+  }
+
+  /**
+   * The hint of a live value may be an acknowledged copy, and collection waits for the target to store it in any case.
+   * A layout change cannot wait, because its handover follows the hints and is what frees the target's disk.
+   */
+  private mustStay({ internalKey, hint }: StoredHint): boolean {
+    const { node } = this.shared;
+    return !node.view.isChanging && !isChunkKey(internalKey) && deathOf(hint.record) > node.nowMs();
   }
 
   /**
