@@ -56,7 +56,7 @@ describe("the package", () => {
     const names = readdirSync(join(installed, ".."));
     expect(names.filter((name) => !name.startsWith("."))).toEqual(["hutch"]);
     const files = [...new Bun.Glob("**/*").scanSync(installed)].filter(
-      (file) => !file.startsWith("docs/"),
+      (file) => !file.startsWith("docs/") && file !== "bench/README.md",
     );
     const bytes = files.reduce((sum, file) => sum + Bun.file(join(installed, file)).size, 0);
     expect(bytes).toBeLessThan(3.6 * 1024 ** 2);
@@ -73,6 +73,7 @@ describe("the package", () => {
     expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
     expect(manifest.files).toContain("docs");
     const pages = [...new Bun.Glob("docs/**/*").scanSync({ cwd: installed, absolute: true })];
+    pages.push(join(installed, "bench/README.md"));
     expect(pages.reduce((sum, page) => sum + Bun.file(page).size, 0)).toBeLessThan(2 * 1024 ** 2);
   });
 
