@@ -306,6 +306,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "sibling-forgotten",
     what: "A merge takes only the first of the entries that are left on one side.",
+    firstSeed: 26,
     edits: [
       {
         file: "causality/siblings.ts",

@@ -124,6 +124,18 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "session-outlived-by-age",
+    what: "A node without a horizon takes every version that is older than gc-delay as collected.",
+    foundBy: "horizon waiters",
+    edits: [{ file: HORIZON, find: "|| floorMs", replace: "|| Infinity" }],
+  },
+  {
+    name: "session-ignores-floors",
+    what: "A node without a horizon lets a session wait for a version that is collected.",
+    foundBy: "horizon waiters",
+    edits: [{ file: HORIZON, find: " || floorMs", replace: "" }],
+  },
+  {
     name: "import-counts-fallbacks",
     what: "Fallback nodes count towards the quorum of an import whose versions the horizon may have passed.",
     foundBy: "horizon waiters",

@@ -102,12 +102,9 @@ test("the horizon is on disk, so an outage after a restart of all nodes delays n
   expect(run.recordAt(near)).toBeEmpty();
 });
 
-test("a node that knows no horizon yet expects what was collected before its start, and no more", () => {
+test("a node that knows no horizon yet expects no collection, however much time passes", () => {
   const run = new HorizonRun("no horizon", 3);
-  const { horizon, config } = run.local(0);
   run.cluster.crash(2);
-  const beforeMs = horizon.collectedBeforeMs;
-  expect(run.local(0).nowMs() - beforeMs).toBeLessThan(GC_DELAY_MS + config.driftMaxMs);
   run.run(2 * GC_DELAY_MS);
-  expect([run.horizonMs, horizon.collectedBeforeMs]).toEqual([0, beforeMs]);
+  expect([run.horizonMs, run.local(0).horizon.collectedBeforeMs]).toEqual([0, 0]);
 });

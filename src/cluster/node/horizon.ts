@@ -44,6 +44,8 @@ export class Horizon {
   hasOlderMember = false;
   /** The disk may have been rolled back before this start, and `rollback-check.ts` has no answer yet. */
   isDiskInDoubt = false;
+  /** The highest GC floor of any partition here, as a hybrid timestamp. Floors stay behind the cluster's horizon. */
+  highestFloor = 0;
   /** The earlier horizons of this process, each with the store's sequence number at its replacement. */
   readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
   readonly #parts: Parts;
@@ -81,8 +83,10 @@ export class Horizon {
   get collectedBeforeMs(): number {
     const { gcDelayMs, driftMaxMs } = this.#parts.config;
     // The node with the fastest clock may have collected first.
-    const agedBy = (atMs: number): number => atMs - gcDelayMs + driftMaxMs;
-    return Math.min(agedBy(this.#parts.nowMs()), this.reachedMs || agedBy(this.#unknownUntilMs));
+    const agedMs = this.#parts.nowMs() - gcDelayMs + driftMaxMs;
+    // Age alone proves nothing, because the only copy of an old write may still be on its way.
+    const floorMs = this.highestFloor && wallMsOfHlc(this.highestFloor) + 1;
+    return Math.min(agedMs, this.reachedMs || floorMs);
   }
 
   get isAwaited(): boolean {

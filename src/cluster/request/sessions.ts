@@ -37,10 +37,7 @@ export class Sessions {
    * not know that tombstone or the values that it deleted.
    */
   outlivedHlc(): number {
-    const { horizon, view } = this.node;
-    // Without a horizon that time is a guess, and a member that does not serve may have the only copy of a write.
-    if (horizon.reachedMs === 0 && !view.others.every((id) => view.isServing(id))) return 0;
-    return hlcOfWallMs(horizon.collectedBeforeMs);
+    return hlcOfWallMs(this.node.horizon.collectedBeforeMs);
   }
 
   /**

@@ -45,7 +45,6 @@ export class PartitionFacts {
   private readonly ranks: Uint8Array;
   /** Partitions whose entry on disk may be stale. */
   private readonly dirty = new Set<number>();
-  private highestFloor = 0;
   private saving: Promise<void> | undefined;
 
   constructor(node: LocalNode) {
@@ -66,7 +65,7 @@ export class PartitionFacts {
       accounted = attempt(DecodeError, () => ACCOUNTED_ENTRY.decode(value)) ?? 0;
     });
     const ownHlc = this.gcFloors.reduce((max, floor) => Math.max(max, floor), 0);
-    this.highestFloor = ownHlc;
+    this.node.horizon.highestFloor = ownHlc;
     if (ownHlc === 0 || (ownHlc <= accounted && !floors.isIncomplete)) return;
     const names = buckets.all().map(({ name }) => name);
     if (names.length >= LISTED_BUCKETS_MAX) names.push(OTHER_BUCKETS);
@@ -240,8 +239,8 @@ export class PartitionFacts {
     const ownedSince = this.ownedSinces[partition]!;
     const entry = ENTRY.encode({ gcFloor, ownedSince, rank: this.ranks[partition]! });
     batch.put(FACTS.key(partitionName(partition)), entry);
-    if (gcFloor === 0 || gcFloor < this.highestFloor) return;
-    this.highestFloor = gcFloor;
+    if (gcFloor === 0 || gcFloor < this.node.horizon.highestFloor) return;
+    this.node.horizon.highestFloor = gcFloor;
     batch.put(ACCOUNTED.start, ACCOUNTED_ENTRY.encode(gcFloor));
   }
 }

@@ -3,6 +3,7 @@ import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { type Record, decodeRecord } from "../../../src/causality/record.ts";
 import { merge, valueCount } from "../../../src/causality/siblings.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
+import { Sessions } from "../../../src/cluster/request/sessions.ts";
 import { announceRelease } from "../announce-release.ts";
 import { firstFailure } from "./first-failure.ts";
 import { GC_DELAY_MS, HorizonRun, ROUNDS_MS } from "./horizon-run.ts";
@@ -106,12 +107,59 @@ function rejectedUpdateKeepsValue(seed: number): void {
   if (valueCount(run.recordAt(target)) === 0) throw new Error("the replaced value is gone");
 }
 
+function requestInSession(run: HorizonRun, index: number, method: string, token: string) {
+  const init = { method, headers: { "X-Session": token }, body: method === "PUT" ? "v" : null };
+  const { status, headers } = run.cluster.request(index, "/v1/kv/plain/k", init);
+  return { status, token: headers.get("X-Session") ?? "" };
+}
+
+/** All members serve and none knows a horizon, while the only copy of a session's old write is a hint. */
+function sessionWaitsForOldWrite(seed: number): void {
+  const run = new HorizonRun(seed, 4);
+  const [holder, target] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
+  const near = run.replicas[(seed + 1) % 3]!;
+  const [local, value] = [run.local(holder), run.newValue(holder)];
+  const token = new Sessions(local).afterWrite("new", local.locate(run.internalKey), value);
+  run.cluster.world.runUntil(run.addHint(holder, target, value));
+  run.cluster.crash(near);
+  run.run(COLLECTED_MS);
+  run.cluster.restart(near);
+  run.run(2000);
+  const { horizon, view } = run.local(near);
+  if (horizon.reachedMs > 0 || view.others.some((id) => !view.isServing(id)))
+    throw new Error("the situation has not come about");
+  if (requestInSession(run, near, "GET", token).status === 404)
+    throw new Error("the session has missed its own write");
+}
+
+/** A session's key was collected beside a release. The session reads it before the first horizon after the upgrade. */
+function sessionOutlivesUpgrade(seed: number): void {
+  const run = new HorizonRun(seed, 4);
+  const [older, near] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
+  const upgrade = announceRelease(run.cluster, older);
+  run.cluster.crash(older);
+  const { token } = requestInSession(run, near, "PUT", "new");
+  run.write(near, "DELETE", "ALL");
+  run.run(COLLECTED_MS);
+  upgrade();
+  run.cluster.restart(older);
+  run.cluster.crash(near);
+  run.cluster.restart(near);
+  run.run(1000);
+  if (run.local(near).horizon.reachedMs > 0 || run.recordAt(near).length > 0)
+    throw new Error("the situation has not come about");
+  const { status } = requestInSession(run, near, "GET", token);
+  if (status !== 404) throw new Error(`the session gets ${status} for a collected key`);
+}
+
 export const HORIZON_WAITER_SCENARIOS = [
   tombstoneWaitsForHint,
   releaseSuspendsHorizon,
   floorStaysBehind,
   importNeedsReplicas,
   rejectedUpdateKeepsValue,
+  sessionWaitsForOldWrite,
+  sessionOutlivesUpgrade,
 ];
 
 /** Returns what is wrong, "" for nothing. */
