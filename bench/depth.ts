@@ -27,7 +27,7 @@ import { ControlGroups, type Limit, MIB, READ_BYTES_PER_SECOND } from "./depth/l
 import { TABLES_OF_3_TB, measureManyTables } from "./depth/many-tables.ts";
 import { SESSION_COUNT, VALUE_BYTES } from "./depth/records.ts";
 import { THIS_CHECKOUT } from "./depth/storage-code.ts";
-import { modelWriteAmplification } from "./depth/write-model.ts";
+import { modelWriteAmplification } from "../test/harness/scale/write-model.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
 import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { refuse } from "./support/options.ts";

@@ -4,7 +4,7 @@
  *
  *   idle, requests, join, restart   the cost of each in simulated clusters of whole nodes (`nodes/costs.ts`)
  *   idle-cpu                        the CPU time of an idle simulated node, in rounds of `--seconds` of real time
- *   scenario                        `--nodes` form, grow while `--down` are down, and restart (`nodes/scenario.ts`)
+ *   scenario                        `--nodes` form, grow while `--down` are down, and restart
  *   view-up, view-down              one real node among 1,000 members, idle for `--rounds` of `--seconds`;
  *                                   `--profile DIRECTORY` writes its CPU profile (`nodes/real-view.ts`)
  *   view-cpu                        the CPU time of one idle real node among 10, 100 and 1,000 members
@@ -19,7 +19,7 @@ import { printIdleCpu } from "./nodes/idle-cpu.ts";
 import { printRealCluster } from "./nodes/real-cluster.ts";
 import { printRealIdleCpu } from "./nodes/real-idle-cpu.ts";
 import { printLargeView } from "./nodes/real-view.ts";
-import { printScenario } from "./nodes/scenario.ts";
+import { printScenario } from "../test/harness/scale/scenario.ts";
 
 const PARTS: readonly string[] = [
   ...COST_PARTS,

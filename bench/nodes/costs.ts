@@ -1,6 +1,6 @@
 /** What idling, a request, a join and a restart cost in simulated clusters of several sizes. */
 import { printTable } from "../support/figures.ts";
-import { type Cost, MeasuredCluster } from "./measured-cluster.ts";
+import { type Cost, MeasuredCluster } from "../../test/harness/scale/measured-cluster.ts";
 
 export const COST_PARTS = ["join", "idle", "requests", "restart"] as const;
 

@@ -1,7 +1,7 @@
 /** Measures one row of `idle-cpu.ts`. It takes an `IdleRow` as JSON, and prints the µs of each round as JSON. */
 import type { SimWorld } from "../../src/simulated-world/world.ts";
 import { SETTLE_MS } from "./costs.ts";
-import { MeasuredCluster, cpuMs } from "./measured-cluster.ts";
+import { MeasuredCluster, cpuMs } from "../../test/harness/scale/measured-cluster.ts";
 
 export interface IdleRow {
   /** The size of each cluster. */

@@ -8,7 +8,7 @@ import type { ClusterSummary } from "../../src/quorum/administration.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { freePorts } from "../../test/harness/free-port.ts";
 import { printTable, rangeText } from "../support/figures.ts";
-import { partitionsFor } from "./measured-cluster.ts";
+import { partitionsFor } from "../../test/harness/scale/measured-cluster.ts";
 import { MockMembers } from "./real-mocks.ts";
 import { RealNode } from "./real-process.ts";
 

@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type NodeProcess, hutch, withNode } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -111,7 +112,11 @@ test("a cache returns the memory of expired entries to the system", async () => 
         const headers = { Authorization: "Bearer x" };
         expect((await fetch(`${node.url}/redis/c/pexpire/${at}/1`, { headers })).ok).toBe(true);
       }
-      while (heldBy(node.child.pid) > emptyMiB + 50) await Bun.sleep(100);
+      await until(
+        "the memory is returned",
+        () => heldBy(node.child.pid),
+        (mib) => mib <= emptyMiB + 50,
+      );
       expect(await (await fetch(node.key("c", "0"))).text()).toBe(PAGE);
     },
     ["--memory-limit", "450MiB"],

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Traffic } from "../../bench/nodes/traffic.ts";
+import { Traffic } from "../harness/scale/traffic.ts";
 import { runSpread, SpreadCluster } from "../support/scenarios/spread-run.ts";
 
 function bytesOfJoinPerNode(nodes: number): number {

@@ -1,6 +1,6 @@
 import { describe, expect, spyOn, test } from "bun:test";
-import { MeasuredCluster } from "../../bench/nodes/measured-cluster.ts";
-import { runScenario } from "../../bench/nodes/scenario.ts";
+import { MeasuredCluster } from "../harness/scale/measured-cluster.ts";
+import { runScenario } from "../harness/scale/scenario.ts";
 import { Handover } from "../../src/cluster/layout/handover.ts";
 import { SEEDS_ASKED_MAX } from "../../src/cluster/membership/formation.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../src/cluster/peers/peer-client.ts";

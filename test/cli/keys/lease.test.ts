@@ -6,6 +6,7 @@ import { attempt } from "../../../src/base/errors.ts";
 import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
 import { hutchProgram } from "../../harness/program.ts";
 import { lackingProc, testUnless } from "../../harness/skips.ts";
+import { until } from "../../harness/until.ts";
 
 const HEADERS = { "X-Node": "n1", ETag: `"1"`, "X-Fencing-Token": "7" };
 const GONE = JSON.stringify({ code: "unavailable", retry: "safe", detail: "nobody is there" });
@@ -145,6 +146,6 @@ test("the command does not outlive a hutch lease that is killed", () =>
     const pid = await run.worker();
     expect(isRunning(pid)).toBe(true);
     run.child.kill("SIGKILL");
-    while (isRunning(pid)) await Bun.sleep(10);
+    await until("the worker ends", () => !isRunning(pid));
     expect(run.log()).toBe("");
   }));

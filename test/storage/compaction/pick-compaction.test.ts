@@ -1,10 +1,6 @@
 /** The choices of compaction, on tables that exist only as metadata. */
 import { expect, test } from "bun:test";
-import {
-  KEY_COUNT,
-  modelWriteAmplification,
-  WriteModel,
-} from "../../../bench/depth/write-model.ts";
+import { KEY_COUNT, modelWriteAmplification, WriteModel } from "../../harness/scale/write-model.ts";
 import { LevelSizes } from "../../../src/storage/compaction/level-sizes.ts";
 import { pickTidying } from "../../../src/storage/compaction/pick-idle.ts";
 import { newHurry, RateLimiter, setHurry } from "../../../src/storage/compaction/rate-limiter.ts";

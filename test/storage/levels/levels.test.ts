@@ -1,6 +1,6 @@
 /** An edit costs the levels that it changes, and the manifest is rewritten in proportion to its edits. */
 import { expect, test } from "bun:test";
-import { WriteModel } from "../../../bench/depth/write-model.ts";
+import { WriteModel } from "../../harness/scale/write-model.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { applyEdit, EMPTY_STATE } from "../../../src/storage/levels/manifest-edit.ts";
 import { loadManifest, Manifest } from "../../../src/storage/levels/manifest.ts";

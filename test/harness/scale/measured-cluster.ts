@@ -1,7 +1,7 @@
 /** A simulated cluster of whole nodes with the default timings, and the cost of each thing that happens in it. */
-import { partitionOfKey } from "../../src/client/ring-view.ts";
-import type { Flags, SimClusterOptions } from "../../src/simulator/cluster-config.ts";
-import { SimCluster } from "../../src/simulator/cluster.ts";
+import { partitionOfKey } from "../../../src/client/ring-view.ts";
+import type { Flags, SimClusterOptions } from "../../../src/simulator/cluster-config.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Sent, Traffic } from "./traffic.ts";
 
 export interface Cost extends Sent {

@@ -6,20 +6,20 @@
  * evenly over it. A merge adds up its inputs and cuts the sum into tables. Compaction always keeps up, which is the
  * costly case: a level 0 that waits is merged in larger batches. The write-ahead log is not counted.
  *
- *   bun bench/depth/write-model.ts [GB]
+ *   bun test/harness/scale/write-model.ts [GB]
  */
-import { Prng } from "../../src/base/prng.ts";
-import { loadConfig } from "../../src/config/load-config.ts";
-import type { Compaction } from "../../src/storage/compaction/compaction.ts";
-import { type CompactionOptions, LevelSizes } from "../../src/storage/compaction/level-sizes.ts";
-import { InheritedBytes, pickCompaction } from "../../src/storage/compaction/pick-compaction.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { loadConfig } from "../../../src/config/load-config.ts";
+import type { Compaction } from "../../../src/storage/compaction/compaction.ts";
+import { type CompactionOptions, LevelSizes } from "../../../src/storage/compaction/level-sizes.ts";
+import { InheritedBytes, pickCompaction } from "../../../src/storage/compaction/pick-compaction.ts";
 import {
   applyLevelsEdit,
   EMPTY_LEVELS,
   levelBytes,
   type Levels,
-} from "../../src/storage/levels/levels.ts";
-import type { TableMetadata } from "../../src/storage/table/table-metadata.ts";
+} from "../../../src/storage/levels/levels.ts";
+import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 
 export type ModelOptions = CompactionOptions & { readonly memtableBytes: number };
 

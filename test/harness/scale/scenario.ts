@@ -2,12 +2,12 @@
  * A simulated cluster forms, serves, takes a tenth more nodes while some are down, and restarts node by node. Clients
  * read and write all the time, and the checkers of `hutch sim` judge the run.
  */
-import type { SimCluster } from "../../src/simulator/cluster.ts";
-import { drawPlan } from "../../src/simulator/draw-plan.ts";
-import { runPlan } from "../../src/simulator/run.ts";
-import type { Troubles } from "../../src/simulator/troubles.ts";
-import type { Verdict } from "../../src/simulator/verdict.ts";
-import { DEFAULT_WORKLOAD } from "../../src/simulator/workload.ts";
+import type { SimCluster } from "../../../src/simulator/cluster.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
+import { runPlan } from "../../../src/simulator/run.ts";
+import type { Troubles } from "../../../src/simulator/troubles.ts";
+import type { Verdict } from "../../../src/simulator/verdict.ts";
+import { DEFAULT_WORKLOAD } from "../../../src/simulator/workload.ts";
 import { cpuMs, flagsFor, isAtRest, partitionsFor } from "./measured-cluster.ts";
 
 export interface Scenario {

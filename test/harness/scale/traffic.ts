@@ -1,7 +1,7 @@
 /** Counts what simulated nodes send to each other: datagrams, and the requests and responses on their links. */
-import type { PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
-import { FrameReader, VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
-import type { Link, LinkEvents, PeerPorts } from "../../src/ports/transport.ts";
+import type { PeerRequest } from "../../../src/cluster/peers/peer-messages.ts";
+import { FrameReader, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import type { Link, LinkEvents, PeerPorts } from "../../../src/ports/transport.ts";
 
 export interface Sent {
   readonly datagrams: number;
