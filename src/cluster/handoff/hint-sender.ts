@@ -10,7 +10,7 @@
  *
  * A hint goes to its target as long as that is a replica of the key. Otherwise it goes to all replicas, and is removed
  * when a majority has it. A hint is removed only if it is acknowledged and unchanged, so neither a crash nor a
- * concurrent write loses data. Delivering it twice is harmless.
+ * concurrent write loses data. Delivering it twice is harmless. `bypassTarget` is the exception for a full target.
  */
 import { CorruptionError, type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
