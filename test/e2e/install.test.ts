@@ -32,12 +32,16 @@ describe.skipIf(noNpm !== "")(`npm install git+file:...${noNpm}`, () => {
       "CHANGELOG.md",
       "LICENSE",
       "README.md",
+      "bench",
       "docs",
       "examples",
       "hutch",
       "package.json",
       "scripts",
       "src",
+    ]);
+    expect(readdirSync(join(withNode.home, "node_modules", "hutch", "bench"))).toEqual([
+      "README.md",
     ]);
   });
 
