@@ -130,6 +130,14 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     edits: [{ file: HORIZON, find: "|| floorMs", replace: "|| Infinity" }],
   },
   {
+    name: "session-trusts-assumed-floor",
+    what: "A floor that was assumed after corruption lets a session miss its own write.",
+    foundBy: "horizon waiters",
+    edits: [
+      { file: "cluster/tombstones/partition-facts.ts", find: "if (!isAssumed) ", replace: "" },
+    ],
+  },
+  {
     name: "session-ignores-floors",
     what: "A node without a horizon lets a session wait for a version that is collected.",
     foundBy: "horizon waiters",

@@ -44,8 +44,8 @@ export class Horizon {
   hasOlderMember = false;
   /** The disk may have been rolled back before this start, and `rollback-check.ts` has no answer yet. */
   isDiskInDoubt = false;
-  /** The highest GC floor of any partition here, as a hybrid timestamp. Floors stay behind the cluster's horizon. */
-  highestFloor = 0;
+  /** The highest GC floor here that was not assumed by age, as a hybrid timestamp. It is behind the cluster's horizon. */
+  provenFloor = 0;
   /** The earlier horizons of this process, each with the store's sequence number at its replacement. */
   readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
   readonly #parts: Parts;
@@ -85,7 +85,7 @@ export class Horizon {
     // The node with the fastest clock may have collected first.
     const agedMs = this.#parts.nowMs() - gcDelayMs + driftMaxMs;
     // Age alone proves nothing, because the only copy of an old write may still be on its way.
-    const floorMs = this.highestFloor && wallMsOfHlc(this.highestFloor) + 1;
+    const floorMs = this.provenFloor && wallMsOfHlc(this.provenFloor) + 1;
     return Math.min(agedMs, this.reachedMs || floorMs);
   }
 

@@ -45,6 +45,7 @@ export class PartitionFacts {
   private readonly ranks: Uint8Array;
   /** Partitions whose entry on disk may be stale. */
   private readonly dirty = new Set<number>();
+  private highestFloor = 0;
   private saving: Promise<void> | undefined;
 
   constructor(node: LocalNode) {
@@ -65,7 +66,8 @@ export class PartitionFacts {
       accounted = attempt(DecodeError, () => ACCOUNTED_ENTRY.decode(value)) ?? 0;
     });
     const ownHlc = this.gcFloors.reduce((max, floor) => Math.max(max, floor), 0);
-    this.node.horizon.highestFloor = ownHlc;
+    this.highestFloor = ownHlc;
+    for (const floor of this.gcFloors) this.noteIfProven(floor);
     if (ownHlc === 0 || (ownHlc <= accounted && !floors.isIncomplete)) return;
     const names = buckets.all().map(({ name }) => name);
     if (names.length >= LISTED_BUCKETS_MAX) names.push(OTHER_BUCKETS);
@@ -93,6 +95,16 @@ export class PartitionFacts {
     const { reachedMs } = horizon;
     const isKnown = reachedMs > 0 && horizon.isAwaited && state.phase !== "rebuilding";
     return isKnown ? Math.min(oldest, hlcOfWallMs(reachedMs)) : oldest;
+  }
+
+  /**
+   * A floor that any node assumed by age comes from `hlcAt`, so it is the last timestamp of its millisecond. It proves
+   * no collection. To skip a true floor of that form is safe.
+   */
+  private noteIfProven(floor: number): void {
+    const { horizon } = this.node;
+    const isAssumed = floor % HLC_STEPS_PER_MS === HLC_STEPS_PER_MS - 1;
+    if (!isAssumed) horizon.provenFloor = Math.max(horizon.provenFloor, floor);
   }
 
   private load(): void {
@@ -239,8 +251,9 @@ export class PartitionFacts {
     const ownedSince = this.ownedSinces[partition]!;
     const entry = ENTRY.encode({ gcFloor, ownedSince, rank: this.ranks[partition]! });
     batch.put(FACTS.key(partitionName(partition)), entry);
-    if (gcFloor === 0 || gcFloor < this.node.horizon.highestFloor) return;
-    this.node.horizon.highestFloor = gcFloor;
+    this.noteIfProven(gcFloor);
+    if (gcFloor === 0 || gcFloor < this.highestFloor) return;
+    this.highestFloor = gcFloor;
     batch.put(ACCOUNTED.start, ACCOUNTED_ENTRY.encode(gcFloor));
   }
 }

@@ -2,8 +2,11 @@
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { type Record, decodeRecord } from "../../../src/causality/record.ts";
 import { merge, valueCount } from "../../../src/causality/siblings.ts";
+import { partitionName } from "../../../src/cluster/keyspace/own-table.ts";
 import { encodeState } from "../../../src/cluster/replica/join-states.ts";
 import { Sessions } from "../../../src/cluster/request/sessions.ts";
+import { FACTS } from "../../../src/cluster/tombstones/partition-facts.ts";
+import { WriteBatch } from "../../../src/storage/store.ts";
 import { announceRelease } from "../announce-release.ts";
 import { firstFailure } from "./first-failure.ts";
 import { GC_DELAY_MS, HorizonRun, ROUNDS_MS } from "./horizon-run.ts";
@@ -114,13 +117,17 @@ function requestInSession(run: HorizonRun, index: number, method: string, token:
 }
 
 /** All members serve and none knows a horizon, while the only copy of a session's old write is a hint. */
-function sessionWaitsForOldWrite(seed: number): void {
+function sessionWaitsForOldWrite(
+  seed: number,
+  beforeCrash?: (run: HorizonRun, index: number) => void,
+): void {
   const run = new HorizonRun(seed, 4);
   const [holder, target] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
   const near = run.replicas[(seed + 1) % 3]!;
   const [local, value] = [run.local(holder), run.newValue(holder)];
   const token = new Sessions(local).afterWrite("new", local.locate(run.internalKey), value);
   run.cluster.world.runUntil(run.addHint(holder, target, value));
+  beforeCrash?.(run, near);
   run.cluster.crash(near);
   run.run(COLLECTED_MS);
   run.cluster.restart(near);
@@ -130,6 +137,16 @@ function sessionWaitsForOldWrite(seed: number): void {
     throw new Error("the situation has not come about");
   if (requestInSession(run, near, "GET", token).status === 404)
     throw new Error("the session has missed its own write");
+}
+
+/** The same on a node that cannot read the facts of a partition, and assumes its floor by age. */
+function sessionIgnoresAssumedFloor(seed: number): void {
+  sessionWaitsForOldWrite(seed, (run, index) => {
+    const local = run.local(index);
+    const other = (local.locate(run.internalKey).partition + 1) % local.identity.q;
+    const batch = new WriteBatch().put(FACTS.key(partitionName(other)), Uint8Array.of(0));
+    run.cluster.world.runUntil(local.store.apply(batch));
+  });
 }
 
 /** A session's key was collected beside a release. The session reads it before the first horizon after the upgrade. */
@@ -159,6 +176,7 @@ export const HORIZON_WAITER_SCENARIOS = [
   importNeedsReplicas,
   rejectedUpdateKeepsValue,
   sessionWaitsForOldWrite,
+  sessionIgnoresAssumedFloor,
   sessionOutlivesUpgrade,
 ];
 
