@@ -112,13 +112,14 @@ export function writesGoOnBesideFullNode(seed: number): void {
 
 /** Collection goes on beside a node without any room, until that node lacks a write that a read could miss. */
 export function horizonBesideFullNode(seed: number): void {
-  for (const missed of ["nothing", "live value", "overwrite"]) {
-    const run = new SmallDisks(seed, 4);
+  // A hint of a live value stops the horizon too, which would hide the replica's own rule.
+  for (const missed of ["nothing", "live value", "live value without a hint", "overwrite"]) {
+    const run = new SmallDisks(seed, 4, missed.endsWith("hint") ? { hintWindowMs: "0" } : {});
     const { cluster } = run;
     const [full, other] = cluster.ownersOf("lww", "k") as [number, number];
     if (missed === "overwrite") run.expect(204, "PUT kv/lww/k", { body: "old", headers: ALL });
     run.shrink((index) => (index === full ? 0.4 : ROOMY));
-    const headers = missed === "live value" ? {} : EXPIRING;
+    const headers = missed.startsWith("live value") ? {} : EXPIRING;
     run.expect(204, "PUT kv/lww/k", { body: "v", headers }, other);
     run.expect(200, "GET kv/lww/k", {}, full);
     const writtenMs = run.local(other).nowMs();
