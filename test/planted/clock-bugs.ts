@@ -44,6 +44,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     "const verdict = this.#judge(sample.votesOf(readings), sample.voterCount);",
     "const verdict = this.#judge(sample.votesOf(readings), this.#node.view.planned.size);",
   ]),
+  bug("half-outvotes-no-clock", "A wrong clock serves while one of four nodes is down.", [
+    "cluster/clocks/majority-time.ts",
+    "(isHalf ? ",
+    "(false ? ",
+  ]),
   bug("no-spot-checks", "Clocks are compared only after a step.", [
     CHECK,
     "    else if (isDue) await this.#spotCheck();\n",

@@ -41,6 +41,7 @@ const KEPT_SEEDS = [
   247553874, // A replacement gets the hints for the only replica before it has acknowledged its layout.
   348345233, // The only replica serves a read after its forced removal.
   572713467, // The third copy of a write is an old hint for a full replica.
+  834708008, // A node boots with a wrong clock, and still counts a member that has left.
   989417249, // All three disks are lost, one of them behind its cache.
   989417258, // An idle node has not noticed that its firewall stops all of its calls.
 ];

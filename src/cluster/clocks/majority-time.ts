@@ -14,6 +14,9 @@ const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
  * The reading that stands for the majority: the median of the closest majority whose wall clocks lie within
  * `driftMaxMs` of each other. Of two medians, it is the one nearer to `own`. Returns `undefined` if there is no such
  * majority among `memberCount` nodes.
+ *
+ * Exactly half of the nodes suffice if they are at least two, and no further node is heard. While wrong clocks are a
+ * minority, one of those clocks is right.
  */
 export function majorityReading(
   own: ClockReading,
@@ -21,8 +24,20 @@ export function majorityReading(
   memberCount: number,
   driftMaxMs: number,
 ): ClockReading | undefined {
-  const needed = majorityOf(memberCount);
-  const sorted = [own, ...others].sort((a, b) => a.baseMs - b.baseMs);
+  const isHalf = others.length > 1 && 2 * others.length === memberCount;
+  return (
+    agreedReading(own, [own, ...others], majorityOf(memberCount), driftMaxMs) ??
+    (isHalf ? agreedReading(own, others, others.length, driftMaxMs) : undefined)
+  );
+}
+
+function agreedReading(
+  own: ClockReading,
+  readings: readonly ClockReading[],
+  needed: number,
+  driftMaxMs: number,
+): ClockReading | undefined {
+  const sorted = readings.toSorted((a, b) => a.baseMs - b.baseMs);
   const spanAt = (start: number): number =>
     sorted[start + needed - 1]!.baseMs - sorted[start]!.baseMs;
   if (sorted.length < needed) return undefined;

@@ -73,6 +73,31 @@ function bootsWrong(offsetMs: number, offset: string, key?: Uint8Array): void {
   cluster.writeAll(2, "after");
 }
 
+/** Of four nodes, one is down. A member whose leave the booting node has missed is just as silent. */
+function bootsWrongBesideDeadNode(): void {
+  for (const offsetMs of [2 * HOUR_MS, -2 * HOUR_MS])
+    for (const options of [{}, { key: CLUSTER_KEY }]) {
+      const cluster = new ClockedCluster("half", { nodes: 4, ...options });
+      cluster.writeAll(0, "before", SESSION, 4);
+      cluster.sim.crash(3);
+      cluster.reboot([2], offsetMs);
+      cluster.run(NOTICED_MS);
+      expectOutOfService(cluster, 2, offsetMs > 0 ? "ahead" : "behind");
+      ensure(cluster.isReady(0) && cluster.isReady(1), "a node with a right clock is not ready");
+      cluster.setClock(2, 0);
+      cluster.sim.restart(3);
+      expectInService(cluster);
+    }
+}
+
+function twoAgainstTwo(): void {
+  const cluster = new ClockedCluster("tie", { nodes: 4 });
+  for (const index of [2, 3]) cluster.setClock(index, -2 * HOUR_MS);
+  cluster.run(NOTICED_MS);
+  for (const index of cluster.sim.present)
+    ensure(!cluster.logged(index, "clock_wrong"), `n${index + 1} is outvoted in a tie`);
+}
+
 function correctedByRestart(): void {
   const cluster = new ClockedCluster("restart");
   cluster.reboot([2], 2 * HOUR_MS);
@@ -327,6 +352,8 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node with a cluster key boots two hours ahead": () =>
     bootsWrong(2 * HOUR_MS, "2.0 hours ahead of", CLUSTER_KEY),
   "a node that was two hours ahead is corrected and restarted": correctedByRestart,
+  "two of four nodes outvote a third while the fourth is down": bootsWrongBesideDeadNode,
+  "two of four nodes do not outvote the other two": twoAgainstTwo,
   "a clock steps forward and back": () => stepsWhileRunning(2 * HOUR_MS, "2.0 hours ahead of"),
   "a clock steps back and forward": () => stepsWhileRunning(-2 * HOUR_MS, "2.0 hours behind"),
   "all clocks step forward, and writes do not wait a minute": allStepForward,
