@@ -85,7 +85,7 @@ export const CLOCKS: readonly PlantedBug[] = [
   bug("half-is-a-majority", "One of two nodes outvotes the other.", [
     "cluster/clocks/majority-time.ts",
     "  if (spanAt(best) > driftMaxMs) return undefined;",
-    "  if (spanAt(best) > driftMaxMs) return others[0];",
+    "  if (spanAt(best) > driftMaxMs) return readings[1];",
   ]),
   bug("hybrid-clocks-climb", "drift-max is measured from the last adopted timestamp.", [
     "causality/hlc.ts",

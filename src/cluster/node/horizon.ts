@@ -44,7 +44,7 @@ export class Horizon {
   hasOlderMember = false;
   /** The disk may have been rolled back before this start, and `rollback-check.ts` has no answer yet. */
   isDiskInDoubt = false;
-  /** The highest GC floor here that was not assumed by age, as a hybrid timestamp. It is behind the cluster's horizon. */
+  /** The highest GC floor that was not assumed by age, as a hybrid timestamp. It is behind the cluster's horizon. */
   provenFloor = 0;
   /** The earlier horizons of this process, each with the store's sequence number at its replacement. */
   readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
