@@ -1,6 +1,6 @@
 /**
- * A node with far more data than memory: values of 1 KB, 512 MiB of memory, and a disk that gives 3,000 reads and
- * 125 MiB a second.
+ * A node with far more data than memory: values of 1 KB in compressed tables, 512 MiB of memory, and a disk that gives
+ * 3,000 reads and 125 MiB a second.
  *
  *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 5] [--warmup 10] [--patience 20]
  *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
@@ -25,7 +25,7 @@ import { measureHeapPerKey } from "./depth/heap.ts";
 import { KVROCKS, KVROCKS_ADVICE, Kvrocks } from "./depth/kvrocks.ts";
 import { ControlGroups, type Limit, MIB, READ_BYTES_PER_SECOND } from "./depth/limits.ts";
 import { TABLES_OF_3_TB, measureManyTables } from "./depth/many-tables.ts";
-import { SESSION_COUNT, VALUE_BYTES } from "./depth/records.ts";
+import { SESSION_COUNT, keyCountOf } from "./depth/records.ts";
 import { THIS_CHECKOUT } from "./depth/storage-code.ts";
 import { modelWriteAmplification } from "../test/harness/scale/write-model.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
@@ -209,7 +209,7 @@ const LIVE_ROWS: readonly RowName[] = ["cold", "heap", "crash", "collect", "repa
 
 if (wanted.includes("cold") && KVROCKS === null) console.log(KVROCKS_ADVICE);
 for (const gb of sizes) {
-  const keyCount = Math.round((gb * 1e9) / VALUE_BYTES);
+  const keyCount = keyCountOf(gb);
   if (LIVE_ROWS.some((name) => wanted.includes(name))) await measureLiveStore(`${gb} GB`, keyCount);
   await measure("expiry", `${gb} GB`, () => expiryLines(gb, keyCount));
 }

@@ -5,10 +5,12 @@
  * partitions, deeper levels are larger and older, no compaction is due, and the Merkle trees are saved. No key has more
  * than one version.
  */
-import { linkSync } from "node:fs";
-import { join } from "node:path";
+import { linkSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { deserialize, serialize } from "node:v8";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
+import { zstdCompression } from "../../src/bun/compression.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { makeActor } from "../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";
@@ -32,7 +34,15 @@ import { PUT_ENTRY } from "../../src/storage/iterators/entry-iterator.ts";
 import type { TableMetadata } from "../../src/storage/table/table-metadata.ts";
 import type { TableWriter } from "../../src/storage/table/table-writer.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
-import { BUCKET, SESSION_BUCKET, SESSION_COUNT, VALUE_BYTES, keyOf, valueOf } from "./records.ts";
+import {
+  BUCKET,
+  SESSION_BUCKET,
+  SESSION_COUNT,
+  STORED_BYTES,
+  VALUE_BYTES,
+  keyOf,
+  valueOf,
+} from "./records.ts";
 import { type StorageCode, loadStorageCode } from "./storage-code.ts";
 
 const PARTITION_COUNT = SETTINGS.partitions.default;
@@ -44,6 +54,7 @@ const SESSION_VALUE = new Uint8Array(32);
 const WRITTEN_AGO_MS = 3_600_000;
 /** Less than the default `gc-delay`: only a node with a shorter one collects these keys. */
 const EXPIRED_AGO_MS = 60_000;
+const DESCRIPTION_FILE = "description";
 const GOLDEN_RATIO = 0.6180339887498949;
 
 export interface StoreContents {
@@ -52,35 +63,77 @@ export interface StoreContents {
   readonly isExpired: boolean;
 }
 
+/** All that a copy needs besides the files. It is saved beside them. */
+interface Description {
+  readonly keyCount: number;
+  readonly cluster: { clusterId: Uint8Array; clusterSecret: Uint8Array; q: number };
+  readonly added: readonly { level: number; table: TableMetadata }[];
+  readonly nextFileId: number;
+}
+
 export class BuiltStore {
   readonly checkout: string;
   readonly keyCount: number;
-  readonly #directory = temporaryDirectory("depth");
   readonly #code: StorageCode;
-  readonly #random = new BunRandom();
-  readonly #cluster = {
-    clusterId: this.#random.bytes(16),
-    clusterSecret: this.#random.bytes(16),
-    q: PARTITION_COUNT,
-  };
-  readonly #tables: Tables;
+  readonly #tablesDirectory: string;
+  /** Holds the copies. */
+  readonly #directory: string;
+  readonly #description: Description;
   #copyCount = 0;
 
-  private constructor(checkout: string, code: StorageCode, keyCount: number) {
+  private constructor(
+    checkout: string,
+    code: StorageCode,
+    tablesDirectory: string,
+    directory: string,
+  ) {
     this.checkout = checkout;
-    this.keyCount = keyCount;
     this.#code = code;
-    this.#tables = new Tables(code, new code.BunDisk(join(this.#directory, "tables")));
+    this.#tablesDirectory = tablesDirectory;
+    this.#directory = directory;
+    // `write` has saved a `Description` there.
+    this.#description = deserialize(
+      readFileSync(join(tablesDirectory, DESCRIPTION_FILE)),
+    ) as Description;
+    this.keyCount = this.#description.keyCount;
   }
 
+  /** Builds a store that is removed with its copies. */
   static async build(checkout: string, contents: StoreContents): Promise<BuiltStore> {
-    const store = new BuiltStore(checkout, await loadStorageCode(checkout), contents.keyCount);
-    await writeRecords(store.#tables, store.#cluster.clusterSecret, contents);
-    return store;
+    const directory = temporaryDirectory("depth");
+    const tablesDirectory = join(directory, "tables");
+    await BuiltStore.write(checkout, contents, tablesDirectory);
+    return new BuiltStore(checkout, await loadStorageCode(checkout), tablesDirectory, directory);
+  }
+
+  /** Writes the tables into a directory, for `open`. */
+  static async write(
+    checkout: string,
+    contents: StoreContents,
+    tablesDirectory: string,
+  ): Promise<void> {
+    const code = await loadStorageCode(checkout);
+    const random = new BunRandom();
+    const cluster = {
+      clusterId: random.bytes(16),
+      clusterSecret: random.bytes(16),
+      q: PARTITION_COUNT,
+    };
+    const tables = new Tables(code, new code.BunDisk(tablesDirectory));
+    await writeRecords(tables, cluster.clusterSecret, contents);
+    const { finished: added, nextId: nextFileId } = tables;
+    const description: Description = { keyCount: contents.keyCount, cluster, added, nextFileId };
+    writeFileSync(join(tablesDirectory, DESCRIPTION_FILE), serialize(description));
+  }
+
+  /** Opens tables that outlive the store. Its copies are made beside their directory. */
+  static async open(checkout: string, tablesDirectory: string): Promise<BuiltStore> {
+    const directory = temporaryDirectory("copies", dirname(tablesDirectory));
+    return new BuiltStore(checkout, await loadStorageCode(checkout), tablesDirectory, directory);
   }
 
   get bytes(): number {
-    return this.#tables.finished.reduce((sum, { table }) => sum + table.fileBytes, 0);
+    return this.#description.added.reduce((sum, { table }) => sum + table.fileBytes, 0);
   }
 
   /** Returns a data directory without files, which is removed with the store. */
@@ -93,12 +146,12 @@ export class BuiltStore {
     const { BunDisk, DataDirectory, EMPTY_STATE, Manifest, applyEdit } = this.#code;
     const path = this.emptyDirectory();
     const disk = new BunDisk(path);
-    const random = this.#random;
+    const random = new BunRandom();
     const directory = DataDirectory.open(disk, new BunClock(), random, "bench", PARTITION_COUNT);
-    directory.form(this.#cluster);
-    const { finished: added, nextId: nextFileId } = this.#tables;
+    const { cluster, added, nextFileId } = this.#description;
+    directory.form(cluster);
     for (const name of added.map(({ table }) => fileName("table", table.id)))
-      linkSync(join(this.#directory, "tables", name), join(path, name));
+      linkSync(join(this.#tablesDirectory, name), join(path, name));
     const flushedSequence = Math.max(...added.map(({ table }) => table.largestSequence));
     const edit = { added, nextFileId, flushedSequence, durableSequence: flushedSequence };
     const state = applyEdit(EMPTY_STATE, edit);
@@ -139,8 +192,7 @@ class Tables {
   #open(level: number): TableWriter {
     const writer = new this.code.TableWriter(this.#disk, this.nextId++, {
       blockBytes: SETTINGS.blockBytes.default,
-      // Compaction would try zstd on each block, and store these random values as they are. The files are the same.
-      compression: undefined,
+      compression: zstdCompression,
       origin: level === 0 ? "flush" : "compaction",
       createdMs: Date.now(),
       dueOf: dueOfEntry,
@@ -218,7 +270,7 @@ function writeTrees(
 
 /** The levels from the deepest to level 0. Each key has a place in [0, 1), and each level takes a range of places. */
 function shapeOf(keyCount: number): { level: number; placeEnd: number }[] {
-  const baseKeys = SETTINGS.levelBaseBytes.default / (1.1 * VALUE_BYTES);
+  const baseKeys = SETTINGS.levelBaseBytes.default / (1.05 * STORED_BYTES);
   const deepest = 1 + Math.max(0, Math.ceil(Math.log10(keyCount / baseKeys)));
   const belowLevel0 = 1 - Math.min(LEVEL_0_KEYS_MAX / keyCount, 1 / LEVEL_GROWTH);
   const shape = Array.from({ length: deepest }, (_, age) => {

@@ -7,7 +7,7 @@ import type { Workload } from "../../src/load/workload.ts";
 import { freePort } from "../../test/harness/free-port.ts";
 import type { BuiltStore } from "./built-store.ts";
 import type { Limit } from "./limits.ts";
-import { BUCKET, VALUE_BYTES } from "./records.ts";
+import { BUCKET, VALUE_BYTES, VALUE_WINDOWS } from "./records.ts";
 import { ServerProcess } from "./server-process.ts";
 
 export const HOST = "127.0.0.1";
@@ -90,7 +90,7 @@ export class DepthNode {
 
   load(workload: Workload, headers: readonly string[] = []): LoadOptions {
     const targets = [{ hostname: HOST, port: this.#port }];
-    const protocol = hutchProtocol(BUCKET, VALUE_BYTES, headers);
+    const protocol = hutchProtocol(BUCKET, VALUE_BYTES, headers, VALUE_WINDOWS);
     return { targets, protocol, workload, connections: CONNECTIONS };
   }
 

@@ -1,7 +1,7 @@
 /**
  * The peer: Kvrocks, a server on RocksDB, with the same keys and values. It has its defaults, except for a block cache
- * that fits into the memory limit. The keys are written in order and without a log, which leaves tables that do not
- * overlap: the best shape for reads.
+ * that fits into the memory limit, and zstd in all levels as in hutch. The keys are written in order and without a log,
+ * which leaves tables that do not overlap: the best shape for reads.
  */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -21,17 +21,27 @@ export const KVROCKS_ADVICE =
   "and put it on PATH or name the program in the variable KVROCKS.";
 const BLOCK_CACHE_MIB = 128;
 
+export function kvrocksCommand(program: string, directory: string, port: number): string[] {
+  return [
+    ...[program, "--bind", HOST, "--port", `${port}`, "--dir", directory, "--log-dir", "stdout"],
+    ...["--rocksdb.block_cache_size", `${BLOCK_CACHE_MIB}`],
+    ...["--rocksdb.compression", "zstd", "--rocksdb.compression_start_level", "0"],
+  ];
+}
+
 export class Kvrocks {
+  readonly directory: string;
   readonly #program: string;
-  readonly #parent = temporaryDirectory("kvrocks");
-  readonly #directory = join(this.#parent, "data");
+  readonly #parent: string;
   readonly #port = freePort();
   #clients: Redis[] = [];
   #process: ServerProcess | undefined;
 
-  constructor(program: string) {
+  constructor(program: string, parent?: string) {
     this.#program = program;
-    mkdirSync(this.#directory);
+    this.#parent = temporaryDirectory("kvrocks", parent);
+    this.directory = join(this.#parent, "data");
+    mkdirSync(this.directory);
   }
 
   get process(): ServerProcess {
@@ -51,11 +61,8 @@ export class Kvrocks {
   }
 
   async start(limits: readonly Limit[], flags: readonly string[] = []): Promise<void> {
-    const command = [
-      ...[this.#program, "--bind", HOST, "--port", `${this.#port}`, "--dir", this.#directory],
-      ...["--log-dir", "stdout", "--rocksdb.block_cache_size", `${BLOCK_CACHE_MIB}`, ...flags],
-    ];
-    this.#process = new ServerProcess(command, this.#directory, limits);
+    const command = [...kvrocksCommand(this.#program, this.directory, this.#port), ...flags];
+    this.#process = new ServerProcess(command, this.directory, limits);
     const options = { host: HOST, port: this.#port, retryStrategy: () => 100 };
     // One more connection reads the hot key. Until the server listens, connections fail and are tried again.
     this.#clients = Array.from({ length: CONNECTIONS + 1 }, () =>

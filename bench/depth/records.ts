@@ -6,10 +6,21 @@ export const VALUE_BYTES = 1000;
 /** A second bucket holds a few small keys that have just expired. */
 export const SESSION_BUCKET = "sessions";
 export const SESSION_COUNT = 1024;
+/** The disk space of one key with its value in a compressed table, as measured. */
+export const STORED_BYTES = 905;
 
-const windows = noiseWindows(VALUE_BYTES - KEY_BYTES);
+/** Base64 has six bits of noise in a byte, so a value compresses by a quarter. */
+export const VALUE_WINDOWS: readonly Buffer[] = noiseWindows(VALUE_BYTES).map((noise) =>
+  Buffer.from(noise.toString("base64").slice(0, VALUE_BYTES - KEY_BYTES)),
+);
+
 const keyBytes = Buffer.from(KEY_TEXT);
 const valueBytes = Buffer.alloc(VALUE_BYTES, KEY_TEXT);
+
+/** The number of keys whose tables take so many gigabytes. */
+export function keyCountOf(gigabytes: number): number {
+  return Math.round((gigabytes * 1e9) / STORED_BYTES);
+}
 
 /** The result is valid until the next call. */
 export function keyOf(key: number): Buffer {
@@ -20,6 +31,6 @@ export function keyOf(key: number): Buffer {
 /** The result is valid until the next call. */
 export function valueOf(key: number): Buffer {
   patchKey(valueBytes, 0, key);
-  valueBytes.set(windows[key % WINDOWS]!, KEY_BYTES);
+  valueBytes.set(VALUE_WINDOWS[key % WINDOWS]!, KEY_BYTES);
   return valueBytes;
 }

@@ -18,6 +18,8 @@ export interface StoreLoad extends Omit<LoadOptions, "protocol"> {
   readonly valueBytes: number;
   /** Ends with a slash. */
   readonly keyPrefix?: string;
+  /** The ends of the values; by default they do not compress. */
+  readonly windows?: readonly Buffer[];
 }
 
 export class CallLoad implements RunningLoad {
@@ -38,7 +40,7 @@ export class CallLoad implements RunningLoad {
   constructor(connect: (target: Target) => Promise<Caller>, options: StoreLoad) {
     this.#connect = connect;
     this.#options = options;
-    this.#windows = noiseWindows(options.valueBytes - KEY_BYTES);
+    this.#windows = options.windows ?? noiseWindows(options.valueBytes - KEY_BYTES);
   }
 
   async start(): Promise<void> {

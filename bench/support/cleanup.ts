@@ -29,9 +29,10 @@ function removeAll(): void {
     rmSync(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
 }
 
-export function temporaryDirectory(name: string): string {
+/** @param parent another one than the system's, for hard links to the files of its file system */
+export function temporaryDirectory(name: string, parent: string = tmpdir()): string {
   arm();
-  const directory = mkdtempSync(join(tmpdir(), `hutch-bench-${name}-`));
+  const directory = mkdtempSync(join(parent, `hutch-bench-${name}-`));
   directories.add(directory);
   return directory;
 }
@@ -54,6 +55,17 @@ export function spawnServer(command: readonly string[], logFile: string): Bun.Su
   });
   killAtExit(child);
   return child;
+}
+
+/** Runs a program to its end, and throws with its standard error if it fails. */
+export async function runProgram(command: readonly string[]): Promise<void> {
+  const child = Bun.spawn([...command], {
+    stdio: ["ignore", "ignore", "pipe"],
+    env: { ...process.env, BUN_BE_BUN: "1" },
+  });
+  killAtExit(child);
+  const [errors, exitCode] = await Promise.all([child.stderr.text(), child.exited]);
+  if (exitCode !== 0) throw new Error(`Cannot run "${command.join(" ")}": ${errors}`);
 }
 
 export function killAtExit(child: Bun.Subprocess): void {

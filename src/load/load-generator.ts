@@ -7,8 +7,8 @@
  * moment it was due, so that a server that stalls is not spared the operations it kept waiting
  * (coordinated omission). A wake-up comes every millisecond, which open-loop figures include.
  *
- * Every response must be 2xx, every read as long as a value, and every 16th is compared byte for
- * byte.
+ * Every response must be 2xx, every read as long as a value, and by default every 16th is compared
+ * byte for byte.
  */
 import { Lane, type LaneOwner, type Target } from "./lane.ts";
 import type { Protocol } from "./protocol.ts";
@@ -28,10 +28,11 @@ export interface LoadOptions {
    * connection is `not sent`, and one that gets its response later than this is `given up`.
    */
   readonly patienceMs?: number;
+  /** One read in so many is compared byte for byte. */
+  readonly checkEvery?: number;
 }
 
 const WAKE_MS = 1;
-/** One read in so many is compared byte for byte. */
 const CHECK_EVERY = 16;
 /** How long the last operations may take after the end. */
 const DRAIN_MS = 5000;
@@ -145,9 +146,9 @@ export class Load implements LaneOwner {
     if (status < 200 || status > 299) return `${status}${codeIn(reader.body())}`;
     const isRead = operation.kind === "read" || (operation.kind === "modify" && !isModifying);
     if (!isRead) return undefined;
-    const { protocol } = this.#options;
+    const { protocol, checkEvery = CHECK_EVERY } = this.#options;
     if (!protocol.isPlausible(reader)) return "wrong length";
-    if (++this.#reads % CHECK_EVERY !== 0) return undefined;
+    if (++this.#reads % checkEvery !== 0) return undefined;
     return protocol.isRight(reader, operation.key) ? undefined : "wrong body";
   }
 

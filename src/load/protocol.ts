@@ -45,13 +45,16 @@ export function noiseWindows(bytes: number): Buffer[] {
   return Array.from({ length: WINDOWS }, () => Buffer.from(prng.bytes(bytes)));
 }
 
-/** @param headers for every request, as `Name: value` */
+/**
+ * @param headers for every request, as `Name: value`
+ * @param windows the ends of the values; by default they do not compress
+ */
 export function hutchProtocol(
   bucket: string,
   valueBytes: number,
   headers: readonly string[] = [],
+  windows: readonly Buffer[] = noiseWindows(valueBytes - KEY_BYTES),
 ): Protocol {
-  const windows = noiseWindows(valueBytes - KEY_BYTES);
   const path = `/v1/kv/${bucket}/`;
   const common = ["Host: 127.0.0.1", ...headers].join("\r\n");
   const get = Buffer.from(`GET ${path}${KEY_TEXT} HTTP/1.1\r\n${common}\r\n\r\n`);
@@ -75,7 +78,7 @@ export function hutchProtocol(
     isRight(answer, key) {
       patchKey(expected, 0, key);
       windows[key % WINDOWS]!.copy(expected, KEY_BYTES);
-      return expected.equals(answer.body());
+      return expected.compare(answer.bytes, answer.bodyStart) === 0;
     },
   };
 }
