@@ -10,6 +10,7 @@ const FILES = {
   pauses: "pauses",
   scale: "scale",
   depth: "depth",
+  soak: "soak",
   cluster: "cluster",
   reference: "reference",
   "request-path": "request-path",

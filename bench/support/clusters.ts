@@ -4,7 +4,13 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { killAtExit, removeDirectory, spawnServer, temporaryDirectory } from "./cleanup.ts";
+import {
+  killAtExit,
+  removeDirectory,
+  runProgram,
+  spawnServer,
+  temporaryDirectory,
+} from "./cleanup.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { type Protocol, hutchProtocol } from "../../src/load/protocol.ts";
 import { Load } from "../../src/load/load-generator.ts";
@@ -49,10 +55,12 @@ export interface Cluster extends StoreCluster {
   metrics(): Promise<string[]>;
 }
 
+const hasEnded = ({ exitCode, signalCode }: Bun.Subprocess): boolean =>
+  exitCode !== null || signalCode !== null;
+
 function cpuSecondsOf(children: readonly Bun.Subprocess[]): number {
   let ticks = 0;
-  for (const { pid, exitCode, signalCode } of children) {
-    if (exitCode !== null || signalCode !== null) continue;
+  for (const { pid } of children.filter((child) => !hasEnded(child))) {
     const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ");
     ticks += Number(fields[11]) + Number(fields[12]);
   }
@@ -69,7 +77,7 @@ async function stopAll(children: readonly Bun.Subprocess[], directory: string): 
   removeDirectory(directory);
 }
 
-/** The processes of another store's cluster, by the commands that start them. */
+/** The processes of a cluster, by the commands that start them. */
 export class Processes {
   readonly directory: string;
   readonly #commands: readonly (readonly string[])[];
@@ -82,10 +90,10 @@ export class Processes {
   }
 
   #spawn(index: number): Bun.Subprocess {
-    return spawnServer(this.#commands[index]!, this.#logFile(index));
+    return spawnServer(this.#commands[index]!, this.logFile(index));
   }
 
-  #logFile(index: number): string {
+  logFile(index: number): string {
     return join(this.directory, `node-${index}.log`);
   }
 
@@ -107,17 +115,30 @@ export class Processes {
   }
 
   /** Polls until `complaint` has none; a process that ends meanwhile is an error with what it said last. */
-  async until(what: string, complaint: () => Promise<string | undefined>): Promise<void> {
+  async until(
+    what: string,
+    complaint: () => Promise<string | undefined>,
+    waitMs: number = START_MS_MAX,
+  ): Promise<void> {
     const look = (): Promise<string | undefined> => {
-      const ended = this.#children.findIndex((child) => child.exitCode !== null);
-      if (ended >= 0) throw new Error(`Cannot start ${what}: it ended\n${this.#lastWords(ended)}`);
+      this.expectRunning(`start ${what}`);
       return complaint();
     };
-    await until(`${what} starts`, look, (why) => why === undefined, START_MS_MAX);
+    await until(`${what} starts`, look, (why) => why === undefined, waitMs);
+  }
+
+  /** Throws with the end of its log if a process has ended. */
+  expectRunning(action: string): void {
+    const ended = this.#children.findIndex(hasEnded);
+    if (ended < 0) return;
+    const { exitCode, signalCode } = this.#children[ended]!;
+    throw new Error(
+      `Cannot ${action}: a process ended with ${signalCode ?? exitCode}\n${this.#lastWords(ended)}`,
+    );
   }
 
   #lastWords(index: number): string {
-    return readFileSync(this.#logFile(index), "utf8").slice(-LOG_CHARS_SHOWN);
+    return readFileSync(this.logFile(index), "utf8").slice(-LOG_CHARS_SHOWN);
   }
 
   async stop(): Promise<void> {
@@ -182,10 +203,10 @@ export async function startHutchCluster(
     name: "hutch",
     targets,
     protocol: (valueBytes) => hutchProtocol("bench", valueBytes),
-    load: ({ valueBytes, keyPrefix = "", ...options }) =>
+    load: ({ valueBytes, keyPrefix = "", windows, ...options }) =>
       new Load({
         ...options,
-        protocol: hutchProtocol(`bench/${keyPrefix}`.slice(0, -1), valueBytes),
+        protocol: hutchProtocol(`bench/${keyPrefix}`.slice(0, -1), valueBytes, [], windows),
       }),
     cpuSeconds: () => cpuSecondsOf(children),
     pid: (index) => children[index]!.pid,
@@ -227,20 +248,35 @@ export async function complaintAboutAcks(
 export const HAS_ETCD = Bun.which("etcd") !== null;
 /** More than a bench writes; the default of 2 GiB is for production. */
 const ETCD_QUOTA_BYTES = 8 * 1024 ** 3;
+/** A member reads all its keys before it serves. */
+const ETCD_START_MS_MAX = 180_000;
 
-export async function startEtcdCluster(nodeCount: number): Promise<StoreCluster> {
+export interface EtcdCluster extends StoreCluster {
+  readonly processes: Processes;
+  readonly dataDirectories: readonly string[];
+}
+
+/** @param snapshot a file of `etcdctl snapshot save`, with which every member begins */
+export async function startEtcdCluster(nodeCount: number, snapshot?: string): Promise<EtcdCluster> {
   const directory = temporaryDirectory("etcd");
   const ports = freePorts(nodeCount);
   const peerUrl = ({ peer }: Ports): string => `http://${HOST}:${peer}`;
   const members = ports.map((port, index) => `m${index + 1}=${peerUrl(port)}`).join(",");
+  const dataDirectories = ports.map((_, index) => join(directory, `m${index + 1}`));
+  const identities = ports.map((port, index) => [
+    ...["--name", `m${index + 1}`, "--data-dir", dataDirectories[index]!],
+    ...["--initial-advertise-peer-urls", peerUrl(port), "--initial-cluster", members],
+    ...["--initial-cluster-token", "hutch-bench"],
+  ]);
+  if (snapshot !== undefined)
+    for (const identity of identities)
+      await runProgram(["etcdctl", "snapshot", "restore", snapshot, ...identity]);
   const commands = ports.map((port, index) => [
-    "etcd",
-    ...["--name", `m${index + 1}`, "--data-dir", join(directory, `m${index + 1}`)],
+    ...["etcd", ...identities[index]!],
     ...["--listen-client-urls", `http://${HOST}:${port.client}`],
     ...["--advertise-client-urls", `http://${HOST}:${port.client}`],
-    ...["--listen-peer-urls", peerUrl(port), "--initial-advertise-peer-urls", peerUrl(port)],
-    ...["--initial-cluster", members, "--initial-cluster-state", "new"],
-    ...["--initial-cluster-token", "hutch-bench", "--logger", "zap", "--log-level", "error"],
+    ...["--listen-peer-urls", peerUrl(port), "--initial-cluster-state", "new"],
+    ...["--logger", "zap", "--log-level", "error"],
     ...["--quota-backend-bytes", String(ETCD_QUOTA_BYTES)],
   ]);
   const nodes = ports.map(({ client }) => ({ hostname: HOST, port: client }));
@@ -249,11 +285,12 @@ export async function startEtcdCluster(nodeCount: number): Promise<StoreCluster>
     const answer = await asks(`${urlOf(target)}/health`);
     return answer?.ok === true && ((await answer.json()) as { health: string }).health === "true";
   };
-  await processes.until("the etcd cluster", async () => {
+  const complaint = async (): Promise<string | undefined> => {
     for (const node of nodes)
       if (!(await isHealthy(node))) return `port ${node.port} is not healthy`;
     return undefined;
-  });
+  };
+  await processes.until("the etcd cluster", complaint, ETCD_START_MS_MAX);
   const leader = await etcdLeaderOf(nodes);
   // `order[i]` is the process behind `targets[i]`.
   const order = [leader, ...nodes.keys().filter((index) => index !== leader)];
@@ -261,6 +298,8 @@ export async function startEtcdCluster(nodeCount: number): Promise<StoreCluster>
   return {
     name: "etcd",
     targets,
+    processes,
+    dataDirectories,
     load: (options) => new CallLoad(etcdClient, options),
     cpuSeconds: () => processes.cpuSeconds(),
     pid: (index) => processes.pid(order[index]!),

@@ -69,6 +69,14 @@ export class EtcdClient implements Caller {
     await responseOf((done) => this.write(key, value, done));
   }
 
+  /** Writes the keys in one transaction, which has to fit into 16 KiB. */
+  async putAll(entries: readonly (readonly [key: string, value: Buffer])[]): Promise<void> {
+    const puts = entries.map(([key, value]) =>
+      encode({ [TXN_REQUEST.success]: encode({ [OPERATION.put]: encode({ 1: key, 2: value }) }) }),
+    );
+    await responseOf((done) => this.#channel.call(TXN, Buffer.concat(puts), done));
+  }
+
   /**
    * Settles when the watch is established. A watch that ends before `close` ends the process with an error.
    *

@@ -1,0 +1,62 @@
+/**
+ * Nodes with default settings and a large store, under a load that never pauses: bun run bench soak [OPTIONS]
+ *
+ *   --workload single   single, cluster or application
+ *   --minutes 10        measured after the warm-up
+ *   --warmup SECONDS    by default until two memtables have been full
+ *   --interval 60       the seconds of a row; the warm-up and the measurement are rounded up to whole rows
+ *   --rate N            requests a second; a list is a search for the highest with both p99 below 10 ms, and "max" is
+ *                       a closed loop
+ *   --gb N              the size of a node's tables
+ *   --keep DIRECTORY    keeps the built stores there, and reuses them
+ *   --flags="..."       further flags of `hutch serve`
+ *   --against VERSION   a commit or a checkout, which runs on the same data
+ *   --pairs 1           runs of each contestant, in alternating order
+ *   --no-peer           leaves out Kvrocks or etcd
+ *   --mapped-tb N       maps so many terabytes of a sparse file into each node
+ *   --gc-pauses         logs the garbage collections of the nodes, and reports their pauses
+ *   --save FILE         writes the results as JSON after each run
+ *   --from FILE         reports saved results instead of measuring
+ *   --chart FILE        draws memory and p99 over time as an SVG
+ *
+ * It needs Linux. `bench/README.md` describes the method.
+ */
+import { chartOf } from "./soak/chart.ts";
+import { prepareContestants } from "./soak/contestants.ts";
+import { type Plan, readOptions } from "./soak/plan.ts";
+import { printComparison, printRun, settingText } from "./soak/report.ts";
+import { type Results, type Run, faultsOf } from "./soak/results.ts";
+import { measureRun } from "./soak/run.ts";
+import { orderIn } from "./support/timed-rounds.ts";
+
+const { plan, files } = readOptions(process.argv.slice(2));
+
+async function measure(plan: Plan): Promise<Results> {
+  const contestants = await prepareContestants(plan, files.keep);
+  const runs: Run[] = [];
+  console.log(settingText(plan));
+  for (const rate of plan.rates)
+    for (let pair = 0; pair < plan.pairCount; pair++)
+      for (const contestant of orderIn(pair, contestants)) {
+        const run = await measureRun(contestant, plan, rate);
+        runs.push(run);
+        printRun(run);
+        if (files.save !== undefined)
+          await Bun.write(files.save, `${JSON.stringify({ plan, runs })}\n`);
+      }
+  return { plan, runs };
+}
+
+async function load(file: string): Promise<Results> {
+  // `measure` has written the file.
+  const results = (await Bun.file(file).json()) as Results;
+  console.log(settingText(results.plan));
+  return results;
+}
+
+const results = await (files.from === undefined ? measure(plan) : load(files.from));
+printComparison(results);
+if (files.chart !== undefined) await Bun.write(files.chart, chartOf(results));
+const faults = faultsOf(results);
+for (const fault of faults) console.log(`FAILED: ${fault}`);
+process.exitCode = faults.length === 0 ? 0 : 1;

@@ -1,0 +1,133 @@
+/**
+ * The nodes of one run, each on its own copy of a built store. They start as the `hutch` script starts them, so each
+ * gives itself the runtime settings of its own checkout. They get only addresses and names, and no preset.
+ */
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
+import type { Target } from "../../src/load/lane.ts";
+import { Load } from "../../src/load/load-generator.ts";
+import { hutchProtocol } from "../../src/load/protocol.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
+import type { BuiltStore } from "../depth/built-store.ts";
+import { HOST } from "../depth/depth-node.ts";
+import { BUCKET, VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
+import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
+import { Processes, asks, complaintAboutAcks, urlOf } from "../support/clusters.ts";
+import { warmPageCache } from "./page-cache.ts";
+import type { Plan, Rate } from "./plan.ts";
+import { referenceLoad } from "./reference-load.ts";
+import type { Servers, SoakLoad } from "./servers.ts";
+
+const START_MS_MAX = 120_000;
+const SPARSE_FILE = "sparse";
+const SPARSE_FILE_BYTES = 1e9;
+
+export class HutchNodes implements Servers {
+  readonly processes: Processes;
+  readonly directories: readonly string[];
+  readonly #plan: Plan;
+  readonly #keyCount: number;
+  readonly #targets: readonly Target[];
+
+  private constructor(
+    plan: Plan,
+    checkout: string,
+    keyCount: number,
+    directories: readonly string[],
+  ) {
+    const ports = freePorts(plan.nodeCount);
+    const peers = ports.map(({ peer }) => `${HOST}:${peer}`);
+    this.#plan = plan;
+    this.#keyCount = keyCount;
+    this.#targets = ports.map(({ client }) => ({ hostname: HOST, port: client }));
+    this.directories = directories;
+    const directory = temporaryDirectory("nodes");
+    const program = programOf(plan, checkout, directory);
+    const commands = ports.map(({ client }, index) => [
+      ...[...program, "serve", "--data-dir", this.directories[index]!],
+      ...["--node-id", `n${index + 1}`, "--listen", `${HOST}:${client}`, "--peer", peers[index]!],
+      ...(plan.nodeCount > 1 ? ["--seeds", peers.join()] : []),
+      ...plan.nodeFlags,
+    ]);
+    this.processes = new Processes(directory, commands);
+  }
+
+  static async start(plan: Plan, store: BuiltStore, checkout: string): Promise<HutchNodes> {
+    const directories = Array.from({ length: plan.nodeCount }, () => store.copy());
+    await warmPageCache(directories);
+    const nodes = new HutchNodes(plan, checkout, store.keyCount, directories);
+    await nodes.processes.until("hutch", () => nodes.#complaint(), START_MS_MAX);
+    nodes.#expectMaps();
+    return nodes;
+  }
+
+  load(rate: Rate): SoakLoad {
+    const protocol = hutchProtocol(BUCKET, VALUE_BYTES, [], VALUE_WINDOWS);
+    return new Load({ ...referenceLoad(this.#targets, this.#keyCount, rate), protocol });
+  }
+
+  async backlog(): Promise<number> {
+    const counts = this.#targets.map(async (target) => {
+      const page = await (await fetch(`${urlOf(target)}/metrics`)).text();
+      const count = /^hutch_store_level_tables\{level="0"\} (\d+)/m.exec(page)?.[1];
+      if (count === undefined)
+        throw new Error("Cannot read the tables of level 0: the metric is missing");
+      return Number(count);
+    });
+    return Math.max(...(await Promise.all(counts)));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.processes.stop();
+    for (const directory of this.directories) removeDirectory(directory);
+  }
+
+  async #complaint(): Promise<string | undefined> {
+    for (const target of this.#targets)
+      if ((await asks(`${urlOf(target)}/readyz`))?.ok !== true)
+        return `port ${target.port} is not ready`;
+    return complaintAboutAcks(this.#targets, {});
+  }
+
+  /** A node replaces its process when it starts, and the preload has to survive that. */
+  #expectMaps(): void {
+    for (const index of this.directories.keys()) {
+      const maps = readFileSync(`/proc/${this.processes.pid(index)}/maps`, "utf8").split("\n");
+      const count = maps.filter((line) => line.endsWith(`/${SPARSE_FILE}`)).length;
+      if (count !== mapCountOf(this.#plan))
+        throw new Error(
+          `Cannot map the sparse file: ${count} of ${mapCountOf(this.#plan)} maps exist`,
+        );
+    }
+  }
+}
+
+const mapCountOf = (plan: Plan): number =>
+  Math.ceil((plan.mappedTerabytes * 1e12) / SPARSE_FILE_BYTES);
+
+/** The words that stand for `hutch`. The bench's own settings for hutch and for Bun do not reach the node. */
+function programOf(plan: Plan, checkout: string, directory: string): string[] {
+  const hidden = Object.keys(process.env).filter(
+    (name) => name.startsWith("HUTCH_") || name in RUNTIME_SETTINGS,
+  );
+  const variables: string[] = [];
+  const preloads: string[] = [];
+  if (plan.mappedTerabytes > 0) {
+    const file = join(directory, SPARSE_FILE);
+    writeFileSync(file, "");
+    truncateSync(file, SPARSE_FILE_BYTES);
+    variables.push(`SOAK_SPARSE_FILE=${file}`, `SOAK_MAP_COUNT=${mapCountOf(plan)}`);
+    preloads.push("map-sparse-file.ts");
+  }
+  if (plan.logsCollections) {
+    variables.push("BUN_JSC_logGC=1");
+    preloads.push("mark-main-heap.ts");
+  }
+  return [
+    ...["env", ...hidden.flatMap((name) => ["-u", name]), ...variables],
+    ...[process.execPath, "--config=/dev/null"],
+    ...preloads.map((file) => `--preload=${join(import.meta.dir, file)}`),
+    join(checkout, "src", "cli", "main.ts"),
+  ];
+}

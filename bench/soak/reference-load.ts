@@ -1,0 +1,27 @@
+/** The reference workload on a built store: uniform keys, five reads for each write, and every read compared. */
+import { Prng } from "../../src/base/prng.ts";
+import { uniform } from "../../src/load/key-choice.ts";
+import type { Target } from "../../src/load/lane.ts";
+import { KeySpace, mixed } from "../../src/load/workload.ts";
+import { VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
+import type { StoreLoad } from "../support/call-load.ts";
+import type { Rate } from "./plan.ts";
+
+const SHARES = { read: 5 / 6, write: 1 / 6 } as const;
+/** Both numbers of requests in flight are those of `bench reference`. */
+const IN_FLIGHT = { open: 255, closed: 63 } as const;
+
+/** Every run has the same sequence of operations. */
+export function referenceLoad(targets: readonly Target[], keyCount: number, rate: Rate): StoreLoad {
+  const prng = new Prng("bench/soak");
+  return {
+    targets,
+    workload: mixed(prng, SHARES, uniform(prng, keyCount), new KeySpace(keyCount)),
+    valueBytes: VALUE_BYTES,
+    windows: VALUE_WINDOWS,
+    checkEvery: 1,
+    ...(rate === "max"
+      ? { connections: IN_FLIGHT.closed }
+      : { connections: IN_FLIGHT.open, ratePerSecond: rate }),
+  };
+}
