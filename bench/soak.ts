@@ -59,4 +59,5 @@ printComparison(results);
 if (files.chart !== undefined) await Bun.write(files.chart, chartOf(results));
 const faults = faultsOf(results);
 for (const fault of faults) console.log(`FAILED: ${fault}`);
-process.exitCode = faults.length === 0 ? 0 : 1;
+// The timers of the clients would keep the process for some seconds.
+process.exit(faults.length === 0 ? 0 : 1);

@@ -21,6 +21,11 @@ const CANNOT_RUN = 69;
 /** A step that takes this much longer than `--for` is stopped, and fails. */
 const OVERRUN_MS_MAX = 3 * 60 * 60_000;
 const FAILURE_LINES = 30;
+/** Small memtables end the warm-up early, and bring flushes and compactions into the few minutes. */
+const SHORT_SOAK = [
+  ...["--workload", "application", "--gb", "0.1", "--warmup", "180", "--minutes", "6"],
+  ...["--interval", "30", "--flags=--memtable-bytes 4MiB"],
+];
 
 export interface Step {
   /** A script of `package.json`, and its arguments. */
@@ -57,6 +62,7 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
     drill("power-loss", "--rounds", "20", ...seeded),
     { words: ["drill", "--rounds", "6", ...seeded] },
     { words: ["elastic", "--records", "20000", ...seeded] },
+    { words: ["bench", "soak", ...SHORT_SOAK] },
     { words: ["nemesis", ...tenth, ...seeded, "--out", join(LOGS, "nemesis")] },
     ...["late-dns", "deploy", "image", "kubernetes", "musl", "arm64"].map((name) =>
       drill(`drill:${name}`),

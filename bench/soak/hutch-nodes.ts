@@ -8,12 +8,13 @@ import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { Load } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
-import { freePorts } from "../../test/harness/free-port.ts";
+import { freePort, freePorts } from "../../test/harness/free-port.ts";
 import type { BuiltStore } from "../depth/built-store.ts";
 import { HOST } from "../depth/depth-node.ts";
 import { BUCKET, VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { Processes, asks, complaintAboutAcks, urlOf } from "../support/clusters.ts";
+import { ApplicationLoad } from "./application/application-load.ts";
 import { warmPageCache } from "./page-cache.ts";
 import type { Plan, Rate } from "./plan.ts";
 import { referenceLoad } from "./reference-load.ts";
@@ -29,6 +30,8 @@ export class HutchNodes implements Servers {
   readonly #plan: Plan;
   readonly #keyCount: number;
   readonly #targets: readonly Target[];
+  /** Empty unless the workload has Redis commands. */
+  readonly #redisPorts: readonly number[];
 
   private constructor(
     plan: Plan,
@@ -41,6 +44,7 @@ export class HutchNodes implements Servers {
     this.#plan = plan;
     this.#keyCount = keyCount;
     this.#targets = ports.map(({ client }) => ({ hostname: HOST, port: client }));
+    this.#redisPorts = plan.workload === "application" ? ports.map(() => freePort()) : [];
     this.directories = directories;
     const directory = temporaryDirectory("nodes");
     const program = programOf(plan, checkout, directory);
@@ -48,6 +52,7 @@ export class HutchNodes implements Servers {
       ...[...program, "serve", "--data-dir", this.directories[index]!],
       ...["--node-id", `n${index + 1}`, "--listen", `${HOST}:${client}`, "--peer", peers[index]!],
       ...(plan.nodeCount > 1 ? ["--seeds", peers.join()] : []),
+      ...(this.#redisPorts.length > 0 ? ["--redis-port", `${this.#redisPorts[index]}`] : []),
       ...plan.nodeFlags,
     ]);
     this.processes = new Processes(directory, commands);
@@ -63,6 +68,8 @@ export class HutchNodes implements Servers {
   }
 
   load(rate: Rate): SoakLoad {
+    if (this.#plan.workload === "application")
+      return new ApplicationLoad(this.#targets, this.#redisPorts, this.#keyCount, rate);
     const protocol = hutchProtocol(BUCKET, VALUE_BYTES, [], VALUE_WINDOWS);
     return new Load({ ...referenceLoad(this.#targets, this.#keyCount, rate), protocol });
   }
