@@ -807,29 +807,50 @@ async function resultOf(result, { op, key }, codec) {
 
 // src/client/context-memory.ts
 var CONTEXTS_MAX = 1024;
+var UNREAD = { readCount: 0, isShared: false };
 
 class ContextMemory {
   writeCount = 0;
   #contexts = new Map;
   #writes = new Map;
   get(key) {
-    return this.#contexts.get(key) ?? "";
+    return this.#contexts.get(key)?.[0] ?? "";
   }
-  set(key, context, since = this.writeCount) {
+  chainOf(key) {
+    return this.#contexts.get(key)?.[1] ?? UNREAD;
+  }
+  set(key, context, chain = this.chainOf(key)) {
     if (context === "")
       this.#contexts.delete(key);
     else
-      keep(this.#contexts, key, this.continued(key, context, since));
+      keep(this.#contexts, key, [context, chain]);
   }
-  continued(key, context, since) {
+  read(key, context) {
+    const readCount = this.chainOf(key).readCount + 1;
+    this.set(key, context, { readCount, isShared: readCount > 1 });
+  }
+  join(key, hasOwnRead = false) {
+    const chain = this.chainOf(key);
+    if (chain.readCount === 0)
+      return chain;
+    if (hasOwnRead)
+      chain.isShared = true;
+    else
+      chain.readCount--;
+    return chain;
+  }
+  continued(key, context, since, chain) {
     const last = this.#writes.get(key);
-    return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
+    const isContinued = context !== "" && !chain.isShared && last?.[2] === chain && last[0] > since;
+    return isContinued ? last[1] : context;
   }
-  written(key, context, isKept, since = this.writeCount) {
-    if (this.continued(key, context, since) !== context)
+  written(key, context, isKept, chain, since = Infinity) {
+    const last = this.#writes.get(key);
+    if (last !== undefined && last[0] > since && last[1] !== context)
       context = "";
-    keep(this.#writes, key, [++this.writeCount, context]);
-    this.set(key, isKept ? context : "");
+    keep(this.#writes, key, [++this.writeCount, context, chain]);
+    chain.readCount = 0;
+    this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
   }
 }
 function keep(recent, key, value) {
@@ -1602,12 +1623,14 @@ class Bucket {
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
     const contexts = this.#contexts;
-    const since = contexts.writeCount;
     const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
     const remember = (raw) => {
       const context = raw.headers.get("X-Causal-Context") ?? "";
       const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
-      contexts.set(key, isUsable ? context : "", since);
+      if (turn === undefined)
+        contexts.read(key, isUsable ? context : "");
+      else
+        contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
     const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
@@ -1645,18 +1668,17 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const since = this.#contexts.writeCount;
     const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.set(key, entry.context, since);
+      this.#contexts.read(key, entry.context);
       if (entry.kind === "siblings")
         throw new SiblingsError(key, entry.siblings, entry.context);
       return;
     }
     const { headers, stream, sizeBytes } = begun;
     const facts = factsOf(headers);
-    this.#contexts.set(key, facts.context, since);
+    this.#contexts.read(key, facts.context);
     return { key, stream, sizeBytes, ...facts };
   }
   delete(key, options = {}) {
@@ -1672,10 +1694,11 @@ class Bucket {
     const body = JSON.stringify(change);
     const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
     const send = async (turn) => {
+      const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
       const since = this.#contexts.writeCount;
       const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
-      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, since);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, chain, since);
       return raw;
     };
     const raw = await this.#inTurn(key, send, commutes(change, options));
@@ -1701,6 +1724,7 @@ class Bucket {
   async #update(key, change, options, turn) {
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
+    const chain = this.#contexts.join(key, true);
     for (let attempt = 0;; attempt++) {
       await this.#calls.reached(turn, options);
       const raw = await this.#read(key, { ...options, maxStalenessMs: 0 }, turn);
@@ -1714,7 +1738,7 @@ class Bucket {
       const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ifMatch: entry.etag } : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
-        return { value, written: await this.#write(key, conditional, body, turn) };
+        return { value, written: await this.#write(key, conditional, body, turn, chain) };
       } catch (thrown) {
         if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
           throw thrown;
@@ -1782,6 +1806,7 @@ class Bucket {
     };
     const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
     return calls.order.run(places, allCommute, async (turn) => {
+      const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
       const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
@@ -1793,24 +1818,27 @@ class Bucket {
       const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
       for (const [index, result] of results.entries())
         if (operations[index].op !== "get" && result.kind !== "failed")
-          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", since);
+          this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", chains[index], since);
       return results;
     });
   }
-  async #write(key, options, value, turn) {
+  async #write(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
     const contexts = this.#contexts;
     const [remembered, since] = [contexts.get(key), contexts.writeCount];
     const body = await value;
     const path = keyPath(this.name, key);
     if (turn !== undefined)
       await this.#calls.reached(turn, options);
-    const context = options.context ?? contexts.continued(key, remembered, since);
+    const context = options.context ?? (chain ? contexts.continued(key, remembered, since, chain) : remembered);
     const headers = this.#writeHeaders(options, context, body !== undefined);
     const common = { path, headers, hasNewKey: !options.idempotencyKey };
     const request = body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
     const read = (response) => readWritten(response, key);
     const written = await this.#calls.key(this.name, key, request, options, read, turn);
-    contexts.written(key, written.context, context !== "");
+    if (chain)
+      contexts.written(key, written.context, context !== "", chain);
+    else if (context !== "")
+      contexts.set(key, written.context);
     return written;
   }
   #writeHeaders(options, context, hasValue = true) {

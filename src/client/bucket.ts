@@ -20,7 +20,7 @@ import { batchBody, batchResults } from "./batch.ts";
 import type { Calls } from "./calls.ts";
 import { type Codec, bytes, encodedBy, text, naming } from "./codecs.ts";
 import { encodeContent } from "./content-encoding.ts";
-import { ContextMemory } from "./context-memory.ts";
+import { type Chain, ContextMemory } from "./context-memory.ts";
 import { RequestError, SiblingsError, isRefused } from "./errors.ts";
 import { keeping, keptOf } from "./kept.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./lease.ts";
@@ -144,14 +144,15 @@ export class Bucket<Value, Input = Value> {
         `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`,
       );
     const contexts = this.#contexts;
-    const since = contexts.writeCount;
     const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
     const remember = (raw: RawEntry): RawEntry => {
       const context = raw.headers.get("X-Causal-Context") ?? "";
       // A write with a stale context would become a sibling, except in a strong bucket, which refuses it.
       const isUsable =
         !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
-      contexts.set(key, isUsable ? context : "", since);
+      // Only `update` reads in a turn, and it writes with the context of its own read.
+      if (turn === undefined) contexts.read(key, isUsable ? context : "");
+      else contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
     const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
@@ -224,17 +225,16 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const since = this.#contexts.writeCount;
     const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.set(key, entry.context, since);
+      this.#contexts.read(key, entry.context);
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
       return undefined;
     }
     const { headers, stream, sizeBytes } = begun;
     const facts = factsOf(headers);
-    this.#contexts.set(key, facts.context, since);
+    this.#contexts.read(key, facts.context);
     return { key, stream, sizeBytes, ...facts };
   }
 
@@ -281,10 +281,11 @@ export class Bucket<Value, Input = Value> {
     const body = JSON.stringify(change);
     const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {
+      const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
       const since = this.#contexts.writeCount;
       const raw = await this.#calls.key(this.name, key, request, options, readRawEntry, turn);
-      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, since);
+      this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, chain, since);
       return raw;
     };
     const raw = await this.#inTurn(key, send, commutes(change, options));
@@ -334,6 +335,7 @@ export class Bucket<Value, Input = Value> {
   ): Promise<Updated<Value, Input>> {
     const { resolve: _, writeBack: __, ...write } = options;
     const { platform } = this.#calls;
+    const chain = this.#contexts.join(key, true);
     for (let attempt = 0; ; attempt++) {
       await this.#calls.reached(turn, options);
       const raw = await this.#read(key, { ...options, maxStalenessMs: 0 }, turn);
@@ -348,7 +350,7 @@ export class Bucket<Value, Input = Value> {
           : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
-        return { value, written: await this.#write(key, conditional, body, turn) };
+        return { value, written: await this.#write(key, conditional, body, turn, chain) };
       } catch (thrown) {
         if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX) throw thrown;
       }
@@ -452,6 +454,7 @@ export class Bucket<Value, Input = Value> {
       (write) => write.op === "patch" && commutes(write.patch, write),
     );
     return calls.order.run(places, allCommute, async (turn) => {
+      const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
       const body = await batchBody(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
@@ -466,32 +469,36 @@ export class Bucket<Value, Input = Value> {
             result.key,
             result.context,
             this.#contexts.get(result.key) !== "",
+            chains[index]!,
             since,
           );
       return results;
     });
   }
 
-  /** Sends a PUT, or a DELETE if there is no value. */
+  /** Sends a PUT, or a DELETE if there is no value. A write-back has no turn, and is part of its read. */
   async #write(
     key: string,
     options: WriteOptions,
     value: WireRequest["body"] | Promise<WireRequest["body"]>,
     turn?: Turn,
+    chain: Chain | undefined = turn && this.#contexts.join(key),
   ): Promise<Written> {
     const contexts = this.#contexts;
     const [remembered, since] = [contexts.get(key), contexts.writeCount];
     const body = await value;
     const path = keyPath(this.name, key);
     if (turn !== undefined) await this.#calls.reached(turn, options);
-    const context = options.context ?? contexts.continued(key, remembered, since);
+    const context =
+      options.context ?? (chain ? contexts.continued(key, remembered, since, chain) : remembered);
     const headers = this.#writeHeaders(options, context, body !== undefined);
     const common = { path, headers, hasNewKey: !options.idempotencyKey };
     const request: WireRequest =
       body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
     const read = (response: Response): Promise<Written> => readWritten(response, key);
     const written = await this.#calls.key(this.name, key, request, options, read, turn);
-    contexts.written(key, written.context, context !== "");
+    if (chain) contexts.written(key, written.context, context !== "", chain);
+    else if (context !== "") contexts.set(key, written.context);
     return written;
   }
 

@@ -6,8 +6,12 @@
  *   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
  *   put k, not read  -> is sent without a context, and none is kept
  *
- * A call that overlaps an earlier write of the handle continues from that write's context. The
- * handle's own writes therefore do not become siblings of each other.
+ * A write that waits for an earlier one continues from that write's context only if both follow the
+ * same single read, or no read. Otherwise they may be two read-modify-writes, which have to conflict:
+ *
+ *   get, put, put         the second put replaces the first
+ *   get, get, put, put    each put has the context that was read
+ *   get, put, get, put    likewise
  *
  * Beyond `CONTEXTS_MAX` the least recently used are evicted. A write of an evicted key has no
  * context, as if the key had not been read.
@@ -15,33 +19,70 @@
 
 export const CONTEXTS_MAX = 1024;
 
+/** The writes of a key that follow one read. */
+export interface Chain {
+  /** The reads of the key that no write has followed yet. */
+  readCount: number;
+  /** Its writes may follow different reads, so none continues from another. */
+  isShared: boolean;
+}
+
+const UNREAD: Chain = { readCount: 0, isShared: false };
+
 export class ContextMemory {
   /** The number of writes that have ended. A call notes it at its start. */
   writeCount = 0;
-  readonly #contexts = new Map<string, string>();
-  readonly #writes = new Map<string, readonly [number: number, context: string]>();
+  readonly #contexts = new Map<string, readonly [context: string, chain: Chain]>();
+  readonly #writes = new Map<string, readonly [number: number, context: string, chain: Chain]>();
 
   get(key: string): string {
-    return this.#contexts.get(key) ?? "";
+    return this.#contexts.get(key)?.[0] ?? "";
   }
 
-  /** @param since `writeCount` when the read began */
-  set(key: string, context: string, since: number = this.writeCount): void {
+  chainOf(key: string): Chain {
+    return this.#contexts.get(key)?.[1] ?? UNREAD;
+  }
+
+  set(key: string, context: string, chain: Chain = this.chainOf(key)): void {
     if (context === "") this.#contexts.delete(key);
-    else keep(this.#contexts, key, this.continued(key, context, since));
+    else keep(this.#contexts, key, [context, chain]);
   }
 
-  /** Returns the context of the key's last write if that has ended `since` a count, and otherwise `context`. */
-  continued(key: string, context: string, since: number): string {
+  /** Keeps the context of a read whose result the application gets, and begins its chain. */
+  read(key: string, context: string): void {
+    const readCount = this.chainOf(key).readCount + 1;
+    this.set(key, context, { readCount, isShared: readCount > 1 });
+  }
+
+  /** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
+  join(key: string, hasOwnRead: boolean = false): Chain {
+    const chain = this.chainOf(key);
+    if (chain.readCount === 0) return chain;
+    if (hasOwnRead) chain.isShared = true;
+    else chain.readCount--;
+    return chain;
+  }
+
+  /** Returns the context of the key's last write if that is of the chain and has ended `since`; otherwise `context`. */
+  continued(key: string, context: string, since: number, chain: Chain): string {
     const last = this.#writes.get(key);
-    return context !== "" && last !== undefined && last[0] > since ? last[1] : context;
+    const isContinued = context !== "" && !chain.isShared && last?.[2] === chain && last[0] > since;
+    return isContinued ? last[1] : context;
   }
 
   /** @param since `writeCount` when a write was sent that may overlap others; neither context covers both writes */
-  written(key: string, context: string, isKept: boolean, since: number = this.writeCount): void {
-    if (this.continued(key, context, since) !== context) context = "";
-    keep(this.#writes, key, [++this.writeCount, context]);
-    this.set(key, isKept ? context : "");
+  written(
+    key: string,
+    context: string,
+    isKept: boolean,
+    chain: Chain,
+    since: number = Infinity,
+  ): void {
+    const last = this.#writes.get(key);
+    if (last !== undefined && last[0] > since && last[1] !== context) context = "";
+    keep(this.#writes, key, [++this.writeCount, context, chain]);
+    chain.readCount = 0;
+    this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
   }
 }
 

@@ -14,9 +14,10 @@ export interface LocalNode {
   close(): Promise<void>;
 }
 
-export async function startLocalNode(): Promise<LocalNode> {
+/** @param fsync a strong bucket refuses "os" */
+export async function startLocalNode(fsync: string = "os"): Promise<LocalNode> {
   const dataDir = mkdtempSync(join(tmpdir(), "hutch-client-"));
-  const { config } = loadConfig({ environment: {}, flags: { fsync: "os" } as never });
+  const { config } = loadConfig({ environment: {}, flags: { fsync } as never });
   const node = await startNode(config, () => createBunPorts({ dataDir, logger: silentLogger }));
   const lines: string[] = [];
   return {

@@ -40,8 +40,15 @@ export const CLIENT: readonly PlantedBug[] = [
     "client-context-of-the-call",
     "A write ignores the context of the write that it has waited for.",
     "bucket.ts",
-    "contexts.continued(key, remembered, since)",
+    "contexts.continued(key, remembered, since, chain)",
     "remembered",
+  ),
+  bug(
+    "client-context-of-another-read",
+    "The second of two read-modify-writes on one handle continues from the first.",
+    "context-memory.ts",
+    "last?.[2] === chain",
+    "last !== undefined",
   ),
   bug(
     "late-lease-counts-as-held",

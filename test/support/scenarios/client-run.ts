@@ -5,10 +5,12 @@
  *   registers   a key holds the result of its acknowledged writes in the order of their calls; a write with an unknown
  *               outcome may take effect at any later point, and a refused one never does
  *   counters    every acknowledged increment counts, and none counts twice
+ *   additions   the same holds for tasks that share a handle, and each get a number and put the next one
  *   leases      no two holders overlap, and a free lock is never reported as held
  */
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { isRefused } from "../../../src/client/errors.ts";
 import { HutchClient, type Platform, bytes } from "../../../src/client/index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 
@@ -72,11 +74,12 @@ class ClientRun {
   run(): string {
     const { world } = this.#cluster;
     world.runUntil(this.#client.ensure({ strong: { strong: true } }));
+    world.runUntil(this.#client.bucket("strong").put("sum", 0));
     this.#hasFaults = !this.#isCalm;
     const keys = Array.from({ length: KEYS }, (_, i) =>
       this.#writeKey(i % 2 ? "plain" : "strong", `k${i}`),
     );
-    world.runUntil(Promise.all([...keys, this.#count(), this.#lock(), this.#hang()]));
+    world.runUntil(Promise.all([...keys, this.#count(), this.#add(), this.#lock(), this.#hang()]));
     this.#hasFaults = false;
     world.run(RUN_MS);
     for (const check of this.#checks) world.runUntil(check());
@@ -138,7 +141,9 @@ class ClientRun {
       [buffer[0], options.signal] = [id, this.#signal()];
       calls.push(this.#outcomeOf(call()).then((outcome) => ({ name: kind, apply, outcome })));
       buffer[0] = 0;
-      if (prng.chance(0.2)) void this.#outcomeOf(bucket.getEntry(key));
+      // A write after a read of its handle may be another task's, and conflicts. A calm run allows no conflict.
+      const reader = this.#isCalm && id < WRITES_OF_A_KEY ? handle() : bucket;
+      if (prng.chance(0.2)) void this.#outcomeOf(reader.getEntry(key));
       if (prng.chance(0.4)) await cluster.sleep(prng.between(0, 80));
     }
     const writes = await Promise.all(calls);
@@ -166,12 +171,26 @@ class ClientRun {
       );
       await this.#cluster.sleep(this.#prng.pick([0, RUN_MS / 20]));
     }
-    const { done = [], unknown = [] } = Object.groupBy(
-      await Promise.all(calls),
-      (outcome) => outcome,
-    );
+    this.#checkCount("count", await Promise.all(calls));
+  }
+
+  async #add(): Promise<void> {
+    const bucket = this.#client.bucket<number>("strong");
+    const add = async () => bucket.put("sum", (await bucket.get("sum"))! + 1);
+    const unlessConflict = (thrown: unknown): Promise<Outcome> | Outcome =>
+      isRefused(thrown) ? "refused" : this.#outcomeOf(Promise.reject(thrown));
+    const calls: Promise<Outcome>[] = [];
+    while (calls.length < 40) {
+      calls.push(add().then(() => "done", unlessConflict));
+      await this.#cluster.sleep(this.#prng.pick([0, 20, 50, RUN_MS / 10]));
+    }
+    this.#checkCount("sum", await Promise.all(calls));
+  }
+
+  #checkCount(key: string, outcomes: readonly Outcome[]): void {
+    const { done = [], unknown = [] } = Object.groupBy(outcomes, (outcome) => outcome);
     this.#checks.push(async () => {
-      const count = (await bucket.get("count")) ?? 0;
+      const count = (await this.#client.bucket<number>("strong").get(key)) ?? 0;
       if (count < done.length || count > done.length + unknown.length || done.length === 0)
         this.#wrong.push(
           `${done.length} increments and ${unknown.length} unknown ones gave ${count}`,

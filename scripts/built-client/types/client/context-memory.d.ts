@@ -6,22 +6,37 @@
 *   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
 *   put k, not read  -> is sent without a context, and none is kept
 *
-* A call that overlaps an earlier write of the handle continues from that write's context. The
-* handle's own writes therefore do not become siblings of each other.
+* A write that waits for an earlier one continues from that write's context only if both follow the
+* same single read, or no read. Otherwise they may be two read-modify-writes, which have to conflict:
+*
+*   get, put, put         the second put replaces the first
+*   get, get, put, put    each put has the context that was read
+*   get, put, get, put    likewise
 *
 * Beyond `CONTEXTS_MAX` the least recently used are evicted. A write of an evicted key has no
 * context, as if the key had not been read.
 */
 export declare const CONTEXTS_MAX = 1024;
+/** The writes of a key that follow one read. */
+export interface Chain {
+	/** The reads of the key that no write has followed yet. */
+	readCount: number;
+	/** Its writes may follow different reads, so none continues from another. */
+	isShared: boolean;
+}
 export declare class ContextMemory {
 	#private;
 	/** The number of writes that have ended. A call notes it at its start. */
 	writeCount: number;
 	get(key: string): string;
-	/** @param since `writeCount` when the read began */
-	set(key: string, context: string, since?: number): void;
-	/** Returns the context of the key's last write if that has ended `since` a count, and otherwise `context`. */
-	continued(key: string, context: string, since: number): string;
+	chainOf(key: string): Chain;
+	set(key: string, context: string, chain?: Chain): void;
+	/** Keeps the context of a read whose result the application gets, and begins its chain. */
+	read(key: string, context: string): void;
+	/** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
+	join(key: string, hasOwnRead?: boolean): Chain;
+	/** Returns the context of the key's last write if that is of the chain and has ended `since`; otherwise `context`. */
+	continued(key: string, context: string, since: number, chain: Chain): string;
 	/** @param since `writeCount` when a write was sent that may overlap others; neither context covers both writes */
-	written(key: string, context: string, isKept: boolean, since?: number): void;
+	written(key: string, context: string, isKept: boolean, chain: Chain, since?: number): void;
 }

@@ -1,0 +1,146 @@
+/** Tasks that share a handle: their read-modify-writes conflict, and the writes after one read do not. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { type Bucket, HutchClient, type Send, text } from "../../src/client/index.ts";
+import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+
+let node: LocalNode;
+let keyCount = 0;
+
+const clientOf = (fetch: Send = node.send): HutchClient =>
+  new HutchClient({ urls: [NODE_URL], fetch });
+
+beforeAll(async () => {
+  node = await startLocalNode("always");
+  await clientOf().ensure({ strong: { strong: true }, cache: { cache: { bytesMax: 1 << 20 } } });
+});
+afterAll(() => node.close());
+
+type Call = (bucket: Bucket<string>, key: string) => Promise<unknown>;
+
+const READS: Readonly<Record<string, Call>> = {
+  get: (bucket, key) => bucket.get(key),
+  getEntry: (bucket, key) => bucket.getEntry(key),
+  download: async (bucket, key) => new Response((await bucket.download(key))!.stream).text(),
+};
+
+/** Each write, with the value that it leaves. */
+const WRITES: readonly (readonly [name: string, write: Call, value: string | undefined])[] = [
+  ["put", (bucket, key) => bucket.put(key, "b"), "b"],
+  ["upload", (bucket, key) => bucket.upload(key, new Blob(["b"])), "b"],
+  ["delete", (bucket, key) => bucket.delete(key), undefined],
+];
+
+describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
+  const handle = (fetch?: Send): Bucket<string> => clientOf(fetch).bucket(name, { codec: text() });
+
+  async function newKey(): Promise<string> {
+    const key = `k${keyCount++}`;
+    await handle().put(key, "0");
+    return key;
+  }
+
+  /** Returns "done" or the error's code for each call, and then the key's values in order. */
+  async function outcomeOf(key: string, calls: readonly Promise<unknown>[]): Promise<unknown> {
+    const results = await Promise.allSettled(calls);
+    const entry = await handle().getEntry(key);
+    const values = (entry.kind === "siblings" ? entry.siblings : [entry]).map(({ value }) => value);
+    const ends = results.map((end) => (end.status === "fulfilled" ? "done" : end.reason.code));
+    return [ends, values.sort()];
+  }
+
+  /** An ordinary bucket keeps both writes, and the others refuse the second. */
+  const conflict = (first: string, second: string | undefined): unknown =>
+    name === "ordinary"
+      ? [Array(2).fill("done"), [first, second]]
+      : [["done", "precondition-failed"], [first]];
+
+  test.each(Object.keys(READS))("two tasks that %s and put lose no update", async (read) => {
+    const [bucket, key] = [handle(), await newKey()];
+    await Promise.all([READS[read]!(bucket, key), READS[read]!(bucket, key)]);
+    const calls = [bucket.put(key, "a"), bucket.put(key, "b")];
+    expect(await outcomeOf(key, calls)).toEqual(conflict("a", "b"));
+  });
+
+  describe.each(WRITES)("%s", (_, write, value) => {
+    test("conflicts with the put of a task that has read at the same time", async () => {
+      const [bucket, key] = [handle(), await newKey()];
+      const add = async () => bucket.put(key, `${await bucket.get(key)}a`);
+      const calls = [add(), bucket.get(key).then(() => write(bucket, key))];
+      expect(await outcomeOf(key, calls)).toEqual(conflict("0a", value));
+    });
+
+    test("conflicts with a put that was under way during its read", async () => {
+      const gate = Promise.withResolvers<void>();
+      const bucket = handle(async (url, init) => {
+        if (init.method !== "GET") await gate.promise;
+        return node.send(url, init);
+      });
+      const key = await newKey();
+      await bucket.get(key);
+      const first = bucket.put(key, "a");
+      await bucket.get(key);
+      const second = write(bucket, key);
+      gate.resolve();
+      expect(await outcomeOf(key, [first, second])).toEqual(conflict("a", value));
+    });
+
+    test("conflicts with a put that has overtaken the response to its read", async () => {
+      const [served, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      let isSlow = false;
+      const bucket = handle(async (url, init) => {
+        const response = await node.send(url, init);
+        if (isSlow && init.method === "GET") await (served.resolve(), gate.promise);
+        return response;
+      });
+      const key = await newKey();
+      await bucket.get(key);
+      isSlow = true;
+      const second = bucket.get(key).then(() => write(bucket, key));
+      await served.promise;
+      const first = bucket.put(key, "a").finally(gate.resolve);
+      expect(await outcomeOf(key, [first, second])).toEqual(conflict("a", value));
+    });
+
+    test("conflicts with an update that was called after its read", async () => {
+      const [bucket, key] = [handle(), await newKey()];
+      await bucket.get(key);
+      const calls = [bucket.update(key, (now) => `${now}a`), write(bucket, key)];
+      expect(await outcomeOf(key, calls)).toEqual(conflict("0a", value));
+    });
+
+    test("replaces the earlier writes that follow the same read, in each round", async () => {
+      const [bucket, key] = [handle(), await newKey()];
+      for (let round = 0; round < 2; round++) {
+        await bucket.get(key);
+        const calls = [
+          bucket.put(key, "a"),
+          bucket.update(key, (now) => `${now}a`),
+          bucket.batch([{ op: "put", key, value: "c" }]),
+          write(bucket, key),
+          bucket.get(key),
+        ];
+        expect(await outcomeOf(key, calls)).toEqual([Array(5).fill("done"), [value]]);
+        await bucket.put(key, "0");
+      }
+    });
+
+    test("replaces a put that had ended, however many reads came before", async () => {
+      const [bucket, key] = [handle(), await newKey()];
+      await Promise.all([bucket.get(key), bucket.get(key), bucket.get(key)]);
+      await bucket.put(key, "a");
+      const calls = [bucket.put(key, "c"), write(bucket, key)];
+      expect(await outcomeOf(key, calls)).toEqual([["done", "done"], [value]]);
+    });
+  });
+});
+
+test("the write-back of a read does not hide it from the count", async () => {
+  const other = clientOf().bucket("ordinary", { codec: text() });
+  const { context } = await other.put("resolved", "0");
+  for (const value of ["1", "2"]) await other.put("resolved", value, { context });
+  const bucket = clientOf().bucket("ordinary", { codec: text() });
+  expect(await bucket.get("resolved", { resolve: () => "3" })).toBe("3");
+  await bucket.get("resolved");
+  const [, second] = await Promise.all([bucket.put("resolved", "a"), bucket.put("resolved", "b")]);
+  expect(second.siblingCount).toBe(2);
+});
