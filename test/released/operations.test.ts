@@ -3,12 +3,19 @@ import { describe, expect, test } from "bun:test";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
+import { EXPIRIES, decodeReminder } from "../../src/cluster/keyspace/expiry-index.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
 import { hutch, withDirectory } from "../harness/node-process.ts";
 import { NODES } from "./cluster.ts";
 import { isWhole, OpenedCluster } from "./opened.ts";
-import { KEPT_KEYS, MEMBERS, type Operations } from "./operations.ts";
+import {
+  EXPIRING_TTL_MS,
+  EXPIRING_VALUE,
+  KEPT_KEYS,
+  MEMBERS,
+  type Operations,
+} from "./operations.ts";
 import { RELEASES } from "./releases.ts";
 
 const releases = RELEASES.filter((release) => existsSync(join(release, "operations.json"))).map(
@@ -17,7 +24,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected, recovered } = JSON.parse(
+  const { absent, collected, recovered, trimmed } = JSON.parse(
     textOf(release, "operations.json"),
   ) as Operations;
 
@@ -80,6 +87,26 @@ describe.each(releases)("release $name", ({ release }) => {
       expect(cluster.ask("n2", "/v1/kv/locks/a").text).toBe("kept");
       const { headers } = cluster.ask("n3", "/v1/kv/locks/a", { method: "PUT", body: "next" });
       expect(Number(headers.get("X-Fencing-Token"))).toBeGreaterThan(recovered.lostToken);
+    });
+
+  if (trimmed !== undefined)
+    test("a trimmed value stays a tombstone, and the index of expiries leads to the next one", () => {
+      const cluster = new OpenedCluster(release, trimmed.atMs);
+      cluster.start("trimmed");
+      cluster.waitFor("trimmed", "/readyz");
+      const ask = (path: string) => cluster.ask("trimmed", path);
+      expect(ask("/v1/kv/pages/expired").status).toBe(404);
+      expect(ask("/v1/export/pages").text).toMatch(/"key":"expired".*"deleted":true/);
+      expect(ask("/v1/kv/pages/live").text).toBe(EXPIRING_VALUE);
+      const { store } = cluster.inside("trimmed");
+      const indexed: Uint8Array[] = [];
+      EXPIRIES.read(store, (rest) => void indexed.push(decodeReminder(rest).key));
+      const hasPayloads = () =>
+        indexed.map((key) => store.get(key)!.value.length > EXPIRING_VALUE.length);
+      expect(hasPayloads()).toEqual([true]);
+      cluster.world.run(2 * EXPIRING_TTL_MS);
+      expect(ask("/v1/kv/pages/live").status).toBe(404);
+      expect(hasPayloads()).toEqual([false]);
     });
 
   test("hutch init adds a machine to its folders, and keeps their secrets", () =>

@@ -5,6 +5,7 @@
  *   absent      four nodes that were killed during a deletion by prefix, after a layout change had passed over n3
  *   collected   a node that has collected a tombstone, with a quota and the time of a backup
  *   recovered   three nodes with a horizon that were all restored from copies, since `f7d7dc4`
+ *   trimmed     a node with a trimmed value, and with a live one in the index of expiries, since `63d81f5`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -17,6 +18,8 @@ import { until } from "../harness/until.ts";
 
 export const MEMBERS = ["n1", "n2", "n3", "n4"] as const;
 export const KEPT_KEYS = 20;
+export const EXPIRING_VALUE: string = "x".repeat(4096);
+export const EXPIRING_TTL_MS = 60_000;
 const DOOMED_KEYS = 300;
 const FIRST_PEER_PORT = 11_711;
 const WAIT_MS_MAX = 120_000;
@@ -43,6 +46,7 @@ export interface Operations {
     /** The fencing token of a write that the restore has lost. */
     readonly lostToken: number;
   };
+  readonly trimmed?: { readonly atMs: number };
 }
 
 export async function makeOperations(checkout: string, directory: string): Promise<void> {
@@ -52,6 +56,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
     collected: await makeCollected(checkout, directory),
     absent: await makeAbsent(checkout, join(directory, "absent")),
     recovered: await makeRecovered(checkout, join(directory, "recovered")),
+    trimmed: await makeTrimmed(checkout, directory),
   };
   writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
 }
@@ -83,6 +88,25 @@ async function makeCollected(
     await ask("PUT /v1/buckets/full", jsonBody({ quotaBytes: 1 }));
     await ask("POST /v1/admin/backups/export");
     return { atMs: Date.now(), saved, savedMs };
+  } finally {
+    await node.end("SIGKILL");
+  }
+}
+
+async function makeTrimmed(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["trimmed"]> {
+  const args = ["--disk-reserve", SMALL_FILES["disk-reserve"], "--drift-max", "500ms"];
+  const node = await NodeProcess.start("trimmed", { checkout, directory, args });
+  const ask = askWith(sendTo(node.url));
+  const put = (key: string, ttl: string): Promise<Response> =>
+    ask(`PUT /v1/kv/pages/${key}`, { headers: { "X-TTL": ttl }, body: EXPIRING_VALUE });
+  try {
+    await put("expired", "1");
+    await untilAnswer(ask, "/metrics", (text) => /^hutch_trim_records_total 1$/m.test(text));
+    await put("live", `${EXPIRING_TTL_MS / 1000}`);
+    return { atMs: Date.now() };
   } finally {
     await node.end("SIGKILL");
   }
