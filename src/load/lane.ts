@@ -17,7 +17,7 @@ export interface Target {
 export interface LaneOwner {
   /** The lane can take an operation. */
   connected(lane: Lane): void;
-  /** `lane.reader` holds the response. */
+  /** `lane.reader` holds the response, until this returns. */
   answered(lane: Lane): void;
   /** The connection ended, or sent an invalid response; `wasBusy` in the middle of an operation. */
   lost(lane: Lane, wasBusy: boolean): void;
@@ -113,6 +113,8 @@ export class Lane {
     if (progress === "broken") return this.#lose();
     this.isBusy = false;
     this.#owner.answered(this);
+    // A response that an idle lane kept would reach the old generation, and cause full collections.
+    this.reader.reset();
   }
 
   drained(socket: Bun.Socket<Lane>): void {

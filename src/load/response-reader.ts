@@ -7,11 +7,12 @@ const HEAD_END = Buffer.from("\r\n\r\n");
 const CONTENT_LENGTH = Buffer.from("\r\nContent-Length: ");
 const HEAD_BYTES_MAX = 64 * 1024;
 const DIGIT_0 = 0x30;
+const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export class ResponseReader {
   status = 0;
-  /** The body is `bytes` from `bodyStart` to its end. Valid until the next `push`. */
-  bytes: Buffer = Buffer.alloc(0);
+  /** The body is `bytes` from `bodyStart` to its end. Valid until the next `push` or `reset`. */
+  bytes: Buffer = NO_BYTES;
   bodyStart = 0;
   #partial: Buffer | undefined;
 
@@ -41,6 +42,8 @@ export class ResponseReader {
   }
 
   reset(): void {
+    this.bytes = NO_BYTES;
+    this.bodyStart = 0;
     this.#partial = undefined;
   }
 
