@@ -3,7 +3,7 @@
  *
  *   --workload single   single, cluster or application
  *   --minutes 10        measured after the warm-up
- *   --warmup SECONDS    by default until two memtables have been full
+ *   --warmup SECONDS    by default until well after the first flush
  *   --interval 60       the seconds of a row; the warm-up and the measurement are rounded up to whole rows
  *   --rate N            requests a second; a list is a search for the highest with both p99 below 10 ms, and "max" is
  *                       a closed loop

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
 import { positive, refuse } from "../support/options.ts";
 
-/** Memory rises until two memtables have been full, so a workload with fewer writes has a longer warm-up. */
+/** Memory rises while the first memtables fill, so a workload with fewer writes has a longer warm-up. */
 const WORKLOADS = {
   single: { nodeCount: 1, gigabytes: 10, rate: 4000, warmupSeconds: 180, peer: "Kvrocks" },
   cluster: { nodeCount: 3, gigabytes: 1, rate: 2000, warmupSeconds: 360, peer: "etcd" },

@@ -120,10 +120,7 @@ export function printComparison({ plan, runs }: Results): void {
     const rows = FIGURES.filter(([, of]) => of(atRate[0]!) !== undefined).map((figure) =>
       comparisonRow(figure, contestants),
     );
-    const levels = contestants.map((own) => [
-      own[0]!.name,
-      `${own.filter(hasLevelMemory).length} of ${own.length}`,
-    ]);
+    const levels = contestants.map((own) => [own[0]!.name, levelMemoryText(own)]);
     const blank = Object.fromEntries(Object.keys(rows[0]!).map((column) => [column, ""]));
     rows.push({ figure: "runs with level memory", ...Object.fromEntries(levels) });
     printTable(
@@ -163,8 +160,10 @@ function printHeldRates(runs: readonly Run[]): void {
   }
 }
 
-function hasLevelMemory(run: Run): boolean {
-  return trendsOf(run).some(([name, { isGrowing }]) => name === "memory" && !isGrowing);
+/** Runs that were too short for a trend are not counted. */
+function levelMemoryText(runs: readonly Run[]): string {
+  const trends = runs.flatMap(trendsOf).filter(([name]) => name === "memory");
+  return `${trends.filter(([, { isGrowing }]) => !isGrowing).length} of ${trends.length}`;
 }
 
 function cpuMicrosecondsOf(run: Run): number {
