@@ -29,6 +29,7 @@ import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SECOND_FAULTS } from "./second-fault-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
+import { SLABS } from "./slab-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STAGES } from "./stage-bugs.ts";
@@ -49,6 +50,7 @@ export interface Edit {
 export const OWN_RUN_NAMES = [
   "one store",
   "deep store",
+  "block cache",
   "trees",
   "moving ring",
   "shapes",
@@ -773,6 +775,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...COLD,
   ...LARGE,
   ...LEVELS,
+  ...SLABS,
   ...LINKS,
   ...BUCKETS,
   ...COPIES,

@@ -6,6 +6,7 @@ import { runPlan } from "../../src/simulator/run.ts";
 import { runRecovery } from "../support/recovery/matrix.ts";
 import { runOwnClusters } from "../support/recovery/own-clusters.ts";
 import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
+import { runBlockCache } from "../support/scenarios/block-cache-run.ts";
 import { runCaches } from "../support/scenarios/cache-run.ts";
 import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
 import { runCatchUp } from "../support/scenarios/catch-up-run.ts";
@@ -98,6 +99,7 @@ function brokenRing(seed: number, words: number): string {
 export const OWN_RUNS = {
   "one store": (seed) => brokenStore(seed),
   "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
+  "block cache": (seed) => runBlockCache(seed),
   trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,
   shapes: (seed, words) =>

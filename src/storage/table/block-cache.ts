@@ -1,27 +1,25 @@
 /**
- * The heap cache of blocks that were decompressed or read by `pread`; every block in it has passed its checksum.
+ * The cache of blocks that were decompressed or read by `pread`; every block in it has passed its checksum.
  * Uncompressed blocks of mapped tables never come here: the page cache holds them already.
  *
- * A block larger than an eighth of the cache is not kept, so that one large value cannot evict everything else. Its
- * stub is kept instead (`block-stub.ts`).
+ * The blocks lie in slabs, where the next block may overwrite them, even without an `await`. A lookup searches a block
+ * in place and copies its value. Every other reader gets a copy of the block.
+ *
+ * A block larger than a slab is not kept, but its stub is (`block-stub.ts`).
  */
 import { assert } from "../../base/assert.ts";
-import { SecondChanceCache } from "../../base/second-chance.ts";
+import { SlabCache } from "../../base/slab-cache.ts";
 
 /** Blocks per table that get a key of their own; a table of 64 MiB has about 16,000. */
 const BLOCKS_PER_TABLE_MAX = 2 ** 24;
-/** The overhead of a cached block: array, map slot, object. */
-const BLOCK_OVERHEAD_BYTES = 200;
 
 export class BlockCache {
-  readonly bytesMax: number;
-  readonly blocks: SecondChanceCache<number, Uint8Array>;
+  readonly slabs: SlabCache;
   private tableCount = 0;
 
   /** @param bytesMax zero keeps nothing */
   constructor(bytesMax: number) {
-    this.bytesMax = bytesMax;
-    this.blocks = new SecondChanceCache(bytesMax);
+    this.slabs = new SlabCache(bytesMax);
   }
 
   /**
@@ -31,27 +29,33 @@ export class BlockCache {
     return this.tableCount++ * BLOCKS_PER_TABLE_MAX;
   }
 
-  get(tableKey: number, blockIndex: number): Uint8Array | undefined {
-    return this.blocks.get(tableKey + blockIndex);
+  /** True if the block is the last hit of `slabs` now. */
+  find(tableKey: number, blockIndex: number): boolean {
+    return this.slabs.find(tableKey + blockIndex);
   }
 
-  /** Caches `bytes`, which the caller has verified and which must not change. */
+  /** A copy of the block. */
+  get(tableKey: number, blockIndex: number): Uint8Array | undefined {
+    return this.copyOf(tableKey + blockIndex);
+  }
+
+  /** Caches `bytes`, which the caller has verified. */
   add(tableKey: number, blockIndex: number, bytes: Uint8Array): void {
     assert(blockIndex < BLOCKS_PER_TABLE_MAX, "a table has fewer than 2^24 blocks");
-    this.keep(tableKey + blockIndex, bytes);
+    this.slabs.add(tableKey + blockIndex, bytes);
   }
 
   getStub(tableKey: number, blockIndex: number): Uint8Array | undefined {
-    return this.blocks.get(stubKey(tableKey, blockIndex));
+    return this.copyOf(stubKey(tableKey, blockIndex));
   }
 
   addStub(tableKey: number, blockIndex: number, stub: Uint8Array): void {
-    this.keep(stubKey(tableKey, blockIndex), stub);
+    this.slabs.add(stubKey(tableKey, blockIndex), stub);
   }
 
-  private keep(key: number, bytes: Uint8Array): void {
-    const cost = bytes.length + BLOCK_OVERHEAD_BYTES;
-    if (cost <= this.bytesMax / 8 && !this.blocks.has(key)) this.blocks.set(key, bytes, cost);
+  private copyOf(key: number): Uint8Array | undefined {
+    const { slabs } = this;
+    return slabs.find(key) ? slabs.bytes.slice(slabs.start, slabs.end) : undefined;
   }
 }
 

@@ -103,7 +103,7 @@ export class BlockIndex {
     return at + length;
   }
 
-  /** Releases the content. */
+  /** Releases the content. The offsets of the blocks stay. */
   clear(): void {
     this.content = EMPTY_BYTES;
     this.blockCount = 0;

@@ -45,7 +45,12 @@ export class SparseIndex {
   /** The block that holds `key` if any does, or -1. Throws `CorruptionError`, as the next four do. */
   find(key: Uint8Array): number {
     const run = this.directory.runs.find(key);
-    return run < 0 ? -1 : run * RUN_BLOCKS + this.pieceOf(run, true).find(key);
+    if (run < 0) return -1;
+    const piece = this.pieceOf(run, true);
+    const block = run * RUN_BLOCKS + piece.find(key);
+    // A view that stayed in each table until its next lookup would be promoted by the garbage collector.
+    piece.clear();
+    return block;
   }
 
   /** The last block that can hold keys < `key`, or -1. */

@@ -10,7 +10,6 @@
  * (`block-stub.ts`).
  */
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { BlockCursor, searchBlock } from "../../kernels/block-kernels.ts";
 import { type BlobReference, decodeReference } from "../blobs/blob.ts";
 import {
@@ -25,7 +24,7 @@ import { RUN_BLOCKS } from "./run-directory.ts";
 import { runOf } from "./sparse-index.ts";
 import { DecodedBlock } from "./decoded-block.ts";
 import { valueEndIn, valueStartIn } from "./block-stub.ts";
-import type { Table } from "./table.ts";
+import { LoadedBlock, type Table } from "./table.ts";
 import type { CacheProbe } from "../cold/cache-probe.ts";
 
 export class TableIterator extends EntryIterator {
@@ -34,13 +33,11 @@ export class TableIterator extends EntryIterator {
   private readonly probe: CacheProbe | undefined;
   private readonly selector: BlockSelector | undefined;
   private readonly cursor = new BlockCursor();
+  private readonly block = new LoadedBlock();
   private readonly decoded = new DecodedBlock();
   /** A run whose blocks were all in the page cache when the iterator entered it, or -1. */
   private cachedRun = -1;
   private blockIndex = -1;
-  private blockBytes: Uint8Array = EMPTY_BYTES;
-  private blockStart = 0;
-  private blockEnd = 0;
   private isStub = false;
   /** The location of the value, if it is in a blob. */
   private reference: BlobReference | undefined = undefined;
@@ -68,7 +65,7 @@ export class TableIterator extends EntryIterator {
   get valueBytes(): Uint8Array {
     if (this.reference !== undefined)
       return (this.farBytes ??= this.table.blobs.read(this.reference));
-    return this.isStub ? (this.farBytes ??= this.loadWholeBlock()) : this.blockBytes;
+    return this.isStub ? (this.farBytes ??= this.loadWholeBlock()) : this.block.bytes;
   }
 
   override isValueCached(): boolean {
@@ -105,11 +102,9 @@ export class TableIterator extends EntryIterator {
   }
 
   private loadWholeBlock(): Uint8Array {
-    const { table } = this;
-    table.loadBlock(this.blockIndex, false);
-    const block = table.loadedBytes.subarray(table.loadedStart, table.loadedEnd);
-    table.letGoOfLarge();
-    return block;
+    const whole = new LoadedBlock();
+    this.table.loadBlock(this.blockIndex, whole);
+    return whole.bytes.subarray(whole.start, whole.end);
   }
 
   seek(key: Uint8Array): void {
@@ -164,7 +159,7 @@ export class TableIterator extends EntryIterator {
   private enter(index: number): void {
     if (index >= this.table.index.blockCount || this.isBlockCold(index)) return this.end();
     this.load(index);
-    this.cursor.open(this.blockBytes, this.blockStart, this.blockEnd);
+    this.cursor.open(this.block.bytes, this.block.start, this.block.end);
     if (this.advance()) this.takeFromCursor();
     else this.end();
   }
@@ -183,17 +178,14 @@ export class TableIterator extends EntryIterator {
     this.isValid = false;
     this.blockIndex = -1;
     const { table } = this;
-    if (this.isForMerge) table.loadBlock(index, false);
-    else this.isStub = table.loadKeys(index);
+    if (this.isForMerge) table.loadBlock(index, this.block);
+    else this.isStub = table.loadKeys(index, this.block);
     this.blockIndex = index;
-    this.blockBytes = table.loadedBytes;
-    this.blockStart = table.loadedStart;
-    this.blockEnd = table.loadedEnd;
   }
 
   private search(key: Uint8Array): boolean {
     try {
-      return searchBlock(this.blockBytes, this.blockStart, this.blockEnd, key, this.cursor);
+      return searchBlock(this.block.bytes, this.block.start, this.block.end, key, this.cursor);
     } catch (thrown) {
       throw this.table.blockError(this.blockIndex, thrown);
     }
@@ -209,7 +201,7 @@ export class TableIterator extends EntryIterator {
 
   private decode(): void {
     this.table.decoding(this.blockIndex, () =>
-      this.decoded.decode(this.blockBytes, this.blockStart, this.blockEnd, this.cursor),
+      this.decoded.decode(this.block.bytes, this.block.start, this.block.end, this.cursor),
     );
   }
 
@@ -247,14 +239,14 @@ export class TableIterator extends EntryIterator {
     this.reference = undefined;
     // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
     this.kind = kind as EntryKind;
-    this.valueStart = this.isStub ? valueStartIn(this.blockBytes, start) : start;
-    this.valueEnd = this.isStub ? valueEndIn(this.blockBytes, start) : end;
+    this.valueStart = this.isStub ? valueStartIn(this.block.bytes, start) : start;
+    this.valueEnd = this.isStub ? valueEndIn(this.block.bytes, start) : end;
     if (kind === BLOB_ENTRY && !this.isForMerge) this.takeReference(start, end);
   }
 
   private takeReference(start: number, end: number): void {
-    const { table, blockIndex, blockBytes } = this;
-    this.reference = table.decoding(blockIndex, () => decodeReference(blockBytes, start, end));
+    const { table, blockIndex, block } = this;
+    this.reference = table.decoding(blockIndex, () => decodeReference(block.bytes, start, end));
     this.kind = PUT_ENTRY;
     this.valueStart = 0;
     this.valueEnd = this.reference.valueBytes;

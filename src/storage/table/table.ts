@@ -5,13 +5,16 @@
  *
  * Invariants:
  * - A block is verified on *every* read from the map or the file: the page cache drops and re-reads pages, so a bit
- *   may flip at any time. Only blocks in the heap cache skip it: they were verified on their way in.
+ *   may flip at any time. Only blocks in the block cache skip it: they were verified on their way in.
+ * - A lookup leaves no object in the table, where the garbage collector would promote it, and returns no view of the
+ *   block cache.
  * - Damage is never "absent" and never wrong bytes: it is a `CorruptionError`. A damaged Bloom filter or run directory
  *   alone is not fatal: the table does without it, and `needsRewrite` tells the store.
  * - Run directory and Bloom filter are copies in the heap for the same reason: nothing that decides "absent" stays on
  *   a map unverified.
  */
 import { assert } from "../../base/assert.ts";
+import { pooledCopy } from "../../base/byte-pool.ts";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
@@ -27,7 +30,7 @@ import {
   PUT_ENTRY,
 } from "../iterators/entry-iterator.ts";
 import type { BlockCache } from "./block-cache.ts";
-import { isLargeBlock, LARGE_BLOCK_BYTES, stubOf } from "./block-stub.ts";
+import { isLargeBlock, stubOf } from "./block-stub.ts";
 import { type Compression, UNCOMPRESSED } from "./compression.ts";
 import { isSectionIntact, TRAILER_BYTES } from "./section.ts";
 import { type FileRange, runOf, SparseIndex } from "./sparse-index.ts";
@@ -48,6 +51,29 @@ export interface TableOptions {
 /** Tells whether a range of a file can be read without waiting for the disk. */
 export type IsCached = (file: DiskFile, offset: number, length: number) => boolean;
 
+/** The verified, uncompressed content of a block is `bytes[start, end)`. */
+export class LoadedBlock {
+  bytes: Uint8Array = EMPTY_BYTES;
+  start = 0;
+  end = 0;
+
+  set(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
+    this.bytes = bytes;
+    this.start = start;
+    this.end = end;
+  }
+}
+
+/** Lookups are synchronous, so all tables share the block and the cursor of the current one. */
+const searched = new LoadedBlock();
+const cursor = new BlockCursor();
+
+/** A map or a large block must not stay alive until the next lookup. */
+function endLookup(): void {
+  searched.bytes = EMPTY_BYTES;
+  cursor.bytes = EMPTY_BYTES;
+}
+
 export class Table {
   readonly metadata: TableMetadata;
   /**
@@ -57,10 +83,6 @@ export class Table {
   readonly index: SparseIndex;
   /** Unix ms. */
   readonly createdMs: number;
-  /** Where the block that `loadBlock` loaded last begins and ends, trailer excluded. */
-  loadedBytes: Uint8Array = EMPTY_BYTES;
-  loadedStart = 0;
-  loadedEnd = 0;
   /** Bytes of blocks that were read by `pread`. */
   unmappedBytesRead = 0;
   private readonly disk: Disk;
@@ -71,7 +93,6 @@ export class Table {
   private readonly cacheKey: number;
   private readonly compression: Compression;
   readonly blobs: BlobReader;
-  private readonly cursor = new BlockCursor();
   /** Empty while blocks are read by `pread`. */
   private map: Uint8Array = EMPTY_BYTES;
   private isOpen = true;
@@ -155,11 +176,13 @@ export class Table {
     }
     const blockIndex = this.index.find(key);
     if (blockIndex < 0) return false;
-    if (!this.isDataCached(blockIndex, probe.isCached)) return true;
-    if (!this.search(blockIndex, key)) return false;
-    if (this.cursor.kind === BLOB_ENTRY) this.blobs.isCached(this.referenceIn(blockIndex), probe);
-    this.letGoOfLarge();
-    return true;
+    const isInHeap = this.cache.find(this.cacheKey, blockIndex);
+    if (!isInHeap && !this.isDataCached(blockIndex, probe.isCached)) return true;
+    const isFound = this.search(blockIndex, key);
+    if (isFound && cursor.kind === BLOB_ENTRY)
+      this.blobs.isCached(this.referenceIn(blockIndex), probe);
+    endLookup();
+    return isFound;
   }
 
   /** Can the run's piece of the index be searched without waiting for the disk? True for -1, which is no run. */
@@ -196,37 +219,44 @@ export class Table {
   ): boolean {
     if (!bloomMayContain(this.bloom, h0, h1, h2, h3)) return false;
     const blockIndex = this.index.find(key);
-    if (blockIndex < 0 || !this.search(blockIndex, key)) return false;
-    const { cursor } = this;
-    result.sequence = cursor.sequence;
-    if (cursor.kind === BLOB_ENTRY) this.followReference(blockIndex, result);
-    else {
-      // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
-      result.kind = cursor.kind as EntryKind;
-      result.valueBytes = this.loadedBytes;
-      result.valueStart = cursor.valueStart;
-      result.valueEnd = cursor.valueEnd;
-    }
-    this.letGoOfLarge();
-    return true;
+    const isFound = blockIndex >= 0 && this.search(blockIndex, key);
+    if (isFound) this.takeEntry(blockIndex, result);
+    endLookup();
+    return isFound;
   }
 
-  /** Loads the block. Returns true if the cursor is on `key`. */
+  /** Returns true if the cursor is on `key`. It may then point into the block cache. */
   private search(blockIndex: number, key: Uint8Array): boolean {
-    this.loadBlock(blockIndex, true);
-    const { cursor } = this;
+    assert(this.isOpen, "the table is open");
+    const { cache, cacheKey } = this;
+    const { slabs } = cache;
+    if (cache.find(cacheKey, blockIndex)) searched.set(slabs.bytes, slabs.start, slabs.end);
+    else {
+      this.readBlock(blockIndex, searched);
+      if (searched.bytes !== this.map) cache.add(cacheKey, blockIndex, searched.bytes);
+    }
     try {
-      return (
-        searchBlock(this.loadedBytes, this.loadedStart, this.loadedEnd, key, cursor) && cursor.exact
-      );
+      return searchBlock(searched.bytes, searched.start, searched.end, key, cursor) && cursor.exact;
     } catch (thrown) {
       throw this.blockError(blockIndex, thrown);
     }
   }
 
+  private takeEntry(blockIndex: number, result: EntryLookup): void {
+    result.sequence = cursor.sequence;
+    if (cursor.kind === BLOB_ENTRY) return this.followReference(blockIndex, result);
+    // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
+    result.kind = cursor.kind as EntryKind;
+    const { bytes, valueStart, valueEnd } = cursor;
+    const isInCache = bytes === this.cache.slabs.bytes;
+    result.valueBytes = isInCache ? pooledCopy(bytes.subarray(valueStart, valueEnd)) : bytes;
+    result.valueStart = isInCache ? 0 : valueStart;
+    result.valueEnd = result.valueStart + valueEnd - valueStart;
+  }
+
   private referenceIn(blockIndex: number): BlobReference {
-    const { valueStart, valueEnd } = this.cursor;
-    return this.decoding(blockIndex, () => decodeReference(this.loadedBytes, valueStart, valueEnd));
+    const { valueStart, valueEnd } = cursor;
+    return this.decoding(blockIndex, () => decodeReference(searched.bytes, valueStart, valueEnd));
   }
 
   private followReference(blockIndex: number, result: EntryLookup): void {
@@ -251,45 +281,25 @@ export class Table {
     if (!this.isOpen) return;
     this.isOpen = false;
     this.map = EMPTY_BYTES;
-    this.loadedBytes = EMPTY_BYTES;
-    this.cursor.bytes = EMPTY_BYTES;
     this.index.close();
     this.tableFile.close();
   }
 
-  /** Leaves the verified, uncompressed content of block `index` in `loadedBytes[loadedStart, loadedEnd)`. */
-  loadBlock(index: number, isCached: boolean): void {
+  /** Loads block `index` for an iterator: it stays valid, and does not enter the block cache. */
+  loadBlock(index: number, block: LoadedBlock): void {
     assert(this.isOpen, "the table is open");
-    const offset = this.index.blockOffset(index);
-    const end = this.index.blockEnd(index);
-    if (this.map.length > 0 && this.map[end - TRAILER_BYTES] === UNCOMPRESSED) {
-      this.expectIntact(offset, end);
-      this.setLoaded(this.map, offset, end - TRAILER_BYTES);
-      return;
-    }
-    let content = this.cache.get(this.cacheKey, index);
-    if (content === undefined) {
-      const section = this.readSection(offset, end);
-      content = unpackBlock(section, this.compression, this.tableFile.path, offset);
-      if (isCached) this.cache.add(this.cacheKey, index, content);
-    }
-    this.setLoaded(content, 0, content.length);
-  }
-
-  /** The last loaded block is normally kept until the next load. A large one is released once the caller has it. */
-  letGoOfLarge(): void {
-    if (this.loadedEnd - this.loadedStart < LARGE_BLOCK_BYTES) return;
-    this.loadedBytes = EMPTY_BYTES;
-    this.cursor.bytes = EMPTY_BYTES;
+    const cached = this.cache.get(this.cacheKey, index);
+    if (cached === undefined) this.readBlock(index, block);
+    else block.set(cached);
   }
 
   /** Like `loadBlock`, for a search that needs only keys, so a large block's stub suffices. Returns true for a stub. */
-  loadKeys(index: number): boolean {
+  loadKeys(index: number, block: LoadedBlock): boolean {
     const { cache, cacheKey, compression } = this;
     const offset = this.index.blockOffset(index);
     const end = this.index.blockEnd(index);
     if (this.isMapped && !isLargeBlock(this.map, offset, end)) {
-      this.loadBlock(index, false);
+      this.loadBlock(index, block);
       return false;
     }
     let stub = cache.getStub(cacheKey, index);
@@ -300,8 +310,20 @@ export class Table {
       if (stub !== undefined) cache.addStub(cacheKey, index, stub);
       content = stub ?? unpackBlock(section, compression, this.tableFile.path, offset);
     }
-    this.setLoaded(content, 0, content.length);
+    block.set(content);
     return stub !== undefined;
+  }
+
+  /** Loads block `index` past the block cache: as a range of the map, or as an array of its own. */
+  private readBlock(index: number, block: LoadedBlock): void {
+    const offset = this.index.blockOffset(index);
+    const end = this.index.blockEnd(index);
+    if (this.isMapped && this.map[end - TRAILER_BYTES] === UNCOMPRESSED) {
+      this.expectIntact(offset, end);
+      return block.set(this.map, offset, end - TRAILER_BYTES);
+    }
+    const section = this.readSection(offset, end);
+    block.set(unpackBlock(section, this.compression, this.tableFile.path, offset));
   }
 
   /** The error to throw for a failure in block `index`. A `DecodeError` is corruption. */
@@ -323,11 +345,5 @@ export class Table {
   private expectIntact(offset: number, end: number): void {
     if (!isSectionIntact(this.map, offset, end, this.salt, offset))
       throw damagedSection(this.tableFile.path, offset);
-  }
-
-  private setLoaded(bytes: Uint8Array, start: number, end: number): void {
-    this.loadedBytes = bytes;
-    this.loadedStart = start;
-    this.loadedEnd = end;
   }
 }

@@ -1,8 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { BlockCache } from "../../../src/storage/table/block-cache.ts";
+import { runBlockCache } from "../../support/scenarios/block-cache-run.ts";
 
 describe("BlockCache", () => {
+  test("values and iterators outlive their blocks in the cache", () => {
+    for (let seed = 0; seed < 10; seed++) expect(runBlockCache(seed)).toBe("");
+  });
+
   test("stays within its bytes, whatever is added", () => {
     const prng = new Prng("cache");
     const cache = new BlockCache(100_000);
@@ -12,7 +17,7 @@ describe("BlockCache", () => {
       const index = prng.below(300);
       if (cache.get(table, index) !== undefined) hits++;
       else cache.add(table, index, new Uint8Array(prng.below(20_000)));
-      expect(cache.blocks.usedBytes).toBeLessThanOrEqual(100_000);
+      expect(cache.slabs.heldBytes).toBeLessThanOrEqual(100_000);
     }
     expect(hits).toBeGreaterThan(0);
   });
@@ -48,7 +53,7 @@ describe("BlockCache", () => {
     expect(cache.get(second, 1)).toBeUndefined();
     const none = new BlockCache(0);
     none.add(none.tableKey(), 0, new Uint8Array(0));
-    expect(none.blocks.count).toBe(0);
+    expect([none.get(0, 0), none.slabs.heldBytes]).toEqual([undefined, 0]);
   });
 
   test("one large block does not drive out the rest", () => {

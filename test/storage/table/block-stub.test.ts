@@ -118,7 +118,8 @@ describe("an iterator over large records", () => {
           expect(iterator.valueBytes[iterator.valueStart]).toBe(2);
         expect(compression.unpacked).toBe(isCompressed ? 1 : 0);
         // Nobody holds it once the position has moved on.
-        expect(tables.map((table) => table.loadedBytes.length < LARGE_BYTES)).not.toContain(false);
+        const held = tables.flatMap((table) => Object.values(table).filter((v) => v !== table.map));
+        expect(held.filter((value) => value?.length >= LARGE_BYTES)).toEqual([]);
       });
 
       test(`a damaged block is never passed over, nor its value given out, ${title}`, () => {

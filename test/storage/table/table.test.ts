@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { AssertionError } from "../../../src/base/assert.ts";
 import { equalBytes, utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -243,15 +243,16 @@ describe("Table", () => {
     const disk = new SimDisk();
     const metadata = writeTable(disk, 1, [put("a", 1, "x"), put("b", 2, "y")]);
     const cache = new BlockCache(1 << 20);
+    const added = spyOn(cache.slabs, "add");
     const table = Table.open(disk, metadata, { mode: "read", cache, ...reading(disk) });
     expect([...forwards(new TableIterator(table))].length).toBe(2);
-    expect(cache.blocks.count).toBe(0);
+    expect(added).not.toHaveBeenCalled();
     find(table, utf8("a"));
     const callsBefore = disk.callCount;
     find(table, utf8("b"));
     expect(disk.callCount).toBe(callsBefore);
     // The block, and its piece of the index.
-    expect(cache.blocks.count).toBe(2);
+    expect(added).toHaveBeenCalledTimes(2);
   });
 
   test("open and close leave no file open", () => {
