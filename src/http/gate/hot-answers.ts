@@ -1,7 +1,7 @@
 /**
  * A cache of the responses to hot plain GETs, complete except for the request id.
  *
- *   a URL is requested twice with the same freshness -> its response is cached -> reused while `KvApi.isFresh`
+ *   a URL is requested three times with one freshness -> its response is cached -> reused while `KvApi.isFresh`
  *
  * A plain request has no query and no header that changes the response; all others take the normal
  * path. Nothing here can be stale: the node moves a key's stamp in the turn in which a write
@@ -37,6 +37,11 @@ const VALUE_BYTES_MAX = 4096;
 const ENTRY_BYTES = 1024;
 const CANDIDATES = 16_384;
 /**
+ * A response is cached at this many sightings in a row in its slot. Uniform reads of a million keys repeat one in 60 by
+ * chance, but only one in 3,700 twice.
+ */
+export const SIGHTINGS_MIN = 3;
+/**
  * Random reads of more keys than fit often look repeated, and each would evict an entry that is as
  * likely to be read next. A hot key is repeated often enough to be admitted soon anyway.
  */
@@ -65,11 +70,8 @@ export class HotAnswers {
   readonly #counters: HttpCounters;
   readonly #requestIds: RequestIds;
   readonly #answers: SecondChanceCache<string, HotAnswer>;
-  /**
-   * The freshness of the last response in each slot. Only a repeated one is cached, so a scan
-   * leaves nothing.
-   */
-  readonly #candidates = new Float64Array(CANDIDATES).fill(-1);
+  /** For each slot, a hash of the URL and the freshness of its last response, and how often that was seen. */
+  readonly #candidates = new Int32Array(2 * CANDIDATES);
   /** The repeated responses that found the cache full since one was last admitted. */
   #waitedCount = 0;
   /** Most requests have the same bound as the one before. It is -1 if the text is invalid. */
@@ -153,11 +155,7 @@ export class HotAnswers {
     if (query !== "" && urlBound === null) return;
     // The result is being refreshed, or the request is one that the cache does not serve.
     if (bounded !== undefined && this.#holds(exchange.url, bounded)) return;
-    const place = freshness % CANDIDATES;
-    if (this.#candidates[place] !== freshness) {
-      this.#candidates[place] = freshness;
-      return;
-    }
+    if (!this.#isRepeated(exchange.url, freshness)) return;
     const bytes = body.length + ENTRY_BYTES;
     if (!this.#admits(bytes)) return;
     const answer: HotAnswer = {
@@ -168,6 +166,17 @@ export class HotAnswers {
       ...{ bounded, urlBound, ageMs: -1 },
     };
     this.#answers.set(exchange.url, answer, bytes);
+  }
+
+  #isRepeated(url: string, freshness: number): boolean {
+    let hash = freshness | 0;
+    for (let at = 0; at < url.length; at++) hash = Math.imul(hash ^ url.charCodeAt(at), 0x01000193);
+    const candidates = this.#candidates;
+    const slot = 2 * (freshness % CANDIDATES);
+    const before = candidates[slot] === hash ? candidates[slot + 1]! : 0;
+    candidates[slot] = hash;
+    candidates[slot + 1] = Math.min(before + 1, SIGHTINGS_MIN);
+    return before + 1 >= SIGHTINGS_MIN;
   }
 
   #holds(url: string, { result }: BoundedResult): boolean {

@@ -1,6 +1,7 @@
 /** Which responses enter the cache of hot responses. */
 import { expect, test } from "bun:test";
-import { ADMISSION_INTERVAL } from "../../../src/http/gate/hot-answers.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { ADMISSION_INTERVAL, SIGHTINGS_MIN } from "../../../src/http/gate/hot-answers.ts";
 import { fixture } from "../fixture.ts";
 
 /** More responses of `VALUE` than the cache has bytes for. */
@@ -26,12 +27,29 @@ test("a cache with space admits a repeated response at once, and a full one admi
     return reads - before;
   };
 
-  expect(await readsOfNewKey(5)).toBe(2);
-  while (keyNumber < OVERFULL_KEYS) await readsOfNewKey(2);
+  expect(await readsOfNewKey(5)).toBe(SIGHTINGS_MIN);
+  while (keyNumber < OVERFULL_KEYS) await readsOfNewKey(SIGHTINGS_MIN);
 
   let admitted = 0;
-  for (let i = 0; i < 10 * ADMISSION_INTERVAL; i++) if ((await readsOfNewKey(3)) === 2) admitted++;
+  for (let i = 0; i < 10 * ADMISSION_INTERVAL; i++)
+    if ((await readsOfNewKey(SIGHTINGS_MIN + 1)) === SIGHTINGS_MIN) admitted++;
   expect(admitted).toBeLessThanOrEqual(2 * 10);
   // A hot key still gets in.
-  expect(await readsOfNewKey(100)).toBeLessThanOrEqual(ADMISSION_INTERVAL + 1);
+  expect(await readsOfNewKey(100)).toBeLessThanOrEqual(ADMISSION_INTERVAL + SIGHTINGS_MIN - 1);
+});
+
+test("reads of many keys cache nothing, although keys share their write stamps", async () => {
+  const { send, kv } = fixture();
+  await send("PUT /v1/kv/demo/any", "v");
+  const read = kv.read.bind(kv);
+  const prng = new Prng("uniform");
+  let reads = 0;
+  kv.isFresh = () => true;
+  kv.read = (bucket, _key, request) => {
+    reads++;
+    return { ...read(bucket, Buffer.from("any"), request), freshness: prng.below(4) };
+  };
+  for (let round = 0; round < 4; round++)
+    for (let key = 0; key < 200; key++) await send(`GET /v1/kv/demo/key-${key}`);
+  expect(reads).toBe(800);
 });
