@@ -97,6 +97,7 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const onDamagedLog = isAlone || directory.wasWholeCluster ? "refuse" : "quarantine";
     const storeOptions = storeOptionsOf(config, ports.memory, retention);
     store = await Store.open(ports, { ...storeOptions, onDamagedLog }, owner);
+    ports.memory?.onShortage?.(() => store?.releaseMemory());
     if (store.stats().lostRanges > 0) directory.renewIncarnation();
     const layouts = await layoutsOf(store, ports.logger, bootstrap, formed?.layouts);
     refuseGone(layouts, hex(directory.identity.nodeId));

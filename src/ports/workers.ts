@@ -30,8 +30,10 @@ export interface Workers {
   prepare(): Promise<void>;
   /**
    * Runs one job. A thrown error arrives with its `message`, `name`, and the fields of `DiskError` and `HutchError`.
+   *
+   * @param isUrgent is asked repeatedly; while it returns false, the job may yield its core to all other work
    */
-  run<Job, Result>(kind: string, job: Job): Promise<Result>;
+  run<Job, Result>(kind: string, job: Job, isUrgent?: () => boolean): Promise<Result>;
   /** Lets running jobs end, refuses new ones. */
   close(): Promise<void>;
 }

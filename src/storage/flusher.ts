@@ -82,6 +82,13 @@ export class Flusher {
     await this.drained();
   }
 
+  /** A caller waits for the flush, or the writes have already filled half of the next memtable. */
+  private get isUrgent(): boolean {
+    const { views, options } = this.tables;
+    const isFilling = views.current.active.usedBytes >= options.memtableBytes / 2;
+    return this.isStopped || this.ending !== undefined || this.queue.length > 1 || isFilling;
+  }
+
   private async run(): Promise<void> {
     try {
       while (this.queue.length > 0 && !this.isStopped) await this.flushFirst();
@@ -114,7 +121,15 @@ export class Flusher {
     const { ports, options, manifest } = this.tables;
     const startMs = ports.clock.monoMs();
     await registered;
-    const table = await flushInWorker(ports, options, manifest, manifest.state.format, memtable);
+    const { format } = manifest.state;
+    const table = await flushInWorker(
+      ports,
+      options,
+      manifest,
+      format,
+      memtable,
+      () => this.isUrgent,
+    );
     await this.tables.install({
       added: table === undefined ? [] : [{ level: 0, table }],
       removedWalIds: [memtable.walId],

@@ -15,6 +15,7 @@
  */
 import { CorruptionError, messageOf } from "../base/errors.ts";
 import type { Timer } from "../ports/clock.ts";
+import { isHurried } from "./compaction/rate-limiter.ts";
 import type { VerifyJob } from "./compaction/verify-table.ts";
 import { isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
@@ -258,7 +259,7 @@ export class Scrubber {
     const { id } = table.metadata;
     if (!manifest.state.levels.tables.flat().some((listed) => listed.id === id)) return "gone";
     const job = { table: table.metadata, bytesPerSecond, hurry: this.tables.hurry };
-    await ports.workers.run<VerifyJob, void>("verify", job);
+    await ports.workers.run<VerifyJob, void>("verify", job, () => isHurried(job.hurry));
     // After an unclean stop tables are read, not mapped, until each has been verified.
     if (options.readMode === "map") table.switchToMap();
     this.unmapped.delete(id);

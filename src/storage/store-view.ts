@@ -60,7 +60,7 @@ export class ViewOwner {
   removals: Promise<unknown> = Promise.resolve();
 
   constructor({ disk, clock }: StorePorts, blobs: BlobUses, first: StoreView) {
-    this.usedArena = new UsedArena(clock);
+    this.usedArena = new UsedArena(clock, this);
     this.disk = disk;
     this.blobs = blobs;
     this.current = first;

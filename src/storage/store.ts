@@ -228,6 +228,12 @@ export class Store {
     return durable;
   }
 
+  /** Gives up the block cache's contents and the spare memtable, for a process that is short of memory. */
+  releaseMemory(): void {
+    this.tables.cache.slabs.clear();
+    this.views.usedArena.drop();
+  }
+
   /** True under `fsync=always`, where writers must not share a batch. */
   get syncsEachBatch(): boolean {
     return this.tables.options.fsync === "always";

@@ -35,11 +35,11 @@ export class TableSet {
   readonly views: ViewOwner;
   /** Compaction, quarantine and scrub never change the levels under each other. */
   readonly changes = new OneByOne();
-  /** Set while level 0 is half way to its slowdown: compaction, and a scrub that it waits for, have no limit then. */
+  /** Set while level 0 is half way to its slowdown: compaction and scrub then have no limit, and do not yield. */
   readonly hurry = newHurry();
   /** Listed tables that are too corrupt to open, and not replaced yet. All their data counts as lost. */
   closed: readonly TableMetadata[] = [];
-  private readonly cache: BlockCache;
+  readonly cache: BlockCache;
   /** The tables of the current view, by id. */
   private readonly shown = new Map<number, Table>();
   /** Those of them that had no map when they were last counted. */

@@ -6,8 +6,9 @@
  * The limit is the operator's, else that of the control groups, else the machine's memory.
  */
 import { totalmem } from "node:os";
-import { attempt } from "../../base/errors.ts";
-import { controlGroupLimit, textOf } from "./control-group.ts";
+import { controlGroupLimit } from "./control-group.ts";
+import { GarbageCollector } from "./garbage-collector.ts";
+import { unmappedBytes } from "./unmapped-bytes.ts";
 import type { MemoryShortage } from "../../ports/memory.ts";
 
 const CHECK_INTERVAL_MS = 1000;
@@ -35,7 +36,7 @@ export class MemoryGuard {
   #collectedMs = -Infinity;
   #collectedBytes = 0;
   #shortChecks = 0;
-  #freedBytes = 0;
+  readonly #garbage = GarbageCollector.start().old;
   readonly #releases: (() => void)[] = [];
 
   /** @param limitBytes 0 for the limit of the control group or the machine */
@@ -55,7 +56,7 @@ export class MemoryGuard {
   }
 
   noteFreed(bytes: number): void {
-    this.#freedBytes += bytes;
+    this.#garbage.noteFreed(bytes);
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -66,7 +67,7 @@ export class MemoryGuard {
     // The bodies of refused requests are garbage, too, and may come by the hundred.
     const hasGrown = heldBytes - this.#collectedBytes >= this.limitBytes * COLLECT_SHARE;
     if (!isLate && !hasGrown) return false;
-    Bun.gc(true);
+    this.#garbage.collect();
     this.#collectedMs = performance.now();
     this.#collectedBytes = unmappedBytes() ?? 0;
     return this.#collectedBytes <= mostBytes;
@@ -76,9 +77,8 @@ export class MemoryGuard {
     const shortBytes = this.limitBytes * SHARE - WRITE_BYTES;
     let bytes = unmappedBytes();
     // It may be garbage: a node that refuses work allocates little, and then nothing is collected by itself.
-    if (bytes !== undefined && (bytes > shortBytes || this.#freedBytes > bytes * COLLECT_SHARE)) {
-      this.#freedBytes = 0;
-      Bun.gc(true);
+    if (bytes !== undefined && bytes > shortBytes) {
+      this.#garbage.collect();
       bytes = unmappedBytes();
     }
     if (bytes === undefined) return;
@@ -87,15 +87,4 @@ export class MemoryGuard {
     if (bytes > shortBytes) for (const release of this.#releases) release();
     this.isOver = bytes > this.limitBytes * SHARE;
   }
-}
-
-/**
- * Resident bytes that are not pages of files; `undefined` where they cannot be learnt just now (no descriptor is left).
- */
-export function unmappedBytes(): number | undefined {
-  const status = textOf("/proc/self/status");
-  const bytesOf = (name: string): number =>
-    Number(new RegExp(`${name}:\\s+(\\d+) kB`).exec(status)?.[1] ?? 0) * 1024;
-  if (status !== "") return bytesOf("RssAnon") + bytesOf("RssShmem");
-  return attempt(Error, () => process.memoryUsage.rss());
 }

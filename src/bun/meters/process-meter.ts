@@ -6,7 +6,7 @@
  */
 import { Histogram } from "../../base/metrics.ts";
 import type { ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
-import { unmappedBytes } from "../memory/memory-guard.ts";
+import { unmappedBytes } from "../memory/unmapped-bytes.ts";
 import { textOf } from "../memory/control-group.ts";
 import { DescriptorCounts } from "./descriptor-counts.ts";
 

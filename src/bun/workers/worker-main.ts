@@ -8,6 +8,7 @@ import { describeError, type JobFailure } from "../../ports/job-failure.ts";
 import type { JobEnvironment, JobTable } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import { BunDisk } from "../disk/disk.ts";
+import { ownThreadId } from "./thread-priority.ts";
 
 // The messages between `workers.ts` and here. The first message is `WorkerInit`, the rest are jobs.
 
@@ -30,7 +31,7 @@ export type WorkerRequest = WorkerInit | WorkerJob;
 
 /** A worker has one job at a time, so a reply needs no number. */
 export type WorkerReply =
-  | { readonly type: "ready" }
+  | { readonly type: "ready"; readonly threadId: number | undefined }
   /** The worker could not load the jobs' modules, and never will: a failed import is kept. */
   | { readonly type: "useless"; readonly failure: JobFailure }
   | { readonly type: "done"; readonly result: unknown }
@@ -49,11 +50,12 @@ self.onmessage = ({ data }: MessageEvent<WorkerRequest>): void => {
   if (data.type === "init") {
     ready = prepare(data);
     ready.then(
-      () => reply({ type: "ready" }),
+      () => reply({ type: "ready", threadId: ownThreadId() }),
       (thrown: unknown) => reply({ type: "useless", failure: describeError(thrown) }),
     );
   } else {
-    void answer(data);
+    // A worker that waits allocates nothing, so the runtime would keep the job's garbage and its memtable.
+    void answer(data).then(() => setImmediate(() => Bun.gc(true)));
   }
 };
 

@@ -14,9 +14,12 @@ import { HutchError } from "../../base/errors.ts";
 import { DiskError } from "../../ports/disk.ts";
 import { type JobFailure, rebuildError } from "../../ports/job-failure.ts";
 import type { JobTable, Workers } from "../../ports/workers.ts";
+import { BunClock } from "../clock/clock.ts";
 import type { BunDisk } from "../disk/disk.ts";
 import { addressOf } from "../own-files.ts";
+import { ThreadPriority } from "./thread-priority.ts";
 import type { WorkerInit, WorkerJob, WorkerReply } from "./worker-main.ts";
+import { YieldingThread } from "./yielding-thread.ts";
 
 /** Bun's workers always have these methods, but the DOM types, which an importing program may load, lack them. */
 type BunWorker = Worker & Pick<Bun.Worker, "ref" | "unref">;
@@ -51,12 +54,12 @@ export class BunWorkers implements Workers {
     await Promise.all([...names].map((name) => this.lane(name).prepare()));
   }
 
-  async run<Job, Result>(kind: string, job: Job): Promise<Result> {
+  async run<Job, Result>(kind: string, job: Job, isUrgent?: () => boolean): Promise<Result> {
     const entry = Object.hasOwn(this.options.jobs, kind) ? this.options.jobs[kind] : undefined;
     assert(entry !== undefined, `there are jobs of kind "${kind}"`);
     if (this.isClosed) throw refusal(kind, "shutting-down", "the workers are closed");
     // The caller knows the types of its kind (ports/workers.ts).
-    return (await this.lane(entry.lane).run(kind, job)) as Result;
+    return (await this.lane(entry.lane).run(kind, job, isUrgent)) as Result;
   }
 
   async close(): Promise<void> {
@@ -73,6 +76,7 @@ export class BunWorkers implements Workers {
 
 interface WaitingJob {
   readonly message: WorkerJob;
+  readonly isUrgent: (() => boolean) | undefined;
   readonly resolve: (result: unknown) => void;
   readonly reject: (reason: Error) => void;
 }
@@ -84,6 +88,8 @@ class Lane {
   private readonly queue: WaitingJob[] = [];
   private running: WaitingJob | undefined;
   private worker: BunWorker | undefined;
+  /** Set while the worker is ready, if the system lets it yield its core. */
+  private thread: YieldingThread | undefined;
   private deathsMs: number[] = [];
   private whenIdle: (() => void) | undefined;
   private readonly whenStarted: (() => void)[] = [];
@@ -102,13 +108,13 @@ class Lane {
     return new Promise((resolve) => this.whenStarted.push(resolve));
   }
 
-  run(kind: string, job: unknown): Promise<unknown> {
+  run(kind: string, job: unknown, isUrgent?: () => boolean): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.queue.length >= LANE_QUEUE_MAX) {
         reject(refusal(kind, "overloaded", `${LANE_QUEUE_MAX} jobs are waiting`));
         return;
       }
-      this.queue.push({ message: { type: "job", kind, job }, resolve, reject });
+      this.queue.push({ message: { type: "job", kind, job }, isUrgent, resolve, reject });
       this.startNext();
     });
   }
@@ -152,6 +158,18 @@ class Lane {
     }
     this.running = next;
     this.worker.ref();
+    this.yieldCore();
+  }
+
+  private yieldCore(): void {
+    if (this.running?.isUrgent !== undefined) this.thread?.watch(this.running.isUrgent);
+  }
+
+  private ready(threadId: number | undefined): void {
+    const priority = threadId === undefined ? undefined : ThreadPriority.of(threadId);
+    this.thread = priority && new YieldingThread(priority, new BunClock());
+    this.yieldCore();
+    this.started();
   }
 
   private startWorker(): BunWorker {
@@ -170,7 +188,7 @@ class Lane {
   private hear(worker: BunWorker, reply: WorkerReply): void {
     // A worker that was ended on purpose is not this lane's any more.
     if (this.worker !== worker) return;
-    if (reply.type === "ready") this.started();
+    if (reply.type === "ready") this.ready(reply.threadId);
     else if (reply.type === "useless") {
       this.bury(worker, reply.failure.message);
       worker.terminate();
@@ -191,6 +209,8 @@ class Lane {
   private bury(worker: BunWorker, reason: string): void {
     if (this.worker !== worker) return;
     this.worker = undefined;
+    this.thread?.stopWatching();
+    this.thread = undefined;
     const isStarved = /\bE[MN]FILE\b/.test(reason);
     if (!isStarved) this.deathsMs.push(performance.now());
     const lost = this.running;
@@ -205,6 +225,7 @@ class Lane {
 
   private settled(worker: BunWorker): void {
     this.running = undefined;
+    this.thread?.endJob();
     worker.unref();
     this.whenIdle?.();
     this.startNext();

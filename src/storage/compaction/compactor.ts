@@ -28,6 +28,7 @@ import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
 import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
 import { pickFullStep } from "./pick-full.ts";
+import { isHurried } from "./rate-limiter.ts";
 
 const RETRY_MS = 5000;
 /** Corruption that the quarantine cannot repair must not cause a busy loop. */
@@ -184,6 +185,7 @@ export class Compactor {
     const result = await ports.workers.run<CompactJob, MergeResult>(
       "compact",
       this.jobOf(compaction),
+      () => this.isStopped || isHurried(this.tables.hurry),
     );
     await this.install(compaction, result.outputs);
     this.compactionCount++;

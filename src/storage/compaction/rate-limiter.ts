@@ -20,6 +20,10 @@ export function setHurry(hurry: Hurry, isUrgent: boolean): void {
   Atomics.store(hurry, 0, isUrgent ? 1 : 0);
 }
 
+export function isHurried(hurry: Hurry): boolean {
+  return Atomics.load(hurry, 0) === 1;
+}
+
 export class RateLimiter {
   private readonly clock: Clock;
   private readonly bytesPerMs: number;
@@ -39,7 +43,7 @@ export class RateLimiter {
   /** `bytes` were read or written; to be awaited before there are more. */
   spend(bytes: number): Promise<void> | undefined {
     if (this.bytesPerMs === 0) return undefined;
-    if (this.hurry !== undefined && Atomics.load(this.hurry, 0) === 1) return undefined;
+    if (this.hurry !== undefined && isHurried(this.hurry)) return undefined;
     this.refill();
     this.creditBytes -= bytes;
     if (this.creditBytes >= 0) return undefined;

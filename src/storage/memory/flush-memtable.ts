@@ -39,15 +39,17 @@ export function flushInWorker(
   ids: FileIds,
   format: number,
   memtable: Memtable,
+  isUrgent?: () => boolean,
 ): Promise<TableMetadata | undefined> {
-  return workers.run<FlushJob, TableMetadata | undefined>("flush", {
+  const job: FlushJob = {
     memory: memtable.bytes.buffer as SharedArrayBuffer, // made by Memtable
     usedWords: memtable.usedWords,
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
     blobValueBytes: blobValueBytesAt(options, format),
     tableVersion: options.tableVersion,
-  });
+  };
+  return workers.run<FlushJob, TableMetadata | undefined>("flush", job, isUrgent);
 }
 
 /** `undefined` when nothing is left to write (all was rolled back). */

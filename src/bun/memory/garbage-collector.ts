@@ -1,0 +1,68 @@
+/**
+ * Decides when the garbage of a node's event loop is collected (docs/decisions/garbage.md).
+ *
+ * The runtime counts mapped SSTables as heap, and waits until the heap has grown by a share of its size. Left to
+ * itself, a node with much data would therefore keep gigabytes of garbage. These rules ignore the maps:
+ *
+ *   young   after `YOUNG_WORK_MS` of CPU time, so that a pause is short at any rate of requests
+ *   full    when the anonymous memory has grown (`old-garbage.ts`)
+ *   full    once when the node has become idle, so that it gives back what its last load has left
+ *
+ * The first and the last rule replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
+ */
+import { edenGC } from "bun:jsc";
+import { Histogram } from "../../base/metrics.ts";
+import { OldGarbage } from "./old-garbage.ts";
+
+const TICK_MS = 100;
+/** A collection pauses for about 3 ms, and for a further hundredth of the work since the last one. */
+const YOUNG_WORK_MS = 150;
+const OLD_CHECK_MS = 1000;
+/** Two memtables, whose first filling is no garbage. */
+const GROWTH_BYTES_MIN = 128 * 1024 * 1024;
+/** The loop is idle when it has used less than `IDLE_WORK_MS` of CPU time in such a period. */
+const IDLE_PERIOD_MS = 10_000;
+const IDLE_WORK_MS = 500;
+
+export class GarbageCollector {
+  static #ofProcess: GarbageCollector | undefined;
+  readonly youngPauses = new Histogram();
+  readonly old = new OldGarbage(GROWTH_BYTES_MIN);
+  /** The thread's CPU time at the last young collection, and at the last check for idleness. */
+  #youngWorkMs = 0;
+  #periodWorkMs = 0;
+  #wasIdle = false;
+
+  private constructor() {
+    setInterval(() => this.old.collectIfGrown(), OLD_CHECK_MS).unref();
+    if (process.env["BUN_GC_TIMER_DISABLE"] !== "1") return;
+    setInterval(() => this.#collectYoung(), TICK_MS).unref();
+    setInterval(() => this.#collectIfIdle(), IDLE_PERIOD_MS).unref();
+  }
+
+  /** All nodes of a process share its heap, and so one collector. */
+  static start(): GarbageCollector {
+    return (GarbageCollector.#ofProcess ??= new GarbageCollector());
+  }
+
+  #collectYoung(): void {
+    if (workMs() - this.#youngWorkMs < YOUNG_WORK_MS) return;
+    const startMs = performance.now();
+    edenGC();
+    this.youngPauses.record(performance.now() - startMs);
+    this.#youngWorkMs = workMs();
+  }
+
+  #collectIfIdle(): void {
+    const isIdle = workMs() - this.#periodWorkMs < IDLE_WORK_MS;
+    if (isIdle && !this.#wasIdle) this.old.collect();
+    this.#wasIdle = isIdle;
+    this.#periodWorkMs = workMs();
+  }
+}
+
+/** The CPU time of this thread. */
+function workMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}

@@ -1,0 +1,16 @@
+/** The memory of this process that the kernel cannot reclaim: RssAnon and RssShmem of /proc/self/status. */
+import { attempt } from "../../base/errors.ts";
+import { textOf } from "./control-group.ts";
+
+const ANONYMOUS = /RssAnon:\s+(\d+) kB/;
+const SHARED = /RssShmem:\s+(\d+) kB/;
+
+/**
+ * Resident bytes that are not pages of files; `undefined` where they cannot be learnt just now (no descriptor is left).
+ */
+export function unmappedBytes(): number | undefined {
+  const status = textOf("/proc/self/status");
+  const bytesOf = (line: RegExp): number => Number(line.exec(status)?.[1] ?? 0) * 1024;
+  if (status !== "") return bytesOf(ANONYMOUS) + bytesOf(SHARED);
+  return attempt(Error, () => process.memoryUsage.rss());
+}

@@ -1,0 +1,68 @@
+/**
+ * Lets a worker's job run only on cores that nothing else wants, for as long as that is harmless
+ * (docs/decisions/yielding.md). The event loop does the checks, because a starved worker cannot.
+ *
+ * Invariant: the thread has normal priority between jobs, one check after its job has become urgent, and four checks
+ * after it has begun to starve.
+ */
+import type { Clock, Timer } from "../../ports/clock.ts";
+import type { ThreadPriority } from "./thread-priority.ts";
+
+export const CHECK_MS = 100;
+/** A runnable thread starves if it has had less than this share of a core at so many checks in a row. */
+const CORE_SHARE_MIN = 1 / 4;
+export const STARVED_CHECKS_MAX = 3;
+/** A starved thread may hold a lock that the event loop needs, so a busy host is tried again only rarely. */
+export const NORMAL_AFTER_STARVING_MS = 30_000;
+
+export class YieldingThread {
+  readonly #thread: Pick<ThreadPriority, "setIdle" | "use">;
+  readonly #clock: Clock;
+  #timer: Timer | undefined;
+  #isIdle = false;
+  /** Monotonic. */
+  #normalUntilMs = 0;
+  #starvedChecks = 0;
+  #checkedMs = 0;
+  #ranMs = 0;
+
+  constructor(thread: Pick<ThreadPriority, "setIdle" | "use">, clock: Clock) {
+    this.#thread = thread;
+    this.#clock = clock;
+  }
+
+  /** Begins the checks of a job. */
+  watch(isUrgent: () => boolean): void {
+    const nowMs = this.#clock.monoMs();
+    if (this.#isStarving(nowMs)) this.#normalUntilMs = nowMs + NORMAL_AFTER_STARVING_MS;
+    this.#setIdle(nowMs >= this.#normalUntilMs && !isUrgent());
+    this.#timer = this.#clock.after(CHECK_MS, () => this.watch(isUrgent));
+  }
+
+  endJob(): void {
+    this.stopWatching();
+    this.#setIdle(false);
+  }
+
+  /** For a thread that has ended, whose id may be another one's soon. */
+  stopWatching(): void {
+    this.#timer?.cancel();
+  }
+
+  /** A thread that cannot be observed counts as starving. */
+  #isStarving(nowMs: number): boolean {
+    const use = this.#thread.use();
+    if (use === undefined) return true;
+    const share = (use.ranMs - this.#ranMs) / (nowMs - this.#checkedMs);
+    this.#ranMs = use.ranMs;
+    this.#checkedMs = nowMs;
+    const isStarved = this.#isIdle && use.isRunnable && share < CORE_SHARE_MIN;
+    this.#starvedChecks = isStarved ? this.#starvedChecks + 1 : 0;
+    return this.#starvedChecks >= STARVED_CHECKS_MAX;
+  }
+
+  /** A change that the system refuses is tried again at the next check. */
+  #setIdle(isIdle: boolean): void {
+    if (isIdle !== this.#isIdle && this.#thread.setIdle(isIdle)) this.#isIdle = isIdle;
+  }
+}
