@@ -7,6 +7,7 @@ import type { LatencyHistogram } from "../../src/load/latency-histogram.ts";
 import { Outcomes, Tally } from "../../src/load/tally.ts";
 import { anonymousMib, diskReadMib, holdingsOf } from "./gauges.ts";
 import { pausesIn } from "./gc-log.ts";
+import { LockedFiles } from "./page-cache.ts";
 import type { Plan, Rate } from "./plan.ts";
 import { printHeading, printRow } from "./report.ts";
 import {
@@ -22,6 +23,9 @@ import type { Contestant, Servers, SoakLoad } from "./servers.ts";
 export async function measureRun(contestant: Contestant, plan: Plan, rate: Rate): Promise<Run> {
   const { name, role } = contestant;
   await using servers = await contestant.start();
+  using files = new LockedFiles(servers.directories);
+  if (!files.isComplete)
+    console.log("The data files cannot be locked (ulimit -l), so the kernel may page them out.");
   printHeading(name, rate);
   const recorder = new Recorder(servers, plan, rate);
   await recorder.start();
