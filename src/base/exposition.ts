@@ -51,17 +51,18 @@ function addSamples(lines: string[], name: string, labels: string, counted: Coun
     return;
   }
   const { count, sum } = counted;
-  for (const [edge, below] of [...counted.cumulative(), ["+Inf", count]])
-    lines.push(`${name}_bucket${braced(labels, `le="${edge}"`)} ${below}`);
+  // A scrape blocks the event loop, and most of its lines are these.
+  const head = `${name}_bucket{${labels}${labels === "" ? "" : ","}le="`;
+  for (const [edge, below] of counted.cumulative()) lines.push(`${head}${edge}"} ${below}`);
   lines.push(
+    `${head}+Inf"} ${count}`,
     `${name}_count${braced(labels)} ${count}`,
     `${name}_sum${braced(labels)} ${number(sum)}`,
   );
 }
 
-function braced(...labels: readonly string[]): string {
-  const present = labels.filter((label) => label !== "");
-  return present.length === 0 ? "" : `{${present.join(",")}}`;
+function braced(labels: string): string {
+  return labels === "" ? "" : `{${labels}}`;
 }
 
 function number(value: number): string {

@@ -26,6 +26,12 @@ const BITS = 3;
 export const MICROSECONDS_MAX = 2 ** 31 - 1;
 const BUCKET_COUNT = bucketOf(MICROSECONDS_MAX, BITS) + 1;
 
+/** Each edge in seconds, and the first bucket above it. */
+const EXPOSED_EDGES = Array.from({ length: 25 }, (_, doubling) => {
+  const microseconds = 64 * 2 ** doubling;
+  return { text: String(microseconds / 1e6), bucket: bucketOf(microseconds, BITS) };
+});
+
 /** The bucket of a histogram that has `2 ** bits` of them for every doubling. */
 export function bucketOf(microseconds: number, bits: number): number {
   const shift = Math.max(0, 31 - Math.clz32(microseconds) - bits);
@@ -83,9 +89,9 @@ export class Histogram {
   *cumulative(): Generator<readonly [edge: string, count: number]> {
     let seen = 0;
     let index = 0;
-    for (let edge = 2 ** 6; edge <= 2 ** 30; edge *= 2) {
-      for (; upperEdgeOf(index, BITS) <= edge; index++) seen += this.#buckets[index]!;
-      yield [String(edge / 1e6), seen];
+    for (const { text, bucket } of EXPOSED_EDGES) {
+      for (; index < bucket; index++) seen += this.#buckets[index]!;
+      yield [text, seen];
     }
   }
 

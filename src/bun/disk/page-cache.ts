@@ -5,9 +5,8 @@
  * `mincore`, it passes systemd's filter `@system-service`. Any other outcome counts as cached, for example on a file
  * system without the flag: the caller then reads, and meets the error if there is one.
  */
-import { dlopen, FFIType, ptr, toArrayBuffer } from "bun:ffi";
-import { attempt } from "../../base/errors.ts";
-import { C_LIBRARIES } from "../c-library.ts";
+import { FFIType, type Library, ptr, toArrayBuffer } from "bun:ffi";
+import { cFunctions } from "../c-library.ts";
 
 const RWF_NOWAIT = 8;
 const EAGAIN = 11;
@@ -26,7 +25,7 @@ const SYMBOLS = {
   __errno_location: { args: [], returns: pointer },
 } as const;
 
-type Calls = ReturnType<typeof dlopen<typeof SYMBOLS>>["symbols"];
+type Calls = Library<typeof SYMBOLS>["symbols"];
 
 export class PageCache {
   readonly #calls: Calls;
@@ -44,11 +43,8 @@ export class PageCache {
 
   /** `undefined` where the C library lacks the calls, as on macOS. */
   static load(): PageCache | undefined {
-    for (const library of C_LIBRARIES) {
-      const calls = attempt(Error, () => dlopen(library, SYMBOLS).symbols);
-      if (calls !== undefined) return new PageCache(calls);
-    }
-    return undefined;
+    const calls = cFunctions(SYMBOLS);
+    return calls && new PageCache(calls);
   }
 
   /** Turns read-ahead off for this descriptor. Maps and other descriptors of the file keep it. */

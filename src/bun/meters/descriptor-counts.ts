@@ -1,24 +1,33 @@
 /**
- * Counts the open file descriptors of this process, and those that are client connections, from `/proc/self`.
+ * Counts the open file descriptors of this process, from `/proc/self`, and those that are client connections.
  *
  * That takes a system call for each descriptor. Up to `INLINE_DESCRIPTORS_MAX` they are counted when asked. Above it
- * the caller gets the previous counts, and the next ones are taken on the runtime's I/O threads.
+ * the caller gets the previous counts, and the next ones are taken in several turns of the event loop. The sockets are
+ * asked one by one, because reading the kernel's table of all connections takes 10 ms even if it is empty.
  */
-import { createReadStream, readdirSync, readlinkSync } from "node:fs";
-import { readdir, readlink } from "node:fs/promises";
+import { readdirSync } from "node:fs";
+import { readdir } from "node:fs/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { attempt } from "../../base/errors.ts";
-import { textOf } from "../memory/control-group.ts";
+import { cFunctions } from "../c-library.ts";
 
 export const INLINE_DESCRIPTORS_MAX = 512;
 /** The least time between two counts in the background. */
 export const RECOUNT_MS = 10_000;
-const LINKS_AT_ONCE = 64;
 const DESCRIPTORS = "/proc/self/fd";
-const TABLES = ["/proc/self/net/tcp", "/proc/self/net/tcp6"];
-const ESTABLISHED = "01";
+const IPPROTO_TCP = 6;
+const TCP_INFO = 11;
+const ESTABLISHED = 1;
 
 export class DescriptorCounts {
   readonly #ports: () => readonly number[];
+  readonly #calls = cFunctions({
+    getsockopt: { args: ["i32", "i32", "i32", "ptr", "ptr"], returns: "i32" },
+    getsockname: { args: ["i32", "ptr", "ptr"], returns: "i32" },
+  });
+  /** The start of a `struct tcp_info`, which is the state, or of an address, whose second word is the port. */
+  readonly #result = new DataView(new ArrayBuffer(4));
+  readonly #resultBytes = new Uint32Array(1);
   #files = 0;
   #connections = 0;
   #dueMs = 0;
@@ -38,10 +47,7 @@ export class DescriptorCounts {
 
   connections(): number {
     const descriptors = this.#few();
-    if (descriptors === undefined) return this.#connections;
-    const linkOf = (name: string) => attempt(Error, () => readlinkSync(`${DESCRIPTORS}/${name}`));
-    const own = new Set(descriptors.map(linkOf));
-    this.#connections = this.#countIn(TABLES.map(textOf).join("\n"), own);
+    if (descriptors !== undefined) this.#connections = this.#connectionsIn(descriptors);
     return this.#connections;
   }
 
@@ -61,35 +67,25 @@ export class DescriptorCounts {
   async #count(): Promise<void> {
     const descriptors = await readdir(DESCRIPTORS).catch(() => []);
     this.#files = descriptors.length;
-    const own = new Set<string | undefined>();
-    // A descriptor may be closed meanwhile.
-    const linkOf = (name: string) => readlink(`${DESCRIPTORS}/${name}`).catch(() => undefined);
-    for (let at = 0; at < descriptors.length; at += LINKS_AT_ONCE)
-      for (const link of await Promise.all(descriptors.slice(at, at + LINKS_AT_ONCE).map(linkOf)))
-        own.add(link);
-    // A machine without IPv6 lacks the second table.
-    const counts = await Promise.all(TABLES.map((path) => this.#read(path, own).catch(() => 0)));
-    this.#connections = counts.reduce((sum, count) => sum + count, 0);
-  }
-
-  async #read(table: string, own: ReadonlySet<string | undefined>): Promise<number> {
-    let [count, rest] = [0, ""];
-    for await (const piece of createReadStream(table, "latin1")) {
-      const text = rest + String(piece);
-      const end = text.lastIndexOf("\n") + 1;
-      count += this.#countIn(text.slice(0, end), own);
-      rest = text.slice(end);
+    let count = 0;
+    for (let at = 0; at < descriptors.length; at += INLINE_DESCRIPTORS_MAX) {
+      count += this.#connectionsIn(descriptors.slice(at, at + INLINE_DESCRIPTORS_MAX));
+      await nextTurn();
     }
-    return count;
+    this.#connections = count;
   }
 
-  /** @param own the link targets of this process's descriptors */
-  #countIn(lines: string, own: ReadonlySet<string | undefined>): number {
+  #connectionsIn(descriptors: readonly string[]): number {
     const ports = this.#ports();
-    return lines.split("\n").filter((line) => {
-      const [, address = "", , state, , , , , , inode] = line.trim().split(/\s+/);
-      const port = Number.parseInt(address.slice(-4), 16);
-      return state === ESTABLISHED && ports.includes(port) && own.has(`socket:[${inode}]`);
-    }).length;
+    return descriptors.filter((name) => ports.includes(this.#localPortOf(Number(name)))).length;
+  }
+
+  /** -1 unless the descriptor is an established TCP connection. It may have been closed meanwhile. */
+  #localPortOf(descriptor: number): number {
+    const [calls, result, bytes] = [this.#calls, this.#result, this.#resultBytes];
+    bytes[0] = result.byteLength;
+    if (calls?.getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, result, bytes) !== 0) return -1;
+    if (result.getUint8(0) !== ESTABLISHED) return -1;
+    return calls.getsockname(descriptor, result, bytes) === 0 ? result.getUint16(2) : -1;
   }
 }

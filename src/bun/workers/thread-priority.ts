@@ -4,11 +4,11 @@
  * Any process may enter that class, but leaving it takes `RLIMIT_NICE` or `CAP_SYS_NICE`. A thread that could not
  * leave would starve on a busy host, so without that permission there is no `ThreadPriority`.
  */
-import { dlopen } from "bun:ffi";
+import type { Library } from "bun:ffi";
 import { readlinkSync } from "node:fs";
 import { getPriority } from "node:os";
 import { attempt } from "../../base/errors.ts";
-import { C_LIBRARIES } from "../c-library.ts";
+import { cFunctions } from "../c-library.ts";
 import { textOf } from "../memory/control-group.ts";
 
 const SCHED_OTHER = 0;
@@ -34,7 +34,7 @@ const SYMBOLS = {
   syscall: { args: ["i64", "i64", "i64", "i64"], returns: "i32" },
 } as const;
 
-type Calls = ReturnType<typeof dlopen<typeof SYMBOLS>>["symbols"];
+type Calls = Library<typeof SYMBOLS>["symbols"];
 
 /** What the kernel knows of a thread's need for a core. */
 export interface ThreadUse {
@@ -64,7 +64,7 @@ export class ThreadPriority {
     // A `/proc` of another namespace has other ids than the system calls.
     if (attempt(Error, () => readlinkSync("/proc/self")) !== `${process.pid}`) return undefined;
     if (!mayLeaveIdle(textOf, getPriority())) return undefined;
-    const calls = loadCalls();
+    const calls = cFunctions(SYMBOLS);
     if (calls?.sched_getscheduler(threadId) !== SCHED_OTHER) return undefined;
     return keepIoPriority(calls, threadId) ? new ThreadPriority(calls, threadId) : undefined;
   }
@@ -96,14 +96,6 @@ export function mayLeaveIdle(read: (file: string) => string, nice: number): bool
   const capabilities = /^CapEff:\s+([\da-f]+)/m.exec(read("/proc/self/status"))?.[1] ?? "0";
   const isFirstNamespace = /^\s*(?:0\s+0\s+4294967295\s*)?$/.test(read("/proc/self/uid_map"));
   return isFirstNamespace && ((BigInt(`0x${capabilities}`) >> CAP_SYS_NICE) & 1n) === 1n;
-}
-
-function loadCalls(): Calls | undefined {
-  for (const library of C_LIBRARIES) {
-    const calls = attempt(Error, () => dlopen(library, SYMBOLS).symbols);
-    if (calls !== undefined) return calls;
-  }
-  return undefined;
 }
 
 /**
