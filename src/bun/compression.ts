@@ -6,6 +6,7 @@
  * the headers are read first: a frame that announces another size than the caller expects, or that
  * is not the only one, is refused before anything is unpacked.
  */
+import { readU32 } from "../base/byte-reader.ts";
 import { concatBytes } from "../base/bytes.ts";
 import type { Compression } from "../storage/table/compression.ts";
 
@@ -67,27 +68,28 @@ interface FrameHeader {
 
 const NO_HEADER: FrameHeader = { announcedBytes: -1, headerBytes: 0, hasChecksum: false };
 
+/** The sizes of a header's fields, by their two bits in the descriptor. */
+const DICTIONARY_BYTES = [0, 1, 2, 4];
+const SIZE_BYTES = [0, 2, 4, 8];
+
 /** The header of a frame (RFC 8878, 3.1.1.1). */
 function headerOf(frame: Uint8Array): FrameHeader {
-  if (frame.length < HEADER_BYTES_MIN) return NO_HEADER;
-  const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
-  if (view.getUint32(0, true) !== FRAME_MAGIC) return NO_HEADER;
-  const descriptor = view.getUint8(4);
+  if (frame.length < HEADER_BYTES_MIN || readU32(frame, 0) !== FRAME_MAGIC) return NO_HEADER;
+  const descriptor = frame[4]!;
   const isSingleSegment = (descriptor & 0x20) !== 0;
-  const dictionaryBytes = [0, 1, 2, 4][descriptor & 3]!;
-  const at = 5 + (isSingleSegment ? 0 : 1) + dictionaryBytes;
+  const at = 5 + (isSingleSegment ? 0 : 1) + DICTIONARY_BYTES[descriptor & 3]!;
   const sizeFlag = descriptor >>> 6;
-  const sizeBytes = sizeFlag === 0 && isSingleSegment ? 1 : [0, 2, 4, 8][sizeFlag]!;
+  const sizeBytes = sizeFlag === 0 && isSingleSegment ? 1 : SIZE_BYTES[sizeFlag]!;
   const headerBytes = at + sizeBytes;
   if (headerBytes > frame.length) return NO_HEADER;
   const hasChecksum = (descriptor & 4) !== 0;
-  return { announcedBytes: announcedAt(view, at, sizeBytes), headerBytes, hasChecksum };
+  return { announcedBytes: announcedAt(frame, at, sizeBytes), headerBytes, hasChecksum };
 }
 
-function announcedAt(view: DataView, at: number, sizeBytes: number): number {
-  if (sizeBytes === 1) return view.getUint8(at);
-  if (sizeBytes === 2) return view.getUint16(at, true) + 256;
-  if (sizeBytes === 4) return view.getUint32(at, true);
+function announcedAt(frame: Uint8Array, at: number, sizeBytes: number): number {
+  if (sizeBytes === 1) return frame[at]!;
+  if (sizeBytes === 2) return (frame[at]! | (frame[at + 1]! << 8)) + 256;
+  if (sizeBytes === 4) return readU32(frame, at);
   return -1;
 }
 

@@ -6,7 +6,7 @@
  * the result. An entry that cannot be read, or a key in a lost range with nothing newer known, is a `CorruptionError`,
  * never "absent".
  */
-import { compareBytes } from "../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { CorruptionError } from "../base/errors.ts";
 import type { Histogram } from "../base/metrics.ts";
 import { hashKey } from "../kernels/kernels.ts";
@@ -77,7 +77,12 @@ export class ReadPath {
     if (view.active.find(key, hash, found)) return this.answerFrom(view, key, view.active);
     for (const memtable of view.frozen)
       if (memtable.find(key, hash, found)) return this.answerFrom(view, key, memtable);
-    if (this.findInTables(view, key)) return this.answer(view, key, found.valueBytes);
+    if (this.findInTables(view, key)) {
+      const { valueBytes } = found;
+      // It may be the map of a table, which must not stay alive until the next lookup.
+      found.valueBytes = EMPTY_BYTES;
+      return this.answer(view, key, valueBytes);
+    }
     if (view.lostRanges.length > 0) refuseLost(view, key, -1);
     return undefined;
   }

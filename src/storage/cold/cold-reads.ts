@@ -69,22 +69,22 @@ export class ColdReads {
 
   /** For a caller that `shouldAsk`. The keys are fetched concurrently, and must not change meanwhile. */
   whenCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
-    const probe = this.#probe;
-    const tryLookups = (): void => {
-      for (const key of keys) this.#reader.probe(this.#views.current, key, probe);
-    };
-    tryLookups();
-    return probe.hasMissed ? this.#retryLookups(tryLookups) : undefined;
+    this.#tryLookups(keys);
+    return this.#probe.hasMissed ? this.#retryLookups(keys) : undefined;
   }
 
-  async #retryLookups(tryLookups: () => void): Promise<void> {
+  #tryLookups(keys: readonly Uint8Array[]): void {
+    for (const key of keys) this.#reader.probe(this.#views.current, key, this.#probe);
+  }
+
+  async #retryLookups(keys: readonly Uint8Array[]): Promise<void> {
     const patience = this.patience();
     while (this.#probe.hasMissed) {
       // The pin keeps the files open: a closed descriptor may be given to another file.
       const view = this.#views.pin();
       const isWorthRetrying = await this.waitFor(this.#probe, patience);
       this.#views.release(view);
-      if (isWorthRetrying) tryLookups();
+      if (isWorthRetrying) this.#tryLookups(keys);
       else return;
     }
   }

@@ -35,21 +35,26 @@ export function compressContent(
   const frame = compression.compress(content);
   if (LENGTH_BYTES + frame.length > content.length - content.length / 8) return undefined;
   const packed = new Uint8Array(LENGTH_BYTES + frame.length);
-  new DataView(packed.buffer).setUint32(0, content.length, true);
+  for (let at = 0; at < LENGTH_BYTES; at++) packed[at] = content.length >>> (8 * at);
   packed.set(frame, LENGTH_BYTES);
   return packed;
 }
 
-/** The inverse; `packed` has passed its checksum. Throws `RangeError`, or what the codec throws. */
-export function decompressContent(compression: Compression, packed: Uint8Array): Uint8Array {
-  if (packed.length < LENGTH_BYTES) throw new RangeError("Cannot decompress block: no length");
-  const decodedBytes = readU32(packed, 0);
+/** The inverse; `bytes[start, end)` have passed their checksum. Throws `RangeError`, or what the codec throws. */
+export function decompressContent(
+  compression: Compression,
+  bytes: Uint8Array,
+  start = 0,
+  end: number = bytes.length,
+): Uint8Array {
+  if (end - start < LENGTH_BYTES) throw new RangeError("Cannot decompress block: no length");
+  const decodedBytes = readU32(bytes, start);
   if (decodedBytes > BLOCK_BYTES_MAX) {
     throw new RangeError(
       `Cannot decompress block: ${decodedBytes} bytes, allowed ${BLOCK_BYTES_MAX}`,
     );
   }
-  return compression.decompress(packed.subarray(LENGTH_BYTES), decodedBytes);
+  return compression.decompress(bytes.subarray(start + LENGTH_BYTES, end), decodedBytes);
 }
 
 /** How long the content of the section in `bytes[start, end)` says it is, unpacked. */

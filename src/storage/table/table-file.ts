@@ -199,19 +199,21 @@ export function readTableMetadata(disk: Disk, id: number): TableMetadata {
   }
 }
 
-/** The content of a data block from its verified section, trailer included. Throws `CorruptionError`. */
+/** The content of a data block from its verified section in `bytes[start, end)`. Throws `CorruptionError`. */
 export function unpackBlock(
-  section: Uint8Array,
+  bytes: Uint8Array,
   compression: Compression,
   path: string,
   offset: number,
+  start = 0,
+  end: number = bytes.length,
 ): Uint8Array {
-  const content = section.subarray(0, section.length - TRAILER_BYTES);
-  const type = section[section.length - TRAILER_BYTES];
-  if (type === UNCOMPRESSED) return content;
+  const contentEnd = end - TRAILER_BYTES;
+  const type = bytes[contentEnd];
+  if (type === UNCOMPRESSED) return bytes.subarray(start, contentEnd);
   try {
     if (type !== ZSTD) throw new DecodeError(`Cannot read block: type ${type}`);
-    return decompressContent(compression, content);
+    return decompressContent(compression, bytes, start, contentEnd);
   } catch (thrown) {
     // Any codec error for a block that has passed its checksum means that the block is unreadable.
     throw damagedSection(path, offset, thrown);

@@ -255,8 +255,8 @@ export class Table {
   }
 
   private referenceIn(blockIndex: number): BlobReference {
-    const { valueStart, valueEnd } = cursor;
-    return this.decoding(blockIndex, () => decodeReference(searched.bytes, valueStart, valueEnd));
+    const { bytes, valueStart, valueEnd } = cursor;
+    return this.decoding(blockIndex, () => decodeReference(bytes, valueStart, valueEnd));
   }
 
   private followReference(blockIndex: number, result: EntryLookup): void {
@@ -318,12 +318,13 @@ export class Table {
   private readBlock(index: number, block: LoadedBlock): void {
     const offset = this.index.blockOffset(index);
     const end = this.index.blockEnd(index);
-    if (this.isMapped && this.map[end - TRAILER_BYTES] === UNCOMPRESSED) {
-      this.expectIntact(offset, end);
-      return block.set(this.map, offset, end - TRAILER_BYTES);
-    }
-    const section = this.readSection(offset, end);
-    block.set(unpackBlock(section, this.compression, this.tableFile.path, offset));
+    const { map, compression } = this;
+    const { path } = this.tableFile;
+    if (!this.isMapped)
+      return block.set(unpackBlock(this.readSection(offset, end), compression, path, offset));
+    this.expectIntact(offset, end);
+    if (map[end - TRAILER_BYTES] === UNCOMPRESSED) block.set(map, offset, end - TRAILER_BYTES);
+    else block.set(unpackBlock(map, compression, path, offset, offset, end));
   }
 
   /** The error to throw for a failure in block `index`. A `DecodeError` is corruption. */
