@@ -98,6 +98,8 @@ export function encodeReply(writer: ByteWriter, reply: PeerReply): void {
       return writer.u8(reply.isDurable ? 1 : 0);
     case "coordinated":
       return encodeCoordinated(writer, reply);
+    case "strong":
+      return writer.bytes(reply.body);
     case "scan":
       return encodeScanReply(writer, reply);
     case "failed":
@@ -154,6 +156,8 @@ export function decodeReply(code: number, reader: ByteReader): PeerReply {
       return { kind: "stored", isDurable: readBoolean(reader) };
     case REPLY_CODES.coordinated:
       return decodeCoordinated(reader);
+    case REPLY_CODES.strong:
+      return { kind: "strong", body: reader.view() };
     case REPLY_CODES.scan:
       return decodeScanReply(reader);
     case REPLY_CODES.failed:

@@ -97,6 +97,8 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
     case "insist":
     case "first":
       return encodeCoordinate(writer, request);
+    case "strong":
+      return writer.bytes(request.body);
     default:
       return RARE.write(writer, request);
   }
@@ -150,6 +152,8 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
       return decodeCoordinate("insist", reader);
     case REQUEST_CODES.first:
       return decodeCoordinate("first", reader);
+    case REQUEST_CODES.strong:
+      return { kind: "strong", body: reader.view() };
     default:
       return RARE.read(code, reader);
   }

@@ -9,8 +9,20 @@
  *   settle    commit the state of the key, and send it
  *   archive   store these retries, which are about to leave the record of the key
  *   terms     adopt these promises, and send yours
+ *
+ * The requests of every read and write, and their replies, have hand-written codecs. The others are tables.
+ *
+ *   accept   u8 1 | u8 2 | internal key bytes | record bytes
+ *   look     u8 1 | u8 3 | internal key bytes | known digest bytes
+ *   write    u8 1 | u8 4 | passed on u8 | bucket text | key bytes | request (`peer-codec-write.ts`)
+ *   reply    yes u8 | term varint | node 8 | vouches u8 | same u8 | has a record u8 | record bytes, if it has one
  */
+import { pooledBytes } from "../../base/byte-pool.ts";
+import type { ByteReader } from "../../base/byte-reader.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { hex } from "../../base/bytes.ts";
+import { readBoolean, readText, writeNodeId, writeText } from "../../base/message-fields.ts";
+import { readNode } from "../../causality/actor.ts";
 import {
   KEY_DIGEST_BYTES,
   LONG_ANSWERS_BYTES_MAX,
@@ -27,7 +39,6 @@ import {
   flag,
   list,
   message,
-  optional,
   raw,
   struct,
   text,
@@ -36,12 +47,17 @@ import {
   varint,
 } from "../../base/message-table.ts";
 import { REPLY_CODES, decodeReply, encodeReply } from "../peers/peer-codec-replies.ts";
-import { GIVEN_PROMISE, NO_PROMISE, PROMISED } from "../replica/terms.ts";
+import { GIVEN_PROMISE, NO_PROMISE, type Promised } from "../replica/terms.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "../peers/peer-codec-write.ts";
 
 const BUCKET_BYTES_MAX = 63;
 /** The maximum number of promises in one message. */
 export const TERMS_MAX = 4096;
+/** Frozen, like the codes in the table of the other requests. */
+const CODES = { accept: 2, look: 3, write: 4 } as const;
+/** The usual size of a message without its keys, values and records. A longer message outgrows its buffer. */
+const HEAD_BYTES = 32;
+const WRITE_HEAD_BYTES = 160;
 
 const write: Field<WriteRequest> = {
   bytesMin: 1,
@@ -63,13 +79,9 @@ export const RETRY: Field<Retry> = struct({
 
 const FORWARDED = { isPassedOn: flag, bucket: text(BUCKET_BYTES_MAX), key: bytes, request: write };
 
-const QUESTION = variants(
+const RARE_QUESTION = variants(
   {
     promise: [1, struct({ term: varint, internalKey: bytes })],
-    accept: [2, struct({ internalKey: bytes, record: bytes })],
-    look: [3, struct({ internalKey: bytes, knownDigest: bytes })],
-    /** `isPassedOn` marks a request from a replica that has promised the receiver. It is not forwarded again. */
-    write: [4, struct(FORWARDED)],
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
     restore: [7, struct({ ...FORWARDED, savedHlc: varint })],
@@ -77,21 +89,86 @@ const QUESTION = variants(
   },
   "question about a strong key",
 );
-export type StrongQuestion = ValueOf<typeof QUESTION>;
-export const STRONG_QUESTION: Message<StrongQuestion> = message(QUESTION, 1);
 
-const COPY = struct({
-  isYes: flag,
-  promised: PROMISED,
-  /** The replica has promised no term later than that of its version. */
-  vouches: flag,
-  /** The version equals that of the requester. */
-  isSame: flag,
-  /** Absent if the replica has no version, or an equal one. */
-  record: optional(bytes),
-});
+export type StrongQuestion =
+  | { readonly kind: "accept"; readonly internalKey: Uint8Array; readonly record: Uint8Array }
+  | { readonly kind: "look"; readonly internalKey: Uint8Array; readonly knownDigest: Uint8Array }
+  | {
+      readonly kind: "write";
+      /** Marks a request from a replica that has promised the receiver. It is not forwarded again. */
+      readonly isPassedOn: boolean;
+      readonly bucket: string;
+      readonly key: Uint8Array;
+      readonly request: WriteRequest;
+    }
+  | ValueOf<typeof RARE_QUESTION>;
+
+export const STRONG_QUESTION: Message<StrongQuestion> = pooledMessage(
+  { bytesMin: 1, write: writeQuestion, read: readQuestion },
+  bytesOfQuestion,
+  1,
+);
+
+function writeQuestion(writer: ByteWriter, question: StrongQuestion): void {
+  switch (question.kind) {
+    case "accept":
+      writer.u8(CODES.accept);
+      writer.bytes(question.internalKey);
+      return writer.bytes(question.record);
+    case "look":
+      writer.u8(CODES.look);
+      writer.bytes(question.internalKey);
+      return writer.bytes(question.knownDigest);
+    case "write":
+      writer.u8(CODES.write);
+      writer.u8(question.isPassedOn ? 1 : 0);
+      writeText(writer, question.bucket);
+      writer.bytes(question.key);
+      return encodeWriteRequest(writer, question.request);
+    default:
+      return RARE_QUESTION.write(writer, question);
+  }
+}
+
+function readQuestion(reader: ByteReader): StrongQuestion {
+  switch (reader.u8()) {
+    case CODES.accept:
+      return { kind: "accept", internalKey: reader.view(), record: reader.view() };
+    case CODES.look:
+      return { kind: "look", internalKey: reader.view(), knownDigest: reader.view() };
+    case CODES.write:
+      return {
+        kind: "write",
+        isPassedOn: readBoolean(reader),
+        bucket: readText(reader, BUCKET_BYTES_MAX),
+        key: reader.view(),
+        request: decodeWriteRequest(reader),
+      };
+    default:
+      reader.offset--; // the table reads the code itself
+      return RARE_QUESTION.read(reader);
+  }
+}
+
+function bytesOfQuestion(question: StrongQuestion): number {
+  if ("request" in question)
+    return WRITE_HEAD_BYTES + question.key.length + question.request.value.length;
+  if (question.kind === "terms") return HEAD_BYTES;
+  const recordBytes = question.kind === "accept" ? question.record.length : 0;
+  return HEAD_BYTES + question.internalKey.length + recordBytes;
+}
+
 /** The response to `promise`, `accept`, `look`, `settle` and `archive`. */
-export type ReplicaReply = ValueOf<typeof COPY>;
+export interface ReplicaReply {
+  readonly isYes: boolean;
+  readonly promised: Promised;
+  /** The replica has promised no term later than that of its version. */
+  readonly vouches: boolean;
+  /** The version equals that of the requester. */
+  readonly isSame: boolean;
+  /** Absent if the replica has no version, or an equal one. */
+  readonly record: Uint8Array | undefined;
+}
 /** A positive response without a version. */
 export const YES: ReplicaReply = {
   isYes: true,
@@ -100,7 +177,31 @@ export const YES: ReplicaReply = {
   isSame: true,
   record: undefined,
 };
-export const REPLICA_REPLY: Message<ReplicaReply> = message(COPY);
+export const REPLICA_REPLY: Message<ReplicaReply> = pooledMessage(
+  { bytesMin: 1, write: writeReply, read: readReply },
+  ({ record }) => HEAD_BYTES + (record?.length ?? 0),
+);
+
+function writeReply(writer: ByteWriter, reply: ReplicaReply): void {
+  const { promised, record } = reply;
+  writer.u8(reply.isYes ? 1 : 0);
+  writer.varint(promised.term);
+  writeNodeId(writer, promised.node);
+  writer.u8(reply.vouches ? 1 : 0);
+  writer.u8(reply.isSame ? 1 : 0);
+  writer.u8(record === undefined ? 0 : 1);
+  if (record !== undefined) writer.bytes(record);
+}
+
+function readReply(reader: ByteReader): ReplicaReply {
+  return {
+    isYes: readBoolean(reader),
+    promised: { term: reader.varint(), node: readNode(reader) },
+    vouches: readBoolean(reader),
+    isSame: readBoolean(reader),
+    record: readBoolean(reader) ? reader.view() : undefined,
+  };
+}
 
 const KEPT = struct({
   /** The replica may have lost some promises. */
@@ -117,4 +218,24 @@ const coordinated: Field<CoordinatedReply> = {
   write: encodeReply,
   read: (reader) => decodeReply(REPLY_CODES.coordinated, reader) as CoordinatedReply, // by its code
 };
-export const COORDINATED: Message<CoordinatedReply> = message(coordinated);
+export const COORDINATED: Message<CoordinatedReply> = pooledMessage(
+  coordinated,
+  ({ record, result }) => WRITE_HEAD_BYTES + record.length + result.length,
+);
+
+/** A `message` whose encoding is short-lived, because a link copies it into a frame. */
+function pooledMessage<Value>(
+  content: Field<Value>,
+  bytesOf: (value: Value) => number,
+  version?: number,
+): Message<Value> {
+  return {
+    ...message(content, version),
+    encode(value) {
+      const writer = new ByteWriter(pooledBytes(bytesOf(value)));
+      if (version !== undefined) writer.u8(version);
+      content.write(writer, value);
+      return writer.view();
+    },
+  };
+}
