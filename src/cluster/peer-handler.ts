@@ -2,7 +2,6 @@
  * Dispatches the requests of other nodes. None is forwarded again, except that a replica of a strong key forwards to
  * the key's leader.
  */
-import { DecodeError } from "../base/byte-reader.ts";
 import { HutchError } from "../base/errors.ts";
 import type { Stage } from "../base/stages.ts";
 import { type Waiter, detour, settle } from "../base/waiter.ts";
@@ -27,7 +26,7 @@ import type {
   Sender,
   MergeMessage,
 } from "./peers/peer-messages.ts";
-import type { Question, Topics } from "./peers/topics.ts";
+import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
 import { answerScan } from "./listing/scan-answer.ts";
 import type { KeyPlace } from "./buckets/bucket-properties.ts";
 import { purposeOfWrite } from "./node/disk-reserve.ts";
@@ -79,6 +78,9 @@ export class NodePeerHandler {
       case "insist":
       case "first":
         return this.coordinate(request, sender, budgetMs, waiter);
+      case "strong":
+        this.forwardedMs = this.node.clock.monoMs();
+        return this.coordinator.strong.answer(request.body, sender.node, budgetMs, waiter);
       default:
         return settle(waiter, this.handleRare(request, sender.node, budgetMs));
     }
@@ -103,7 +105,6 @@ export class NodePeerHandler {
         throw new HutchError("internal", "Cannot handle a join request: `Formation` does that");
       default: {
         const { kind, body } = request;
-        if (kind === "strong") this.forwardedMs = this.node.clock.monoMs();
         const topic = "topic" in request ? request.topic : request.kind;
         return this.answer({ topic, body }, from, budgetMs).then((answer) => ({
           kind,
@@ -232,9 +233,8 @@ export class NodePeerHandler {
       throw new HutchError("not-implemented", `Cannot respond to ${topic}; upgrade this node`);
     try {
       return await answerer(body, from, budgetMs);
-    } catch (cause) {
-      if (!(cause instanceof DecodeError)) throw cause;
-      throw new HutchError("bad-request", cause.message, { cause });
+    } catch (thrown) {
+      throw refusalOf(thrown);
     }
   }
 }

@@ -172,7 +172,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 9,
     edits: [
       {
-        file: "cluster/coordinator/write-entry.ts",
+        file: "cluster/request/request-gate.ts",
         find: "    this.#leave();\n    this.#waiter.reject(thrown);",
         replace: "    this.#waiter.reject(thrown);",
       },
@@ -372,6 +372,100 @@ export const STAGES: readonly PlantedBug[] = [
         file: "cluster/node/take-state.ts",
         find: "node.pauseCount !== this.#pausesBefore",
         replace: "node.pauseCount < this.#pausesBefore",
+      },
+    ],
+  },
+  {
+    name: "strong-write-keeps-deadline",
+    what: "A strong write that has ended stays among the deadlines until its time is over.",
+    foundBy: "shared turns",
+    firstSeed: 21,
+    edits: [
+      {
+        file: "cluster/strong/routed-write.ts",
+        find: "    this.#writes.copies.node.deadlines.remove(this);\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "leader-reads-behind-batch",
+    what: "A leader decides on a key whose last version is still in the open batch.",
+    foundBy: "shared turns",
+    firstSeed: 22,
+    edits: [
+      {
+        file: "cluster/strong/leader-write.ts",
+        find: "      const copy = copies.read(place);\n",
+        replace: "",
+      },
+      {
+        file: "cluster/strong/leader-write.ts",
+        find: "      const shared = batches.before(",
+        replace: "      const copy = copies.read(place);\n      const shared = batches.before(",
+      },
+    ],
+  },
+  {
+    name: "refused-version-is-sent",
+    what: "A leader sends a version whose shared batch the store has refused.",
+    foundBy: "shared turns",
+    firstSeed: 23,
+    edits: [
+      {
+        file: "cluster/strong/leader.ts",
+        find: "    if (shared?.refusal !== undefined) throw shared.refusal;\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "refused-version-is-accepted",
+    what: "A replica says yes to a version whose shared batch the store has refused.",
+    foundBy: "shared turns",
+    firstSeed: 24,
+    edits: [
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "return shared.add(place, held.stored?.value, record, undefined, true);",
+        replace:
+          "return shared.add(place, held.stored?.value, record, undefined, true).catch(() => {});",
+      },
+    ],
+  },
+  {
+    name: "replica-reads-behind-batch",
+    what: "A replica compares a version with a copy that the open batch has replaced.",
+    foundBy: "shared turns",
+    firstSeed: 25,
+    edits: [
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "    const held = this.read(place);\n    const isStale",
+        replace: "    const isStale",
+      },
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "    const shared = batches.before(",
+        replace: "    const held = this.read(place);\n    const shared = batches.before(",
+      },
+    ],
+  },
+  {
+    name: "shared-version-drops-promise",
+    what: "A version of a later term joins the shared batch, without the promise that it implies.",
+    foundBy: "shared turns",
+    firstSeed: 26,
+    edits: [
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "isLater ? Infinity : record.length",
+        replace: "record.length",
+      },
+      {
+        file: "cluster/strong/strong-copy.ts",
+        find: "shared === undefined || raised === undefined",
+        replace: "true",
       },
     ],
   },

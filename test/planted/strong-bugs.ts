@@ -25,9 +25,9 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: COPY,
-        find: "      await this.store(place, held, record,",
-        replace: "      void this.store(place, held, record,",
+        file: "cluster/strong/acceptance.ts",
+        find: "if (durable === undefined) this.resolve();",
+        replace: "if (durable?.catch(() => undefined) !== null) this.resolve();",
       },
     ],
   },

@@ -22,8 +22,8 @@ export const WENT_BACK: readonly PlantedBug[] = [
     "A leader that has fallen silent commits a write with its own vote.",
     {
       file: LEADER,
-      find: "isEnough(heard) && this.isIntact(lead)",
-      replace: "isEnough(heard)",
+      find: "isAccepted(key, heard) && this.isIntact(lead)",
+      replace: "isAccepted(key, heard)",
     },
   ),
   bug("term-behind-restore", "A restored node begins a term that it may have led before.", {

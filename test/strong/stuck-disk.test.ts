@@ -14,10 +14,6 @@ const KEY = { bucket: "s", level: "STRONG", timeoutMs: 1000 };
 async function start(): Promise<ManyNode[]> {
   cluster = await ManyNodes.start(3, {
     config: { gcDelayMs: 86_400_000 },
-    extend: (node) => ({
-      topics: { strong: (...asked) => node.coordinator.topics.strong!(...asked) },
-      stop: async () => undefined,
-    }),
   });
   const nodes = cluster.walk("k", "s");
   await cluster.run(nodes[0]!.coordinator.setBucket("s", "put", { strong: true }));

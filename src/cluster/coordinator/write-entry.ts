@@ -5,20 +5,18 @@
  * Invariant: a listed write has passed no check and holds nothing, as if it were still on the network. It enters the
  * gate together with the checks of pauses and fences, stays there through all detours, and leaves it once.
  */
-import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Stage } from "../../base/stages.ts";
 import { type Waiter, detour, settle } from "../../base/waiter.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import type { WriteRequest, WriteResult } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import type { Epoch } from "../node/operation-epochs.ts";
 import type { CoordinateMessage } from "../peers/peer-messages.ts";
 import type { Coordination } from "../replicated/coordination.ts";
 import { MINT_MARGIN_MS } from "../request/forward-write.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite } from "../request/pending-write.ts";
-import type { RequestGate } from "../request/request-gate.ts";
+import { AdmittedWrite, type RequestGate } from "../request/request-gate.ts";
 import { expectSessions } from "../request/sessions.ts";
 import { writeAboveQuota } from "../sizes/above-quota.ts";
 import type { Quota } from "../sizes/quota.ts";
@@ -146,35 +144,5 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
     );
     if (result === undefined) throw refusal;
     return result;
-  }
-}
-
-/** A write between entering the gate and leaving it. */
-class AdmittedWrite<Result> implements Waiter<Result> {
-  readonly #gate: RequestGate;
-  readonly #waiter: Waiter<Result>;
-  #epoch: Epoch | undefined;
-
-  /** Throws if the gate refuses the write. */
-  constructor(gate: RequestGate, waiter: Waiter<Result>) {
-    this.#gate = gate;
-    this.#waiter = waiter;
-    this.#epoch = gate.enter();
-  }
-
-  resolve(result: Result): void {
-    this.#leave();
-    this.#waiter.resolve(result);
-  }
-
-  reject(thrown: unknown): void {
-    this.#leave();
-    this.#waiter.reject(thrown);
-  }
-
-  #leave(): void {
-    assert(this.#epoch !== undefined, "a write ends once");
-    this.#gate.leave(this.#epoch);
-    this.#epoch = undefined;
   }
 }

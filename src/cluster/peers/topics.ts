@@ -11,6 +11,7 @@ import {
   EXCHANGE_TOPICS,
   PeerError,
   type PeerPriority,
+  type PeerReply,
   type PeerRequest,
   type Peers,
   REPAIR_TOPICS,
@@ -39,13 +40,20 @@ export async function ask(
   timeoutMs: number,
   priority: PeerPriority,
 ): Promise<Uint8Array> {
-  const reply = await peers.call(node, requestOf(question), timeoutMs, priority);
+  return bodyOf(await peers.call(node, requestOf(question), timeoutMs, priority), question.topic);
+}
+
+/** Throws the other node's `HutchError`. */
+export function bodyOf(reply: PeerReply, topic: Topic): Uint8Array {
   if (reply.kind === "failed") throw errorOfReply(reply);
   if ("body" in reply) return reply.body;
-  throw new HutchError(
-    "internal",
-    `Cannot read the response to ${question.topic}: a ${reply.kind}`,
-  );
+  throw new HutchError("internal", `Cannot read the response to ${topic}: a ${reply.kind}`);
+}
+
+/** The error for the sender of a request that could not be served. */
+export function refusalOf(cause: unknown): unknown {
+  if (!(cause instanceof DecodeError)) return cause;
+  return new HutchError("bad-request", cause.message, { cause });
 }
 
 /** Like `ask`, but returns `undefined` for a missing response, a refusal, or a malformed response. */

@@ -83,6 +83,8 @@ export interface WriteCounts {
 export class SharedBatch {
   /** The error with which the store has refused the batch. Nothing of it was written then. */
   refusal: unknown = undefined;
+  /** True until the batch is applied or refused. */
+  isOpen = true;
   readonly #writer: RecordWriter;
   readonly #rollbacksBefore: number;
   readonly #batch = new WriteBatch();
@@ -133,6 +135,7 @@ export class SharedBatch {
   }
 
   apply(): void {
+    this.isOpen = false;
     if (this.#places.length === 0) return;
     const { promise, resolve, reject } = this.#durable;
     try {

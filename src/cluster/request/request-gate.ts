@@ -1,5 +1,7 @@
 /** Admits requests, and counts those in flight: a shutdown and a layout change wait for them. */
+import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import type { WriteRequest } from "../../quorum/operation.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { kindIsChanging } from "../buckets/bucket-fences.ts";
@@ -86,5 +88,35 @@ export class RequestGate {
     const bucket = node.bucket(bucketName);
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
     return pendingWrite(node.clock, node.placeOf(bucket, key), key, request, mintWithinMs);
+  }
+}
+
+/** A write between entering the gate and leaving it. */
+export class AdmittedWrite<Result> implements Waiter<Result> {
+  readonly #gate: RequestGate;
+  readonly #waiter: Waiter<Result>;
+  #epoch: Epoch | undefined;
+
+  /** Throws if the gate refuses the write. */
+  constructor(gate: RequestGate, waiter: Waiter<Result>) {
+    this.#gate = gate;
+    this.#waiter = waiter;
+    this.#epoch = gate.enter();
+  }
+
+  resolve(result: Result): void {
+    this.#leave();
+    this.#waiter.resolve(result);
+  }
+
+  reject(thrown: unknown): void {
+    this.#leave();
+    this.#waiter.reject(thrown);
+  }
+
+  #leave(): void {
+    assert(this.#epoch !== undefined, "a write ends once");
+    this.#gate.leave(this.#epoch);
+    this.#epoch = undefined;
   }
 }

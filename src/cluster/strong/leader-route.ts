@@ -16,6 +16,8 @@ import type { StrongCopy } from "./strong-copy.ts";
 
 /** The maximum number of nodes to which a request is offered. */
 const LEADERS_MAX = 3;
+/** A grace period after the deadline, because a late error is more informative than a timeout. */
+export const LAST_WORD_MS = 100;
 
 /** The sender of a request: a client, a node that a client has asked, or a replica that has promised this node. */
 export type RequestSource = "client" | "node" | "owner";
@@ -48,8 +50,9 @@ export class LeaderRoute {
         : timeoutForBytes(replicaTimeoutMs, request.value.length);
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
     const others = source === "client" ? node.replicaSets.of(place).minters(node.aside) : [node.id];
-    const known = promised === undefined ? [] : [promised];
-    this.candidates = [...new Set([...known, ...others])].slice(0, LEADERS_MAX);
+    const isFirst = promised === undefined || promised === others[0];
+    const all = isFirst ? others : [promised, ...others.filter((other) => other !== promised)];
+    this.candidates = all.slice(0, LEADERS_MAX);
   }
 
   /** Asks the candidates in turn, and returns the response of the first that decides on the key. */
@@ -64,7 +67,7 @@ export class LeaderRoute {
   }
 
   /** Returns `undefined` if no candidate or no time is left. */
-  private next(): NodeId | undefined {
+  next(): NodeId | undefined {
     return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
   }
 
@@ -73,14 +76,14 @@ export class LeaderRoute {
   }
 
   /** The timeout of one attempt. */
-  private get timeoutMs(): number {
+  get timeoutMs(): number {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
     const mayGoOn = this.isRetryable && this.candidates.length > 0;
     return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
   }
 
   /** Rethrows an error that every other node would return too, or after which the request must not be retried. */
-  private failed(thrown: unknown): void {
+  failed(thrown: unknown): void {
     if (thrown instanceof PeerError) this.isInDoubt ||= thrown.outcome === "unknown";
     else if (!(thrown instanceof HutchError)) throw thrown;
     else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
@@ -92,7 +95,7 @@ export class LeaderRoute {
   }
 
   /** The error that the client gets. */
-  private get failure(): HutchError {
+  get failure(): HutchError {
     if (this.isInDoubt && this.request !== undefined) return notDecidedInTime();
     return this.refusal ?? noLeader();
   }

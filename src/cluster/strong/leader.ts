@@ -11,9 +11,13 @@
  * A version that was stored but not committed may still win: the leader of the next term either finds it, or it is lost
  * permanently. No client sees it before a later version that holds it is committed, so a *confirmation* writes the same
  * value again. There are no heartbeats, and the next request replaces a failed leader.
+ *
+ * Invariant: a version is sent only after the local store has applied it. Within a term the leader decides on its own
+ * copy, so a version that other replicas hold and that copy lacks would be overwritten unseen.
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
+import type { Waiter } from "../../base/waiter.ts";
 import { hasExpired } from "../../causality/expired.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
@@ -31,8 +35,10 @@ import type { NodeId } from "../../gossip/member.ts";
 import { type OwnerSets, isMajority } from "../../quorum/agreement.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { type Heard, StrongOwners } from "./owners.ts";
-import { StrongCopy, encodedSingle } from "./strong-copy.ts";
+import type { SharedBatch } from "../replica/shared-batch.ts";
+import type { StrongOwners } from "./owners.ts";
+import { type Heard, Round, type Tally } from "./round.ts";
+import { type Copy, type StrongCopy, pooledSingle } from "./strong-copy.ts";
 import { YES } from "./strong-messages.ts";
 
 /** A key that this node leads for one request, with its replicas in each active layout. */
@@ -60,8 +66,32 @@ interface Shown {
   readonly latest: Dotted | undefined;
 }
 
+/** The state on which the leader decides. It is valid until the next `await`, and for one proposal. */
+export interface Basis {
+  readonly key: LedKey;
+  readonly lead: Lead;
+  /** The latest version of the key; `undefined` if no replica has one. */
+  readonly held: Dotted | undefined;
+  /** The local copy, which may be older. */
+  readonly copy: Copy;
+  /** The batch for the next version, unless it needs one of its own. */
+  readonly shared: SharedBatch | undefined;
+}
+
+/** A version that has its counter, and has not been sent yet. */
+export interface Proposal {
+  readonly key: LedKey;
+  readonly lead: Lead;
+  readonly single: Dotted;
+  readonly record: Uint8Array;
+  readonly shared: SharedBatch | undefined;
+  /** Settles when the version is on the local disk. */
+  readonly durable: Promise<void>;
+}
+
 export interface Stored {
   readonly single: Dotted;
+  readonly record: Uint8Array;
   /** The number of replicas that have the version on disk. */
   readonly acks: number;
   /** True if a majority has it, so that it is committed. */
@@ -101,21 +131,30 @@ export class Leader {
   }
 
   /**
-   * Becomes the leader of the key and learns its state. `decide` is called in the turn in which both are certain, and
-   * must call `store` before its first `await`. Throws `unavailable` if no majority accepts this node as leader.
+   * The local copy is the state of the key if this node has written it in its present term. Returns `undefined`
+   * otherwise, and after the deadline.
    */
-  async lead<T>(
-    key: LedKey,
-    decide: (lead: Lead, held: Dotted | undefined) => T | Promise<T>,
-  ): Promise<T> {
+  basisOf(key: LedKey, copy: Copy, shared: SharedBatch | undefined): Basis | undefined {
+    if (this.node.clock.monoMs() >= key.deadlineMonoMs) return undefined;
+    const lead = this.leadOf(this.copies.groupOf(key.place));
+    const held = copy.single;
+    if (lead !== undefined && held !== undefined && termOf(held.counter) === lead.term)
+      return { key, lead, held, copy, shared };
+    return undefined;
+  }
+
+  /**
+   * Becomes the leader of the key and learns its state. `decide` is called in the turn in which both are certain. No
+   * shared batch may be open. Throws `unavailable` if no majority accepts this node as leader.
+   */
+  async lead<T>(key: LedKey, decide: (basis: Basis) => T | Promise<T>): Promise<T> {
     const { clock, random } = this.node;
     const { place, deadlineMonoMs } = key;
     const group = this.copies.groupOf(place);
     for (let attempt = 0; attempt < TRIES_MAX && clock.monoMs() < deadlineMonoMs; attempt++) {
+      const basis = this.basisOf(key, this.copies.read(place), undefined);
+      if (basis !== undefined) return decide(basis);
       const lead = this.leadOf(group);
-      const held = this.copies.read(place).single;
-      if (lead !== undefined && held !== undefined && termOf(held.counter) === lead.term)
-        return decide(lead, held);
       const others = lead === undefined ? this.taking.get(group) : undefined;
       if (others !== undefined) {
         await others;
@@ -127,11 +166,12 @@ export class Leader {
       // passed.
       const isInTime = clock.monoMs() < deadlineMonoMs;
       if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead) {
-        const latest = later(shown.latest, this.copies.read(place).single);
+        const copy = this.copies.read(place);
+        const latest = later(shown.latest, copy.single);
         const term = termOf(latest?.counter ?? 0);
         if (term <= shown.lead.term) {
           if (latest !== undefined) inherit(shown.lead, latest);
-          return decide(shown.lead, latest);
+          return decide({ key, lead: shown.lead, held: latest, copy, shared: undefined });
         }
         // A hint or a repair has delivered a version of a later term, whose promise this node has missed.
         this.leads.delete(group);
@@ -253,62 +293,96 @@ export class Leader {
   }
 
   /**
-   * Stores the next version of the key, locally and at the other replicas. It must be called in the turn of `decide`,
-   * and throws if nothing was stored.
+   * Stores the next version of the key locally, and throws if that fails at once. The caller passes the result to
+   * `replicate` in the same turn.
    */
-  store(
-    { place, sets, deadlineMonoMs }: LedKey,
-    lead: Lead,
-    payload: Payload,
-    markFor: (counter: number) => Mark,
-  ): Promise<Stored> {
-    const { internalKey } = place;
-    const group = this.copies.groupOf(place);
+  propose(basis: Basis, payload: Payload, markFor: (counter: number) => Mark): Proposal {
+    const { key, lead, copy, shared } = basis;
     const counter = lead.term * TERM_STEPS + lead.count + 1;
-    const actor = this.copies.actorOf(place);
+    const actor = this.copies.actorOf(key.place);
     const single = { actor, counter, payload: marked(payload, counter, markFor(counter)) };
-    const record = encodedSingle(single);
-    const held = this.copies.read(place);
+    const record = pooledSingle(single);
     assert(termOf(counter) === lead.term, "a counter stays within its term");
-    assert(counter > held.counter, "a leader's version is later than its own copy");
-    const durable = this.copies.store(place, held, record, undefined);
+    assert(counter > copy.counter, "a leader's version is later than its own copy");
+    const durable = this.copies.store(key.place, copy, record, shared);
     lead.count++;
-    const own = durable.then(() => YES);
-    const question = { kind: "accept", internalKey, record } as const;
-    const hasIt = (heard: Heard) => (owner: NodeId) => heard.get(owner)?.isYes === true;
-    const isEnough = (heard: Heard): boolean => isMajority(sets, hasIt(heard));
-    const missed = (owner: NodeId): void =>
-      this.node.events.unacknowledged.tell({ owner, internalKey });
-    return this.owners
-      .ask(question, holdersOf(sets), isEnough, deadlineMonoMs, own, missed)
-      .then((heard) => {
-        this.learn(group, lead, heard);
-        const acks = sets[0]!.filter(hasIt(heard)).length;
-        // A replica also says yes to a counter that it has passed, which a leader that went back in time repeats.
-        return { single, acks, isDone: isEnough(heard) && this.isIntact(lead) };
-      });
+    return { key, lead, single, record, shared, durable };
   }
 
-  /** Writes the value of the key again, or a tombstone if it has expired. It must be called in the turn of `decide`. */
-  confirm(key: LedKey, lead: Lead, held: Dotted): Promise<Stored> {
+  /** Proposes the value of the key again, or a tombstone if it has expired. */
+  confirm(basis: Basis, held: Dotted): Proposal {
     this.counters.confirmations++;
     const { edition, retries } = markOf(held);
     const payload = copyPayload(unmarked(held.payload));
     if (!hasExpired(payload, this.node.nowMs()))
-      return this.store(key, lead, payload, () => ({ edition, retries }));
+      return this.propose(basis, payload, () => ({ edition, retries }));
     const end = tombstone(this.node.tick());
-    return this.store(key, lead, end, (counter) => ({ edition: counter, retries }));
+    return this.propose(basis, end, (counter) => ({ edition: counter, retries }));
+  }
+
+  /** Sends a version to the other replicas. Throws, and sends nothing, if the store has refused its batch. */
+  replicate(proposal: Proposal, waiter: Waiter<Stored>): void {
+    const { key, record, shared, durable } = proposal;
+    assert(shared?.isOpen !== true, "a version is sent only after it is applied");
+    if (shared?.refusal !== undefined) throw shared.refusal;
+    const question = { kind: "accept", internalKey: key.place.internalKey, record } as const;
+    const round = new Round(this.node, key.deadlineMonoMs, new AcceptPhase(this, proposal, waiter));
+    round.begin(question, holdersOf(key.sets), { word: YES, durable });
+  }
+
+  /** The result of the accept phase. */
+  storedOf({ key, lead, single, record }: Proposal, heard: Heard): Stored {
+    this.learn(this.copies.groupOf(key.place), lead, heard);
+    let acks = 0;
+    for (const owner of key.sets[0]!) if (heard.get(owner)?.isYes === true) acks++;
+    // A replica also says yes to a counter that it has passed, which a leader that went back in time repeats.
+    return { single, record, acks, isDone: isAccepted(key, heard) && this.isIntact(lead) };
   }
 
   /** Commits and returns the state of the key; `undefined` if no replica has a version. */
   async settle(key: LedKey): Promise<Stored | undefined> {
     // The term may have ended unnoticed. The next term then confirms the same value.
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
-      const stored = await this.lead(key, (lead, held) => held && this.confirm(key, lead, held));
+      const stored = await this.lead(key, (basis) => this.commitAgain(basis));
       if (stored === undefined || stored.isDone) return stored;
     }
     throw noMajority(this.node, key.sets);
   }
+
+  private commitAgain(basis: Basis): Promise<Stored> | undefined {
+    const { held } = basis;
+    return (
+      held &&
+      new Promise((resolve, reject) =>
+        this.replicate(this.confirm(basis, held), { resolve, reject }),
+      )
+    );
+  }
+}
+
+/** Waits until a majority has accepted a proposal. */
+class AcceptPhase implements Tally {
+  readonly #leader: Leader;
+  readonly #proposal: Proposal;
+  readonly #waiter: Waiter<Stored>;
+
+  constructor(leader: Leader, proposal: Proposal, waiter: Waiter<Stored>) {
+    this.#leader = leader;
+    this.#proposal = proposal;
+    this.#waiter = waiter;
+  }
+
+  isEnough(heard: Heard): boolean {
+    return isAccepted(this.#proposal.key, heard);
+  }
+
+  ended(heard: Heard): void {
+    this.#waiter.resolve(this.#leader.storedOf(this.#proposal, heard));
+  }
+}
+
+function isAccepted({ sets }: LedKey, heard: Heard): boolean {
+  return isMajority(sets, (owner) => heard.get(owner)?.isYes === true);
 }
 
 /** The replicas of the key in all active layouts. */

@@ -16,7 +16,8 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { strongCopies } from "./hand-over-terms.ts";
-import { ROUND_MS_MAX, type StrongOwners } from "./owners.ts";
+import type { StrongOwners } from "./owners.ts";
+import { ROUND_MS_MAX } from "./round.ts";
 import { type Promised, NO_PROMISE, TERMS } from "../replica/terms.ts";
 import { type KeptTerms, type StrongQuestion, TERMS_MAX } from "./strong-messages.ts";
 

@@ -19,6 +19,7 @@ import {
   struct,
   u64,
 } from "../../base/message-table.ts";
+import { SlotMap } from "../../base/slots.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Dotted } from "../../causality/record.ts";
 import { isIdempotencyOver } from "../../causality/retention.ts";
@@ -46,7 +47,7 @@ export class RetryArchive {
   readonly #node: LocalNode;
   readonly #owners: StrongOwners;
   /** By internal key; at most one for each write in flight. */
-  readonly #running = new Map<string, Promise<void>>();
+  readonly #running = new SlotMap<string, Promise<void>>();
 
   constructor(node: LocalNode, owners: StrongOwners) {
     this.#node = node;

@@ -1,7 +1,12 @@
 /**
  * The acceptor role of a replica of strong keys: it makes promises, stores versions and reports its state. Each
  * operation reads, decides and writes in one turn, and responds only when everything in the response is on disk.
+ *
+ * Invariant: a version that raises a promise shares no batch. The promise takes effect at once, so it is applied at
+ * once, after the versions that were stored under the earlier one.
  */
+import { assert } from "../../base/assert.ts";
+import { pooledBytes } from "../../base/byte-pool.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -11,14 +16,19 @@ import { entryOf } from "../../causality/siblings.ts";
 import { clusterWideNode, groupOf, termOf } from "../../causality/timeline.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
-import { type StoreRead, WriteBatch } from "../../storage/store.ts";
+import { type StoreRead, WriteBatch, type WritePurpose } from "../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { recordIn } from "../node/take-state.ts";
+import { admitted, recordIn } from "../node/take-state.ts";
+import { MERGING_FORMAT } from "../replica/merging-format.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
+import type { SharedBatch, SharedBatches } from "../replica/shared-batch.ts";
 import type { Promised } from "../replica/terms.ts";
-import { type ReplicaReply, YES } from "./strong-messages.ts";
+import { type DurableReply, type ReplicaReply } from "./strong-messages.ts";
+
+/** The usual size of a record without its value. */
+const HEAD_BYTES = 128;
 
 /** The state of a key at this replica. */
 export interface Copy {
@@ -33,6 +43,8 @@ export interface Copy {
 export class StrongCopy {
   readonly node: LocalNode;
   private readonly timeline: string;
+  /** By group, so at most one entry for each partition and replication factor. */
+  private readonly actors = new Map<number, Actor>();
 
   constructor(node: LocalNode) {
     this.node = node;
@@ -44,13 +56,29 @@ export class StrongCopy {
   }
 
   actorOf(place: KeyPlace): Actor {
-    return joinActor(this.timeline, this.groupOf(place));
+    const group = this.groupOf(place);
+    let actor = this.actors.get(group);
+    if (actor === undefined) this.actors.set(group, (actor = joinActor(this.timeline, group)));
+    return actor;
   }
 
   /** Waits for the key and for the promise of its group; see `Store.whenCached`. */
   whenCached(place: KeyPlace): Promise<void> | undefined {
     const { node } = this;
     return node.whenCached(place.internalKey, false, node.terms.keysOf(this.groupOf(place)));
+  }
+
+  /**
+   * Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. Throws
+   * `overloaded` and `disk-full`.
+   */
+  whenPrepared(purpose: WritePurpose): Promise<void> | undefined {
+    return admitted(this.node.store, purpose)?.then(() => this.whenRaised()) ?? this.whenRaised();
+  }
+
+  private whenRaised(): Promise<void> | undefined {
+    const { store } = this.node;
+    return store.format < MERGING_FORMAT ? store.raiseFormat(MERGING_FORMAT) : undefined;
   }
 
   /** Throws `CorruptionError` if the key is lost. A record without a version of the key's timeline counts as absent. */
@@ -132,7 +160,7 @@ export class StrongCopy {
   }
 
   /** Stores a version that a leader has decided. */
-  async accept(place: KeyPlace, record: Uint8Array, from: NodeId): Promise<ReplicaReply> {
+  accept(place: KeyPlace, record: Uint8Array, from: NodeId, batches: SharedBatches): DurableReply {
     this.expectWord(place);
     const version = recordIn(record)[0];
     if (version === undefined || version.actor !== this.actorOf(place))
@@ -140,32 +168,40 @@ export class StrongCopy {
     const group = this.groupOf(place);
     const term = termOf(version.counterMax);
     const promised = this.node.terms.of(group);
+    const isLater = term > promised.term;
+    const shared = batches.before(place, isLater ? Infinity : record.length);
     const held = this.read(place);
     const isStale = term < promised.term || term < termOf(held.counter);
     if (isStale || (term === promised.term && from !== promised.node))
-      return this.word(place, held, false);
-    if (held.counter < version.counterMax) {
-      this.node.replica.witness([version], true);
-      const isLater = term > promised.term;
-      await this.store(place, held, record, isLater ? { term, node: from } : undefined);
-    } else await this.untilDurable();
-    return { ...YES, promised };
+      return { word: this.word(place, held, false), durable: undefined };
+    const word = { isYes: true, promised, vouches: true, isSame: true, record: undefined };
+    const { store, replica } = this.node;
+    if (held.counter >= version.counterMax)
+      return { word, durable: store.whenDurable(store.lastSequence) };
+    replica.witness([version], true);
+    const raised = isLater ? { term, node: from } : undefined;
+    return { word, durable: this.store(place, held, record, shared, raised) };
   }
 
   /**
-   * The only way to store a version: together with the promise that it implies. Settles when both are on disk, and
-   * throws if nothing was stored.
+   * The only way to store a version: together with the promise that it implies. Settles when both are on disk. If
+   * nothing is stored, it throws, or `shared` gets a refusal.
+   *
+   * @param shared from the call of `SharedBatches.before` that preceded the read of `held`
    */
   store(
     place: KeyPlace,
     held: Copy,
     record: Uint8Array,
-    promised: Promised | undefined,
+    shared: SharedBatch | undefined,
+    raised?: Promised,
   ): Promise<void> {
+    assert(shared === undefined || raised === undefined, "a promise has a batch of its own");
+    if (shared !== undefined) return shared.add(place, held.stored?.value, record, undefined, true);
     const { writer } = this.node.replica;
     const group = this.groupOf(place);
     const addTo = (batch: WriteBatch): void => {
-      if (promised !== undefined) this.node.terms.promise(batch, group, promised);
+      if (raised !== undefined) this.node.terms.promise(batch, group, raised);
     };
     return this.orTakenBack(group, () =>
       writer.write(place, held.stored?.value, record, undefined, {
@@ -175,13 +211,8 @@ export class StrongCopy {
     );
   }
 
-  /**
-   * The response that may be sent once `durable` has settled. Throws if this node may not vote, or has lost the key.
-   */
-  show(place: KeyPlace): {
-    readonly word: ReplicaReply;
-    readonly durable: Promise<void> | undefined;
-  } {
+  /** Throws if this node may not vote, or has lost the key. */
+  show(place: KeyPlace): DurableReply {
     this.expectWord(place);
     const held = this.read(place);
     const { stored } = held;
@@ -213,8 +244,17 @@ export class StrongCopy {
   }
 }
 
-export function encodedSingle({ actor, counter, payload }: Dotted): Uint8Array {
-  const writer = new ByteWriter(payload.value.length + 128);
+export function encodedSingle(single: Dotted): Uint8Array {
+  return written(new ByteWriter(single.payload.value.length + HEAD_BYTES), single).finish();
+}
+
+/** As `encodedSingle`, for bytes that end with their request. */
+export function pooledSingle(single: Dotted): Uint8Array {
+  const room = pooledBytes(single.payload.value.length + HEAD_BYTES);
+  return written(new ByteWriter(room), single).view();
+}
+
+function written(writer: ByteWriter, { actor, counter, payload }: Dotted): ByteWriter {
   encodeSingle(writer, actor, counter, payload);
-  return writer.finish();
+  return writer;
 }

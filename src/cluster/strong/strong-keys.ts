@@ -6,29 +6,38 @@
  *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)
  */
 import { defineCounters } from "../../base/counters.ts";
-import { type Waiter, settle } from "../../base/waiter.ts";
+import { HutchError } from "../../base/errors.ts";
+import type { Metrics } from "../../base/metrics.ts";
+import { type Waiter, promised, settle } from "../../base/waiter.ts";
 import { maxHlc } from "../../causality/lww.ts";
-import type { Record } from "../../causality/record.ts";
-import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
+import type { Dotted, Record } from "../../causality/record.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
 import { levelConsistency, quorumOf } from "../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { readTimeout } from "../pacing/deadlines.ts";
+import type { PeerReply } from "../peers/peer-messages.ts";
+import { refusalOf } from "../peers/topics.ts";
+import { explainKey } from "../request/explain.ts";
+import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
+import type { KeyProtocol } from "../request/key-protocol.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
   coordinatedReply,
   pendingWrite,
 } from "../request/pending-write.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import { admitted } from "../node/take-state.ts";
-import { readTimeout } from "../pacing/deadlines.ts";
-import { MERGING_FORMAT } from "../replica/merging-format.ts";
+import { AdmittedWrite, type RequestGate } from "../request/request-gate.ts";
+import type { Sessions } from "../request/sessions.ts";
+import { Acceptance } from "./acceptance.ts";
 import { Leader } from "./leader.ts";
-import { LeaderRoute, type RequestSource, notDecidedInTime } from "./leader-route.ts";
+import { LAST_WORD_MS } from "./leader-route.ts";
 import { StrongOwners } from "./owners.ts";
 import { Recall } from "./recall.ts";
+import { RetryArchive } from "./retry-archive.ts";
+import { RoutedWrite } from "./routed-write.ts";
 import { StrongCopy, encodedSingle } from "./strong-copy.ts";
 import {
   type ReplicaReply,
@@ -40,26 +49,12 @@ import {
   YES,
 } from "./strong-messages.ts";
 import { StrongReads } from "./strong-reads.ts";
-import type { Sessions } from "../request/sessions.ts";
 import { StrongWrites } from "./strong-write.ts";
-import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
-import type { KeyProtocol } from "../request/key-protocol.ts";
-import type { Topics } from "../peers/topics.ts";
-import type { Metrics } from "../../base/metrics.ts";
-import { explainKey } from "../request/explain.ts";
-import type { RequestGate } from "../request/request-gate.ts";
-import { RetryArchive } from "./retry-archive.ts";
-import { digestOfKey } from "../../causality/timeline.ts";
-import { purposeOfRequest, purposeOfVersion } from "../node/disk-reserve.ts";
-import type { WritePurpose } from "../../storage/store.ts";
 
 /** The timeout for finding the leader in `explain`. */
 const EXPLAIN_MS = 1000;
-/** A grace period after the deadline, because a late error is more informative than a timeout. */
-const LAST_WORD_MS = 100;
 
 export class StrongKeys implements KeyProtocol {
-  readonly topics: Topics = { strong: (body, from, budgetMs) => this.answer(body, from, budgetMs) };
   readonly leader: Leader;
   readonly recall: Recall;
   private readonly node: LocalNode;
@@ -84,7 +79,14 @@ export class StrongKeys implements KeyProtocol {
     this.leader = new Leader(this.copies, this.owners);
     this.reads = new StrongReads(this.copies, this.owners, this.leader);
     this.archive = new RetryArchive(node, this.owners);
-    this.writes = new StrongWrites(node, sessions, this.leader, this.reads, this.archive);
+    this.writes = new StrongWrites(
+      this.copies,
+      this.owners,
+      sessions,
+      this.leader,
+      this.reads,
+      this.archive,
+    );
   }
 
   start(): void {
@@ -106,11 +108,15 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async readLinearizable(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
-    const { clock, answers } = this.node;
+    const { clock, answers, deadlines } = this.node;
     const { timeoutMs } = request;
     const deadlineMonoMs = clock.monoMs() + timeoutMs;
-    const reading = this.withCached(place, () => this.reads.certain(place, deadlineMonoMs));
-    const single = await this.inTime(reading, deadlineMonoMs, () => readTimeout(timeoutMs));
+    const read = (): Promise<Dotted | undefined> => this.reads.certain(place, deadlineMonoMs);
+    const reading = this.copies.whenCached(place)?.then(read) ?? read();
+    // Requests to other nodes have their own timeouts, but the local disk, on which a leader depends, may hang.
+    const single = await deadlines.within(reading, deadlineMonoMs + LAST_WORD_MS, () =>
+      readTimeout(timeoutMs),
+    );
     const answer = answers.strong(place, single, 0);
     const n = this.owners.setsOf(place)[0]!.length;
     const ok = quorumOf(n);
@@ -131,11 +137,11 @@ export class StrongKeys implements KeyProtocol {
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    settle(waiter, this.writeFrom(write, "client"));
+    new RoutedWrite(this.writes, write, "client", waiter).begin();
   }
 
   writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    settle(waiter, this.writeFrom(write, "node"));
+    new RoutedWrite(this.writes, write, "node", waiter).begin();
   }
 
   /** The write keeps the time of the record, and is refused where the key holds a later one. */
@@ -145,7 +151,9 @@ export class StrongKeys implements KeyProtocol {
     const request = importedWrite(record, levelConsistency("STRONG", n, true), this.node.nowMs());
     const write = pendingWrite(clock, place, key, request, IMPORT_MS_MAX);
     try {
-      await this.writeFrom({ ...write, savedHlc: maxHlc(record) }, "client");
+      await promised<CoordinatedWrite>((waiter) =>
+        this.write({ ...write, savedHlc: maxHlc(record) }, waiter),
+      );
       return true;
     } catch (thrown) {
       if (thrown instanceof HutchError && thrown.code === "precondition-failed") return false;
@@ -153,80 +161,51 @@ export class StrongKeys implements KeyProtocol {
     }
   }
 
-  private async writeFrom(write: PendingWrite, source: RequestSource): Promise<CoordinatedWrite> {
-    const { deadlineMonoMs, request } = write;
-    const writing = this.withCached(write.place, () =>
-      new LeaderRoute(this.copies, write.place, source, deadlineMonoMs, request).follow(
-        (node, timeoutMs) =>
-          node === this.node.id
-            ? this.writeHere(write)
-            : this.forward(write, node, source, timeoutMs),
-      ),
-    );
-    return this.inTime(writing, deadlineMonoMs, notDecidedInTime);
-  }
-
-  private withCached<T>(place: KeyPlace, work: () => Promise<T>): Promise<T> {
-    return this.copies.whenCached(place)?.then(work) ?? work();
-  }
-
-  /** Requests to other nodes have their own timeouts, but the local disk, on which a leader depends, may hang. */
-  private inTime<T>(work: Promise<T>, deadlineMonoMs: number, late: () => HutchError): Promise<T> {
-    return this.node.deadlines.within(work, deadlineMonoMs + LAST_WORD_MS, late);
-  }
-
-  private async writeHere(write: PendingWrite): Promise<CoordinatedWrite> {
-    const fetching = this.whenRetriesCached(write);
-    if (fetching !== undefined) await fetching;
-    await this.prepared(purposeOfRequest(write.request));
-    return this.writes.write({ ...write, sets: this.owners.setsOf(write.place) });
-  }
-
-  /**
-   * The record determines which archive entries a write looks up. Corruption is left for the write itself to report.
-   */
-  private whenRetriesCached({ place, request }: PendingWrite): Promise<void> | undefined {
-    const held = attempt(CorruptionError, () => this.copies.read(place).single);
-    const digest = request.idempotencyKey === "" ? undefined : digestOfKey(request.idempotencyKey);
-    return held && this.archive.whenCached(place, held, digest);
-  }
-
-  /** Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. */
-  private async prepared(purpose: WritePurpose): Promise<void> {
-    const { store } = this.node;
-    await admitted(store, purpose);
-    if (store.format < MERGING_FORMAT) await store.raiseFormat(MERGING_FORMAT);
-  }
-
-  private async forward(
-    { place, key, request, savedHlc }: PendingWrite,
-    node: NodeId,
-    source: RequestSource,
-    leftMs: number,
-  ): Promise<CoordinatedWrite> {
-    const question = STRONG_QUESTION.encode({
-      ...(savedHlc === undefined ? { kind: "write" } : { kind: "restore", savedHlc }),
-      isPassedOn: source !== "client",
-      bucket: place.bucket.name,
-      key,
-      request: { ...request, timeoutMs: Math.ceil(leftMs) },
-    });
-    const reply = COORDINATED.decode(await this.owners.call(node, question, leftMs));
-    const single = this.copies.versionIn(place, reply.record);
-    return { ...reply, state: this.node.answers.strong(place, single, reply.nowMs) };
-  }
-
   /** Another node asks about a key, or forwards a write that is to be decided here. */
-  private answer(body: Uint8Array, from: NodeId, budgetMs: number): Promise<Uint8Array> {
-    const question = STRONG_QUESTION.decode(body);
-    return this.gate.counted(async () => {
-      if (question.kind === "terms") return KEPT_TERMS.encode(await this.recall.answer(question));
-      if (question.kind !== "write" && question.kind !== "restore")
-        return REPLICA_REPLY.encode(await this.replyTo(question, from, budgetMs));
-      const write = this.pendingOf(question, budgetMs);
-      const written = await this.writeFrom(write, question.isPassedOn ? "owner" : "node");
-      return COORDINATED.encode(coordinatedReply(written));
-    });
+  answer(body: Uint8Array, from: NodeId, budgetMs: number, waiter: Waiter<PeerReply>): void {
+    let served = waiter;
+    try {
+      const question = STRONG_QUESTION.decode(body);
+      served = new AdmittedWrite(this.gate, waiter);
+      this.serve(question, from, budgetMs, served);
+    } catch (thrown) {
+      served.reject(refusalOf(thrown));
+    }
+  }
+
+  private serve(
+    question: StrongQuestion,
+    from: NodeId,
+    budgetMs: number,
+    waiter: Waiter<PeerReply>,
+  ): void {
+    switch (question.kind) {
+      case "accept": {
+        const place = this.node.locate(question.internalKey);
+        const reply = new EncodedReply(REPLICA_REPLY, waiter);
+        return this.node.deciding.add(
+          new Acceptance(this.copies, place, question.record, from, reply),
+        );
+      }
+      case "write":
+      case "restore": {
+        const write = this.pendingOf(question, budgetMs);
+        const source = question.isPassedOn ? "owner" : "node";
+        return new RoutedWrite(
+          this.writes,
+          write,
+          source,
+          new EncodedReply(WRITTEN, waiter),
+        ).begin();
+      }
+      case "terms":
+        return settle(new EncodedReply(KEPT_TERMS, waiter), this.recall.answer(question));
+      default:
+        return settle(
+          new EncodedReply(REPLICA_REPLY, waiter),
+          this.replyTo(question, from, budgetMs),
+        );
+    }
   }
 
   /** The limits of the bucket do not apply to a restore. */
@@ -245,7 +224,7 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async replyTo(
-    question: Exclude<StrongQuestion, { kind: "terms" | "write" | "restore" }>,
+    question: Extract<StrongQuestion, { kind: "look" | "settle" | "archive" | "promise" }>,
     from: NodeId,
     budgetMs: number,
   ): Promise<ReplicaReply> {
@@ -260,16 +239,42 @@ export class StrongKeys implements KeyProtocol {
       return { ...YES, isSame: false, record: single && encodedSingle(single) };
     }
     // A delete may need a promise, and room among the retries of its key.
-    const purpose =
-      question.kind === "accept"
-        ? purposeOfVersion(this.node, place.internalKey, question.record)
-        : "delete";
-    // There must be no `await` between checking the promise and storing, so this wait comes first.
-    await this.prepared(purpose);
-    if (question.kind === "archive")
-      return this.archive.store(place, question.retries, false).then(() => YES);
-    return question.kind === "promise"
-      ? this.copies.promise(place, question.term, from)
-      : this.copies.accept(place, question.record, from);
+    await this.copies.whenPrepared("delete");
+    if (question.kind === "promise") return this.copies.promise(place, question.term, from);
+    await this.archive.store(place, question.retries, false);
+    return YES;
+  }
+}
+
+interface Encoder<Value> {
+  encode(value: Value): Uint8Array;
+}
+
+const WRITTEN: Encoder<CoordinatedWrite> = {
+  encode: (written) => COORDINATED.encode(coordinatedReply(written)),
+};
+
+/** Passes the result of a peer's request on as the body of its reply. */
+class EncodedReply<Value> implements Waiter<Value> {
+  readonly #encoder: Encoder<Value>;
+  readonly #waiter: Waiter<PeerReply>;
+
+  constructor(encoder: Encoder<Value>, waiter: Waiter<PeerReply>) {
+    this.#encoder = encoder;
+    this.#waiter = waiter;
+  }
+
+  resolve(value: Value): void {
+    let body: Uint8Array;
+    try {
+      body = this.#encoder.encode(value);
+    } catch (thrown) {
+      return this.reject(thrown);
+    }
+    this.#waiter.resolve({ kind: "strong", body });
+  }
+
+  reject(thrown: unknown): void {
+    this.#waiter.reject(refusalOf(thrown));
   }
 }

@@ -169,6 +169,13 @@ export interface ReplicaReply {
   /** Absent if the replica has no version, or an equal one. */
   readonly record: Uint8Array | undefined;
 }
+
+/** A response that may be sent once `durable` has settled. */
+export interface DurableReply {
+  readonly word: ReplicaReply;
+  readonly durable: Promise<void> | undefined;
+}
+
 /** A positive response without a version. */
 export const YES: ReplicaReply = {
   isYes: true,

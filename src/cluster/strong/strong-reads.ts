@@ -11,12 +11,18 @@ import { stateDigest } from "../../kernels/kernels.ts";
 import { type OwnerSets, type Told, agreedOn } from "../../quorum/agreement.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { LocalNode } from "../node/local-node.ts";
-import { type Heard, type StrongOwners, ROUND_MS_MAX } from "./owners.ts";
+import type { StrongOwners } from "./owners.ts";
+import { type Heard, ROUND_MS_MAX } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
 import { type Promised, NO_PROMISE } from "../replica/terms.ts";
 import { LeaderRoute, type RequestSource } from "./leader-route.ts";
 import type { StrongCopy } from "./strong-copy.ts";
-import { type ReplicaReply, REPLICA_REPLY, STRONG_QUESTION } from "./strong-messages.ts";
+import {
+  type DurableReply,
+  type ReplicaReply,
+  REPLICA_REPLY,
+  STRONG_QUESTION,
+} from "./strong-messages.ts";
 
 interface Shown extends Told {
   readonly single: Dotted | undefined;
@@ -127,20 +133,15 @@ export class StrongReads {
     const knownDigest = record === undefined ? EMPTY_BYTES : stateDigest(record);
     const question = { kind: "look", internalKey, knownDigest } as const;
     const isEnough = (heard: Heard): boolean => heard.size === asked.length;
-    const heard = await this.owners.ask(question, asked, isEnough, deadlineMonoMs, own?.told);
+    const heard = await this.owners.ask(question, asked, isEnough, deadlineMonoMs, own);
     const whole = new Map<NodeId, ReplicaReply>();
     for (const [owner, word] of heard) whole.set(owner, word.isSame ? { ...word, record } : word);
     return whole;
   }
 
   /** Returns `undefined` if this node may not vote, or has lost the key. The other replicas must then suffice. */
-  private shownHere(
-    place: KeyPlace,
-  ): { readonly word: ReplicaReply; readonly told: Promise<ReplicaReply> } | undefined {
-    return attempt(HutchError, () => {
-      const { word, durable } = this.copies.show(place);
-      return { word, told: Promise.resolve(durable).then(() => word) };
-    });
+  private shownHere(place: KeyPlace): DurableReply | undefined {
+    return attempt(HutchError, () => this.copies.show(place));
   }
 
   private shownIn(place: KeyPlace, from: NodeId, { vouches, record }: ReplicaReply): Shown {

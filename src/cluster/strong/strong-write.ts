@@ -1,5 +1,5 @@
 /**
- * Applies a client's write to a strong key, at its leader.
+ * The rules by which a leader applies a client's write to a strong key. `leader-write.ts` takes a write through them.
  *
  * Conditional writes are an atomic compare-and-swap. The leader decides on the state of the key, but rejects a write
  * only on a state that a majority holds, because its own replica may have a version that is never committed. A retry is
@@ -37,9 +37,10 @@ import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts
 import type { Sessions } from "../request/sessions.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { ExactWrites, madeBy } from "../request/exact-write.ts";
-import type { Lead, Leader, LedKey, Stored } from "./leader.ts";
+import type { Basis, Lead, Leader, LedKey, Proposal, Stored } from "./leader.ts";
+import type { StrongOwners } from "./owners.ts";
 import type { StrongReads } from "./strong-reads.ts";
-import { encodedSingle } from "./strong-copy.ts";
+import { type StrongCopy, encodedSingle } from "./strong-copy.ts";
 import type { RetryArchive } from "./retry-archive.ts";
 
 /** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
@@ -50,19 +51,24 @@ const FIRST_ATTEMPTS_BYTES_MAX = 2 * 1024 * 1024;
 const FIRST_BYTES = 200;
 
 /** A pending write with the replicas of its key. */
-type StrongWrite = PendingWrite & LedKey;
+export type StrongWrite = PendingWrite & LedKey;
 
-/** The outcome of one decision. */
-type Outcome =
-  | { readonly kind: "stored"; readonly stored: Stored; readonly result: Uint8Array }
+/** A decision on which the response rests, once its proposal is committed. */
+export type Decided =
+  | { readonly kind: "stored"; readonly proposal: Proposal; readonly result: Uint8Array }
   /** The write is a retry, and its first attempt was stored. */
-  | { readonly kind: "repeated"; readonly stored: Stored; readonly first: Retry }
+  | { readonly kind: "repeated"; readonly proposal: Proposal; readonly first: Retry }
   /** A command has only read. The state that it read is confirmed. */
-  | { readonly kind: "unchanged"; readonly stored: Stored | undefined; readonly result: Uint8Array }
-  | { readonly kind: "refused" };
+  | {
+      readonly kind: "unchanged";
+      readonly proposal: Proposal | undefined;
+      readonly result: Uint8Array;
+    };
 
 /** An obstacle that has to be cleared before a write can be decided. */
-type Obstacle =
+export type Obstacle =
+  /** The leader's state does not allow the write, but that state may never be committed. */
+  | { readonly kind: "refused" }
   /** A majority has to be asked for its first attempt, once in each term. */
   | { readonly kind: "unknown"; readonly lead: Lead }
   /** The record cannot hold another retry. */
@@ -71,15 +77,17 @@ type Obstacle =
   | { readonly kind: "busy" };
 
 /** The first attempt of a write, as a majority had archived it when `lead` began. */
-interface Recalled {
+export interface Recalled {
   readonly lead: Lead;
   readonly first: Retry | undefined;
 }
 
 export class StrongWrites {
+  readonly copies: StrongCopy;
+  readonly owners: StrongOwners;
+  readonly leader: Leader;
   private readonly node: LocalNode;
   private readonly sessions: Sessions;
-  private readonly leader: Leader;
   private readonly reads: StrongReads;
   private readonly archive: RetryArchive;
   private readonly exact: ExactWrites;
@@ -87,41 +95,90 @@ export class StrongWrites {
   private readonly firstAttempts = new SecondChanceCache<string, Retry>(FIRST_ATTEMPTS_BYTES_MAX);
 
   constructor(
-    node: LocalNode,
+    copies: StrongCopy,
+    owners: StrongOwners,
     sessions: Sessions,
     leader: Leader,
     reads: StrongReads,
     archive: RetryArchive,
   ) {
     this.archive = archive;
-    this.node = node;
+    this.copies = copies;
+    this.owners = owners;
+    this.node = copies.node;
     this.sessions = sessions;
     this.leader = leader;
     this.reads = reads;
-    this.exact = new ExactWrites(node);
+    this.exact = new ExactWrites(copies.node);
   }
 
-  /** Runs the write as the leader of the key, and starts a term if necessary. */
-  async write(write: StrongWrite): Promise<CoordinatedWrite> {
-    const { deadlineMonoMs, request, place } = write;
-    for (let round = 0; round < ROUNDS_MAX; round++) {
-      const outcome = await this.madeSure(write, await this.decide(write));
-      if (outcome.kind !== "refused") {
-        this.learn(write, outcome);
-        this.archiveIfDue(write, outcome.stored);
-        return this.answer(write, outcome);
-      }
-      // This node may hold an uncommitted version that a majority lacks, so later rounds commit that version first.
-      const certain =
-        round === 0
-          ? await this.reads.certain(place, deadlineMonoMs)
-          : (await this.leader.settle(write))?.single;
-      // Expiry is already decided. It is not evaluated again, because other nodes would still see the value.
-      const shown = this.stateOf(place, certain, 0);
-      if (!this.exact.allows(write, shown)) throw preconditionFailed(shown);
-      // Throws if the change does not fit the committed state either.
-      this.exact.changeOf(write, shown);
+  /** The record determines which archive entries a write looks up. */
+  whenRetriesCached(
+    { place, request }: PendingWrite,
+    held: Dotted | undefined,
+  ): Promise<void> | undefined {
+    const digest = request.idempotencyKey === "" ? undefined : digestOfKey(request.idempotencyKey);
+    return held && this.archive.whenCached(place, held, digest);
+  }
+
+  /** Evaluates the write, and proposes the version that it makes or confirms. */
+  decide(write: StrongWrite, basis: Basis, recalled: Recalled | undefined): Decided | Obstacle {
+    const { archive, leader } = this;
+    const { lead, held } = basis;
+    if (this.node.mustYield(write.request)) return { kind: "busy" };
+    const retries = held === undefined ? [] : archive.kept(write.place, held);
+    if (held !== undefined && write.request.idempotencyKey !== "") {
+      const first = this.firstOf(write, held, recalled?.first);
+      if (first !== undefined)
+        return { kind: "repeated", proposal: leader.confirm(basis, held), first };
+      if (recalled?.lead !== lead && archive.mayLack(write, lead, held))
+        return { kind: "unknown", lead };
+      if (retries.length >= RETRIES_MAX) return { kind: "full" };
     }
+    const current = this.stateOf(write.place, held);
+    if (!this.exact.allows(write, current)) return { kind: "refused" };
+    // `undefined` if the stored value has another type, or the result would be too large.
+    const made = attempt(HutchError, () => this.exact.changeOf(write, current));
+    if (made === undefined) return { kind: "refused" };
+    const { change, result } = made;
+    if (change === undefined)
+      return { kind: "unchanged", proposal: held && leader.confirm(basis, held), result };
+    if (change.kind === "put") this.node.store.expectRoomFor("put");
+    const proposal = leader.propose(basis, this.exact.payloadOf(write, change, held), (counter) =>
+      markFor(counter, write.request, change, retries),
+    );
+    return { kind: "stored", proposal, result };
+  }
+
+  /** Clears the obstacle `full`. */
+  makeRoomForRetry(write: StrongWrite): Promise<void> {
+    return this.archive.archive(write, async () => (await this.leader.settle(write))?.single);
+  }
+
+  /** Clears the obstacle `unknown`. */
+  async recall(write: StrongWrite, lead: Lead): Promise<Recalled> {
+    const first = await this.archive.elsewhere(write, digestOfKey(write.request.idempotencyKey));
+    return { lead, first };
+  }
+
+  /**
+   * Clears the obstacle `refused`, or throws the reason why the committed state refuses the write too.
+   *
+   * @param round the number of earlier refusals of this write
+   */
+  async expectAllowed(write: StrongWrite, round: number): Promise<void> {
+    const { deadlineMonoMs, request, place } = write;
+    // This node may hold an uncommitted version that a majority lacks, so later rounds commit that version first.
+    const certain =
+      round === 0
+        ? await this.reads.certain(place, deadlineMonoMs)
+        : (await this.leader.settle(write))?.single;
+    // Expiry is already decided. It is not evaluated again, because other nodes would still see the value.
+    const shown = this.stateOf(place, certain, 0);
+    if (!this.exact.allows(write, shown)) throw preconditionFailed(shown);
+    // Throws if the change does not fit the committed state either.
+    this.exact.changeOf(write, shown);
+    if (round + 1 < ROUNDS_MAX) return;
     throw new HutchError(
       "unavailable",
       `Cannot decide on the condition: the key changed ${ROUNDS_MAX} times meanwhile`,
@@ -133,81 +190,33 @@ export class StrongWrites {
    * An uncommitted version is still the newest one at this replica. If the next term finds it, it is written again. If
    * that term finds another version, the outcome of the write is unknown.
    */
-  private async madeSure(write: StrongWrite, outcome: Outcome): Promise<Outcome> {
-    if (outcome.kind === "refused" || outcome.stored?.isDone !== false) return outcome;
-    const { edition } = markOf(outcome.stored.single);
+  async madeSure(write: StrongWrite, stored: Stored): Promise<Stored> {
+    const { edition } = markOf(stored.single);
     const settled = await this.leader.settle(write).catch(() => undefined);
     const isOurs = settled !== undefined && markOf(settled.single).edition === edition;
-    return isOurs ? { ...outcome, stored: settled } : outcome;
+    return isOurs ? settled : stored;
   }
 
-  /** `Leader.lead` ends the loop at the deadline of the write. */
-  private async decide(write: StrongWrite): Promise<Outcome> {
-    const { archive, leader } = this;
-    for (let recalled: Recalled | undefined; ;) {
-      const outcome = await this.tryToDecide(write, recalled);
-      if (outcome.kind === "full")
-        await archive.archive(write, async () => (await leader.settle(write))?.single);
-      else if (outcome.kind === "unknown") {
-        const first = await archive.elsewhere(write, digestOfKey(write.request.idempotencyKey));
-        recalled = { lead: outcome.lead, first };
-      } else if (outcome.kind !== "busy") return outcome;
-      while (this.node.mustYield(write.request)) await this.node.turnWork.next(write);
+  /** Returns the response. Throws `write-indeterminate` unless `stored` is committed. */
+  finish(write: StrongWrite, decided: Decided, stored: Stored | undefined): CoordinatedWrite {
+    if (stored !== undefined) {
+      if (!stored.isDone) throw indeterminate(stored.acks, write.sets[0]!.length, write.request);
+      if (decided.kind === "stored") this.learn(write, stored);
+      this.archiveIfDue(write, stored);
     }
+    return this.answer(write, decided, stored);
   }
 
-  private tryToDecide(
-    write: StrongWrite,
-    recalled: Recalled | undefined,
-  ): Promise<Outcome | Obstacle> {
-    const { archive, leader } = this;
-    return leader.lead(write, (lead, held): Outcome | Obstacle | Promise<Outcome> => {
-      if (this.node.mustYield(write.request)) return { kind: "busy" };
-      const retries = held === undefined ? [] : archive.kept(write.place, held);
-      if (held !== undefined && write.request.idempotencyKey !== "") {
-        const first = this.firstOf(write, held, recalled?.first);
-        if (first !== undefined)
-          return leader
-            .confirm(write, lead, held)
-            .then((stored) => ({ kind: "repeated", stored, first }));
-        if (recalled?.lead !== lead && archive.mayLack(write, lead, held))
-          return { kind: "unknown", lead };
-        if (retries.length >= RETRIES_MAX) return { kind: "full" };
-      }
-      const current = this.stateOf(write.place, held);
-      if (!this.exact.allows(write, current)) return { kind: "refused" };
-      // `undefined` if the stored value has another type, or the result would be too large.
-      const made = attempt(HutchError, () => this.exact.changeOf(write, current));
-      if (made === undefined) return { kind: "refused" };
-      const { change, result } = made;
-      if (change === undefined && held === undefined)
-        return { kind: "unchanged", stored: undefined, result };
-      if (change?.kind === "put") this.node.store.expectRoomFor("put");
-      const storing =
-        change === undefined
-          ? leader.confirm(write, lead, held!)
-          : leader.store(write, lead, this.exact.payloadOf(write, change, held), (counter) =>
-              markFor(counter, write.request, change, retries),
-            );
-      return storing.then((stored) => ({
-        kind: change === undefined ? "unchanged" : "stored",
-        stored,
-        result,
-      }));
-    });
-  }
-
-  private learn({ request, place }: PendingWrite, outcome: Outcome): void {
-    if (request.idempotencyKey === "" || outcome.kind !== "stored" || !outcome.stored.isDone)
-      return;
-    const first = markOf(outcome.stored.single).retries.at(-1)!;
+  private learn({ request, place }: PendingWrite, { single }: Stored): void {
+    if (request.idempotencyKey === "") return;
+    const first = markOf(single).retries.at(-1)!;
     const key = hex(idempotencyKeyOf(place.internalKey, request.idempotencyKey));
     this.firstAttempts.set(key, first, FIRST_BYTES + first.answer.length);
   }
 
   /** Runs in the background. After a failure the record keeps its retries, and a later write tries again. */
-  private archiveIfDue(write: StrongWrite, stored: Stored | undefined): void {
-    if (stored?.isDone !== true || !this.archive.isDue(stored.single)) return;
+  private archiveIfDue(write: StrongWrite, stored: Stored): void {
+    if (!this.archive.isDue(stored.single)) return;
     const { logger } = this.node;
     this.archive
       .archive(write, async () => stored.single)
@@ -242,16 +251,13 @@ export class StrongWrites {
 
   private answer(
     { request, place, sets }: StrongWrite,
-    outcome: Exclude<Outcome, { kind: "refused" }>,
+    decided: Decided,
+    stored: Stored | undefined,
   ): CoordinatedWrite {
-    const { stored } = outcome;
     const owners = sets[0]!.length;
     const acks = stored?.acks ?? 0;
-    if (stored !== undefined && !stored.isDone) throw indeterminate(acks, owners, request);
-    const shown =
-      outcome.kind === "repeated"
-        ? firstAnswer(stored!.single, outcome.first, request)
-        : stored?.single;
+    const isReplay = decided.kind === "repeated";
+    const shown = isReplay ? firstAnswer(stored!.single, decided.first, request) : stored?.single;
     const state = this.stateOf(place, shown);
     const { sessions, node } = this;
     return {
@@ -259,9 +265,9 @@ export class StrongWrites {
       state,
       acks: { n: owners, ok: acks, primary: acks, hinted: 0, durable: acks },
       session: sessions.afterWrite(request.session, place, recordOf(shown)),
-      isReplay: outcome.kind === "repeated",
-      result: outcome.kind === "repeated" ? EMPTY_BYTES : outcome.result,
-      record: shown === undefined ? EMPTY_BYTES : encodedSingle(shown),
+      isReplay,
+      result: isReplay ? EMPTY_BYTES : decided.result,
+      record: isReplay ? encodedSingle(shown!) : (stored?.record ?? EMPTY_BYTES),
       nowMs: node.nowMs(),
     };
   }

@@ -23,6 +23,7 @@ import type { Answer } from "../../../src/simulator/clients.ts";
 import { ALL, ARRIVAL_MS, HeldTurns, placeOf, putOf, statusesOf } from "../held-turns.ts";
 import { LinkedClusters, SHOP } from "../linked-clusters.ts";
 import { SMALL, expectNothingDead, remove } from "../sim-requests.ts";
+import { STRONG_TURN_SCENARIOS } from "./strong-turns-scenarios.ts";
 
 const PAUSE_MS = 1200;
 const WAIT_MS = 20_000;
@@ -497,4 +498,5 @@ export const TURN_SCENARIOS = [
   ceilingAfterRollback,
   strongRollbackInsideApply,
   pauseBeforeMerge,
+  ...STRONG_TURN_SCENARIOS,
 ];

@@ -4,7 +4,7 @@
  */
 import { type Dotted, decodeSingle } from "../../../src/causality/record.ts";
 import { groupOf, termOf } from "../../../src/causality/timeline.ts";
-import { ROUND_MS_MAX } from "../../../src/cluster/strong/owners.ts";
+import { ROUND_MS_MAX } from "../../../src/cluster/strong/round.ts";
 import { encodedSingle } from "../../../src/cluster/strong/strong-copy.ts";
 import {
   type ReplicaReply,
