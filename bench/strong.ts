@@ -170,7 +170,7 @@ const comparisons: readonly Comparison[] = [
   {
     what: "PUT",
     peer: LINEARIZABLE,
-    goal: 1,
+    goal: 1.1,
     own: strongPuts,
     theirs: () => rateOf(plainEtcd, "write"),
   },
