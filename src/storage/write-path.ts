@@ -19,7 +19,7 @@ import type { Flusher } from "./flusher.ts";
 import { PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { type LogOwner, encodeLogHeader } from "./log/log-format.ts";
 import { type LogSegment, WriteAheadLog } from "./log/write-ahead-log.ts";
-import { Memtable, memtableCapacity } from "./memory/memtable.ts";
+import { EXPECTED_ENTRY_BYTES, Memtable, memtableCapacity } from "./memory/memtable.ts";
 import { FROZEN_MEMTABLES_MAX, type StoreOptions, blobValueBytesAt } from "./options.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import type { ViewOwner } from "./store-view.ts";
@@ -190,13 +190,13 @@ export class WritePath {
   freeze(entryCount: number, bytes: number): void {
     const next = (this.spare ??= this.nextSegment());
     // Allocated before the log rotates, so that segment and memtable stay unchanged if that fails.
+    const capacityBytes = memtableCapacity(this.options, entryCount, bytes);
     const memtable = new Memtable(
-      memtableCapacity(this.options, entryCount, bytes),
+      capacityBytes,
       next.id,
       this.tables.ports.clock.monoMs(),
       this.views.usedArena.take(),
-      // An index for small keys would take 16 MiB for about a hundred chunks.
-      this.isBlobFull || this.wantsBlob ? this.views.current.active.keyCount : undefined,
+      this.expectedKeys(capacityBytes),
     );
     memtable.blob = next.blob;
     try {
@@ -211,6 +211,13 @@ export class WritePath {
     this.views.swap({ ...this.views.current, active: memtable, frozen: [active, ...frozen] });
     const { lastSequence } = this;
     this.flusher.add({ memtable: active, lastSequence, registered: before.registered });
+  }
+
+  /** The next memtable is expected to fill like this one. An index for small keys would take 8 MiB. */
+  private expectedKeys(capacityBytes: number): number {
+    const { keyCount, usedBytes } = this.views.current.active;
+    if (this.isBlobFull || this.wantsBlob) return keyCount;
+    return capacityBytes * Math.min(keyCount / usedBytes, 1 / EXPECTED_ENTRY_BYTES);
   }
 
   /** Freezing is postponed if the disk refuses a new segment, or too many memtables wait for their flush. */

@@ -26,7 +26,7 @@ export class DescriptorCounts {
     getsockname: { args: ["i32", "ptr", "ptr"], returns: "i32" },
   });
   /** The start of a `struct tcp_info`, which is the state, or of an address, whose second word is the port. */
-  readonly #result = new DataView(new ArrayBuffer(4));
+  readonly #result = new Uint8Array(4);
   readonly #resultBytes = new Uint32Array(1);
   #files = 0;
   #connections = 0;
@@ -85,7 +85,7 @@ export class DescriptorCounts {
     const [calls, result, bytes] = [this.#calls, this.#result, this.#resultBytes];
     bytes[0] = result.byteLength;
     if (calls?.getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, result, bytes) !== 0) return -1;
-    if (result.getUint8(0) !== ESTABLISHED) return -1;
-    return calls.getsockname(descriptor, result, bytes) === 0 ? result.getUint16(2) : -1;
+    if (result[0] !== ESTABLISHED) return -1;
+    return calls.getsockname(descriptor, result, bytes) === 0 ? (result[2]! << 8) | result[3]! : -1;
   }
 }

@@ -3,8 +3,11 @@
  */
 
 import { zstdCompression } from "../../bun/compression.ts";
+import { tidyCompression } from "../../bun/workers/tidy-compression.ts";
 import { dueOfEntry, retainEntries } from "../../causality/retention.ts";
 import { createStorageJobs } from "../../storage/jobs.ts";
 import "../../bun/native-kernels.ts";
 
-export const storageJobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);
+const compression = Bun.isMainThread ? zstdCompression : tidyCompression(zstdCompression);
+
+export const storageJobs = createStorageJobs(compression, retainEntries, dueOfEntry);

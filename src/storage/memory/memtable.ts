@@ -29,7 +29,7 @@ const GROUPS = 65_536;
 /** A span is 256 consecutive groups. */
 export const SPAN_BITS = 8;
 /** Average entry that the index is first sized for; smaller entries make it grow once or twice. */
-const EXPECTED_ENTRY_BYTES = 128;
+export const EXPECTED_ENTRY_BYTES = 128;
 /** The index grows when a larger share of its slots is taken. */
 const LOAD_MAX = 0.7;
 const SLACK_BYTES = 64 * 1024;
