@@ -15,7 +15,7 @@ import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { internalKeyOf } from "../../ring/partition.ts";
 import { isPlainValue, isSingleTombstone } from "../../causality/record.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { ScanTurn } from "./key-scan.ts";
+import { SAMPLE_SHARE, ScanTurn } from "./key-scan.ts";
 import { PartitionScan } from "./partition-scan.ts";
 import { decodeStored } from "./replica-store.ts";
 
@@ -123,7 +123,7 @@ class Tally {
   keys = 0;
   /** The partitions that were counted to their end, and their keys. */
   readonly whole = { partitions: 0, keys: 0 };
-  readonly turn = new ScanTurn();
+  readonly turn = new ScanTurn(SAMPLE_SHARE);
   readonly #nowMs: number;
   readonly #keysMax: number;
   #looked = 0;

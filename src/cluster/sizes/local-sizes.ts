@@ -21,6 +21,9 @@ export const METERED_BUCKETS_MAX = 200;
 const LIST_COUNTS_MAX = 100;
 /** Repeating one request keeps the node counting for at most 1/`REST` of the time. */
 const REST = 20;
+/** While no request waits, as after a scrape, a count sleeps this many times as long as each of its turns took. */
+const UNAWAITED_SLEEP = 8;
+const SLEEP_MS_MAX = 20;
 
 interface Count {
   /** `undefined` if the count has failed. */
@@ -38,6 +41,10 @@ export class LocalSizes {
   readonly #queued = new Map<string, PromiseWithResolvers<void>>();
   #working: Promise<void> | undefined;
   #isStopped = false;
+  #waitingCount = 0;
+  #turnStartMs = 0;
+  /** The time for which the current count has slept. */
+  #sleptMs = 0;
 
   constructor(node: LocalNode, caches: Caches) {
     this.#node = node;
@@ -50,7 +57,12 @@ export class LocalSizes {
     if (!view.isServing(id)) return [];
     const late = Promise.withResolvers<void>();
     const timer = clock.after(COUNT_WAIT_MS, late.resolve);
-    await Promise.race([Promise.all(this.#request(names)), late.promise]);
+    this.#waitingCount++;
+    try {
+      await Promise.race([Promise.all(this.#request(names)), late.promise]);
+    } finally {
+      this.#waitingCount--;
+    }
     timer.cancel();
     return this.#known(names);
   }
@@ -140,6 +152,7 @@ export class LocalSizes {
   async #count(name: string): Promise<void> {
     const { clock, store, logger, buckets } = this.#node;
     const startMs = clock.monoMs();
+    [this.#turnStartMs, this.#sleptMs] = [startMs, 0];
     let share: Share | undefined;
     try {
       await this.#pause();
@@ -152,7 +165,7 @@ export class LocalSizes {
     }
     const atMs = clock.monoMs();
     if (this.#counts.size >= SIZED_BUCKETS_MAX) this.#counts.clear();
-    this.#counts.set(name, { share, atMs, tookMs: atMs - startMs });
+    this.#counts.set(name, { share, atMs, tookMs: atMs - startMs - this.#sleptMs });
   }
 
   async #measure(bucket: Bucket): Promise<Share> {
@@ -180,7 +193,12 @@ export class LocalSizes {
   }
 
   async #pause(): Promise<void> {
-    if (!this.#isStopped) await this.#node.clock.sleep(0);
+    const { clock } = this.#node;
+    const turnMs = this.#waitingCount > 0 ? 0 : clock.monoMs() - this.#turnStartMs;
+    const sleepMs = Math.min(Math.floor(turnMs * UNAWAITED_SLEEP), SLEEP_MS_MAX);
+    if (!this.#isStopped) await clock.sleep(sleepMs);
+    this.#sleptMs += sleepMs;
+    this.#turnStartMs = clock.monoMs();
     if (this.#isStopped)
       throw new HutchError("shutting-down", "Cannot count the keys: the node is shutting down");
   }

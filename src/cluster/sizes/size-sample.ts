@@ -12,7 +12,7 @@ import { isSingleTombstone } from "../../causality/record.ts";
 import { liveValues } from "../../causality/restore-plan.ts";
 import { internalKeyOf, internalPrefixBytes } from "../../ring/partition.ts";
 import type { Segment, Store } from "../../storage/store.ts";
-import { ScanTurn } from "../keyspace/key-scan.ts";
+import { SAMPLE_SHARE, ScanTurn } from "../keyspace/key-scan.ts";
 import { PartitionScan } from "../keyspace/partition-scan.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 
@@ -37,7 +37,7 @@ export class SizeSample {
   readonly #prefix: Uint8Array;
   readonly #nowMs: number;
   readonly #pause: () => Promise<void>;
-  readonly #turn = new ScanTurn();
+  readonly #turn = new ScanTurn(SAMPLE_SHARE);
   readonly #live: Amount = { keys: 0, bytes: 0 };
   /** The long records that were read, the live part of these, and the ones that were not read. */
   readonly #read: Amount = { keys: 0, bytes: 0 };
