@@ -3,7 +3,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { SlabCache } from "../../src/base/slab-cache.ts";
 
 const hitOf = (cache, key) =>
-  cache.find(key) ? cache.bytes.slice(cache.start, cache.end) : undefined;
+  cache.find(key) ? cache.ring.bytes.slice(cache.ring.start, cache.ring.end) : undefined;
 
 describe("SlabCache", () => {
   test("a hit is the value that was added last, through many rounds of the ring", () => {

@@ -13,12 +13,12 @@ export const SLABS: readonly PlantedBug[] = [
   }),
   bug("iterator-reads-slab", "An iterator holds a view of the block cache.", {
     file: "storage/table/block-cache.ts",
-    find: "slabs.bytes.slice(",
-    replace: "slabs.bytes.subarray(",
+    find: "ring.bytes.slice(",
+    replace: "ring.bytes.subarray(",
   }),
-  bug("overwritten-block-found", "A block counts as intact until its end is overwritten.", {
-    file: "base/slab-cache.ts",
-    find: "passedBytes > this.#ringBytes) return false;",
-    replace: "passedBytes > this.#ringBytes + this.#index[slot + LENGTH]!) return false;",
+  bug("overwritten-block-found", "A block counts as intact until its whole slab is overwritten.", {
+    file: "base/slab-ring.ts",
+    find: "(this.#head - position) / this.#ringBytes",
+    replace: "(this.#head - position) / (this.#ringBytes + this.slabBytes)",
   }),
 ];

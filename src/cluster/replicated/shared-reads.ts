@@ -89,6 +89,8 @@ class Slot {
   ended(): void {
     this.#running--;
     this.#beginNext();
+    // A key that stayed until the slot's next read would be promoted by the garbage collector.
+    if (this.#running === 0) this.#key = EMPTY_BYTES;
   }
 
   #beginNext(): void {

@@ -34,13 +34,11 @@ import {
   CHANGES_QUESTION,
   exposedSinceMs,
 } from "./changes-message.ts";
+import { ChangeNotes } from "./change-notes.ts";
 import { ChangeScan } from "./change-scan.ts";
 import { LostHistory } from "./lost-history.ts";
 import { SequenceClock } from "./sequence-clock.ts";
 
-/** Beyond these limits the oldest notes are dropped, and a watcher that far behind is served from the store. */
-const NOTES_MAX = 16_384;
-const NOTED_BYTES_MAX = 4 * 1024 * 1024;
 /** After this long without a request, changes are no longer noted. */
 const IDLE_MS = 30_000;
 /** Keys per response. A batch of writes is never split. */
@@ -49,12 +47,6 @@ const KEYS_MAX = 1024;
 const WAIT_MS_MAX = 10_000;
 /** The time limit of one scan of the store, so that the caller does not time out. */
 const SCAN_MS_MAX = 500;
-
-interface Note {
-  readonly internalKey: Uint8Array;
-  /** The change's sequence number is greater than this, and that of every earlier change is not. */
-  readonly above: number;
-}
 
 interface Waiting {
   readonly prefix: Uint8Array;
@@ -66,7 +58,7 @@ export class ChangeFeed implements RecordObserver {
   readonly clock: SequenceClock;
   readonly losses: LostHistory;
   readonly #node: LocalNode;
-  readonly #notes = new Notes();
+  readonly #notes = new ChangeNotes();
   /** One entry per pending request. The peer connections bound their number. */
   readonly #waiting = new Set<Waiting>();
   #askedMs = -Infinity;
@@ -92,7 +84,7 @@ export class ChangeFeed implements RecordObserver {
   /** A rolled-back change is skipped later, because the store has nothing newer for its key. */
   changing(_batch: WriteBatch, _partition: number, _n: number, internalKey: Uint8Array): void {
     if (!this.#notes.isOn) return;
-    this.#notes.add(internalKey.slice(), this.#node.store.lastSequence);
+    this.#notes.add(internalKey, this.#node.store.lastSequence);
     for (const waiting of this.#waiting)
       if (isPrefixAt(internalKey, waiting.prefix)) waiting.wake();
   }
@@ -191,7 +183,7 @@ export class ChangeFeed implements RecordObserver {
     since: number,
     here: FeedPosition,
   ): Promise<Changes> {
-    const { keys, end } = this.#notes.since(since, prefix);
+    const { keys, end } = this.#notes.since(since, prefix, KEYS_MAX);
     const fetching = this.#node.store.whenAllCached([...keys]);
     if (fetching !== undefined) await fetching;
     const news = new ChangedKeys(this.#node, this.#node.store, since);
@@ -292,72 +284,6 @@ class ChangedKeys {
   async durable(): Promise<readonly ChangedKey[]> {
     await this.#source.whenDurable(this.#sequenceMax);
     return this.#keys;
-  }
-}
-
-/** The last changes, oldest first. */
-class Notes {
-  isOn = false;
-  #notes: Note[] = [];
-  /** Notes before this index are dropped, and are removed from the array when they fill half of it. */
-  #start = 0;
-  #bytes = 0;
-  /** All changes above this sequence are here. */
-  #base = 0;
-
-  begin(sequence: number): void {
-    this.end();
-    this.isOn = true;
-    this.#base = sequence;
-  }
-
-  end(): void {
-    this.isOn = false;
-    this.#notes = [];
-    this.#start = 0;
-    this.#bytes = 0;
-  }
-
-  add(internalKey: Uint8Array, above: number): void {
-    // A full disk has rolled batches back, so their sequence numbers are being reused.
-    const last = this.#notes.at(-1);
-    if (last !== undefined && above < last.above) this.begin(above);
-    this.#notes.push({ internalKey, above });
-    this.#bytes += internalKey.length;
-    while (this.#notes.length - this.#start > NOTES_MAX || this.#bytes > NOTED_BYTES_MAX)
-      this.#dropOldest();
-  }
-
-  #dropOldest(): void {
-    const { internalKey, above } = this.#notes[this.#start++]!;
-    this.#bytes -= internalKey.length;
-    // Others of its batch may still be here.
-    this.#base = above + 1;
-    if (this.#start < NOTES_MAX) return;
-    this.#notes = this.#notes.slice(this.#start);
-    this.#start = 0;
-  }
-
-  reachTo(sequence: number): boolean {
-    return this.isOn && sequence >= this.#base;
-  }
-
-  /** Each key once. @returns `end`: if more keys remain, the sequence number up to which the list is complete */
-  since(
-    sequence: number,
-    prefix: Uint8Array,
-  ): { readonly keys: readonly Uint8Array[]; readonly end: number | undefined } {
-    let from = this.#notes.length;
-    while (from > this.#start && this.#notes[from - 1]!.above >= sequence) from--;
-    const keys = new Map<string, Uint8Array>();
-    for (let i = from, before = -1; i < this.#notes.length; i++) {
-      const { internalKey, above } = this.#notes[i]!;
-      if (keys.size >= KEYS_MAX && above !== before)
-        return { keys: [...keys.values()], end: above };
-      before = above;
-      if (isPrefixAt(internalKey, prefix)) keys.set(internalKey.toHex(), internalKey);
-    }
-    return { keys: [...keys.values()], end: undefined };
   }
 }
 

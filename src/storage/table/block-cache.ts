@@ -29,7 +29,7 @@ export class BlockCache {
     return this.tableCount++ * BLOCKS_PER_TABLE_MAX;
   }
 
-  /** True if the block is the last hit of `slabs` now. */
+  /** True if `slabs.ring` points to the block now. */
   find(tableKey: number, blockIndex: number): boolean {
     return this.slabs.find(tableKey + blockIndex);
   }
@@ -54,8 +54,8 @@ export class BlockCache {
   }
 
   private copyOf(key: number): Uint8Array | undefined {
-    const { slabs } = this;
-    return slabs.find(key) ? slabs.bytes.slice(slabs.start, slabs.end) : undefined;
+    const { ring } = this.slabs;
+    return this.slabs.find(key) ? ring.bytes.slice(ring.start, ring.end) : undefined;
   }
 }
 

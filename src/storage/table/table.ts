@@ -229,8 +229,8 @@ export class Table {
   private search(blockIndex: number, key: Uint8Array): boolean {
     assert(this.isOpen, "the table is open");
     const { cache, cacheKey } = this;
-    const { slabs } = cache;
-    if (cache.find(cacheKey, blockIndex)) searched.set(slabs.bytes, slabs.start, slabs.end);
+    const { ring } = cache.slabs;
+    if (cache.find(cacheKey, blockIndex)) searched.set(ring.bytes, ring.start, ring.end);
     else {
       this.readBlock(blockIndex, searched);
       if (searched.bytes !== this.map) cache.add(cacheKey, blockIndex, searched.bytes);
@@ -248,7 +248,7 @@ export class Table {
     // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
     result.kind = cursor.kind as EntryKind;
     const { bytes, valueStart, valueEnd } = cursor;
-    const isInCache = bytes === this.cache.slabs.bytes;
+    const isInCache = bytes === this.cache.slabs.ring.bytes;
     result.valueBytes = isInCache ? pooledCopy(bytes.subarray(valueStart, valueEnd)) : bytes;
     result.valueStart = isInCache ? 0 : valueStart;
     result.valueEnd = result.valueStart + valueEnd - valueStart;
