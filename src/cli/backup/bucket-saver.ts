@@ -15,7 +15,6 @@ import { failureText } from "../console/no-answer.ts";
 import { note } from "../console/terminal.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { wholeExport, wholeLines } from "../keys/export-lines.ts";
-import { GarbagePace } from "./garbage-pace.ts";
 import { type BucketContents, keysFileOf, largeFolderOf, largeIndexOf } from "./manifest.ts";
 import type { Place } from "./place.ts";
 import { type SavedFile, SavedFileWriter, writeSavedFile } from "./saved-file.ts";
@@ -48,7 +47,6 @@ export class BucketSaver implements AsyncDisposable {
   #index: SavedFileWriter | undefined;
   #lastKey: Uint8Array | undefined;
   #waiting: Uint8Array[] = [];
-  readonly #garbage = new GarbagePace();
 
   private constructor(client: Client, place: Place, bucket: string, file: SavedFileWriter) {
     this.#client = client;
@@ -140,7 +138,6 @@ export class BucketSaver implements AsyncDisposable {
       start += line.length;
     }
     await this.#file.write(joinBytes(plain));
-    this.#garbage.add(lines.length);
   }
 
   /** The key is read anew together with its values, so a write in between does no harm. */
@@ -148,7 +145,7 @@ export class BucketSaver implements AsyncDisposable {
     const request = { method: "GET", path: `/v1/backup/${this.#bucket}`, query: { key } } as const;
     const stream = await this.#client.exchange(request, readStream).catch(undefinedIfAbsent);
     if (stream === undefined) return;
-    await using reader = new LineReader(this.#garbage.along(stream), LINE_BYTES_MAX);
+    await using reader = new LineReader(stream, LINE_BYTES_MAX);
     const line = parseSavedLine((await reader.line()) ?? new Uint8Array(0), Date.now());
     this.writtenByMs = Math.max(this.writtenByMs, line.writtenByMs);
     const files: SavedFile[] = [];

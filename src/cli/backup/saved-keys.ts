@@ -5,7 +5,6 @@ import { HutchError } from "../../base/errors.ts";
 import { LineReader } from "../../base/line-reader.ts";
 import { counted, sizeText } from "../console/table.ts";
 import { firstFormatLargeKeys } from "./first-format.ts";
-import { GarbagePace } from "./garbage-pace.ts";
 import { type Backup, type BucketContents, keysFileOf, spanOf } from "./manifest.ts";
 import { type Place, shownIn } from "./place.ts";
 import { type SavedFile, readSavedFile } from "./saved-file.ts";
@@ -23,7 +22,6 @@ export class SavedKeys {
   readonly contents: BucketContents | undefined;
   readonly #backup: Backup;
   readonly #bucket: string;
-  readonly #garbage = new GarbagePace();
 
   constructor(backup: Backup, bucket: string, contents: BucketContents | undefined) {
     this.#backup = backup;
@@ -48,15 +46,14 @@ export class SavedKeys {
     const name = contents?.file.name ?? keysFileOf(this.#bucket);
     const chunks =
       contents === undefined ? place.stream(name) : readSavedFile(place, contents.file);
-    for await (const line of linesIn(this.#garbage.along(chunks), shownIn(place, name)))
-      yield { line, large: [] };
+    for await (const line of linesIn(chunks, shownIn(place, name))) yield { line, large: [] };
     if (contents === undefined)
       yield* firstFormatLargeKeys(place, this.#bucket, spanOf(manifest).untilMs);
     if (contents?.largeIndex === undefined) return;
     for await (const { exported, files } of largeKeysIn(place, contents.largeIndex))
       yield {
         line: utf8(`${JSON.stringify(exported)}\n`),
-        large: files.map((file) => () => this.#garbage.along(readSavedFile(place, file))),
+        large: files.map((file) => () => readSavedFile(place, file)),
       };
   }
 

@@ -16,6 +16,7 @@ export function addBackups(snapshot: HutchCommand): void {
       "hutch snapshot save backup-monday",
       "hutch snapshot save s3://backups/hutch --keep 14",
     )
+    .streams()
     .does(async () => (await import("../backup/save.ts")).saveSnapshot);
   snapshot
     .command("verify <PLACE>")
@@ -25,6 +26,7 @@ export function addBackups(snapshot: HutchCommand): void {
         `lengths and SHA-256 sums with the manifest. It needs no cluster. ${PLACE}`,
     )
     .examples("hutch snapshot verify backup-monday", "hutch snapshot verify s3://backups/hutch")
+    .streams()
     .does(async () => verify);
   clientCommand(snapshot, "restore <PLACE>", "restore keys from a backup")
     .description(
@@ -45,6 +47,7 @@ export function addBackups(snapshot: HutchCommand): void {
       "hutch snapshot restore backup-monday --key users/bob --undelete",
       "hutch snapshot restore backup-monday --bucket users --prefix eu/ --overwrite",
     )
+    .streams()
     .does(async () => (await import("../backup/restore.ts")).restoreSnapshot);
 }
 

@@ -338,6 +338,7 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
       "hutch snapshot take monday --node n1",
       "hutch snapshot take --to s3://backups/hutch --keep 14",
     )
+    .streams()
     .does(async () => async (name: string | undefined, options: Options) => {
       if (options["to"] === undefined) await (await onNodes()).takeSnapshots(name, options);
       else await (await import("../snapshots/take-to.ts")).takeTo(name, options);
@@ -354,6 +355,7 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
     .requiredOption("--node <NAME>", "the node whose snapshot is fetched")
     .requiredOption("--data-dir <DIR>", "an empty or new directory")
     .examples("hutch snapshot fetch monday --from s3://backups --node n1 --data-dir data")
+    .streams()
     .does(async () => (await import("../snapshots/fetch.ts")).fetchSnapshot);
   clientCommand(snapshot, "ls", "list node snapshots, or the backups of a place")
     .description("Lists the node snapshots, and the nodes that have each.")

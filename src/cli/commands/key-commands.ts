@@ -181,6 +181,7 @@ export const KEY_COMMANDS: Commands = {
         "hutch import people people.csv --encoding windows-1252",
         "curl -s https://example.org/data.csv | hutch import data -",
       )
+      .streams()
       .does(async () => (await import("../keys/import.ts")).importFile),
 
   export: (program) =>
@@ -195,6 +196,7 @@ export const KEY_COMMANDS: Commands = {
       .option("--fresh", "start over instead of resuming")
       .option("--plain-cells", "CSV: do not encode cells that look like formulas")
       .examples("hutch export cities cities.ndjson", "hutch export people people.csv")
+      .streams()
       .does(async () => (await import("../keys/export.ts")).exportFile),
 };
 

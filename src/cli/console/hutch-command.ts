@@ -97,6 +97,13 @@ export class HutchCommand extends Command {
     return this.action(async (...given) => (await load()).apply(this, given.slice(0, -1)));
   }
 
+  /** Marks a command that streams much data, and therefore decides itself when its garbage is collected. */
+  streams(): this {
+    return this.hook("preAction", async () =>
+      (await import("./collect-garbage.ts")).startCollectingGarbage(),
+    );
+  }
+
   /** Adds example commands below the help. */
   examples(...lines: readonly string[]): this {
     this.exampleLines = lines;

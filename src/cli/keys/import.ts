@@ -36,11 +36,6 @@ import { systemReason } from "../../base/system-reason.ts";
  */
 const CHUNK_RECORDS_MAX = 1000;
 const CHUNK_LENGTH_MAX = 4 * 1024 * 1024;
-/**
- * Garbage is collected after this many characters have been sent. The runtime alone would wait for
- * much more.
- */
-const COLLECT_EVERY_LENGTH = 2 * 1024 * 1024;
 /** Bad records shown one by one; the rest is counted. */
 const ERRORS_SHOWN_MAX = 20;
 /** For the keys that `--key` finds: 12,582,912 of them. The command says how many came beyond that. */
@@ -80,8 +75,6 @@ export async function importFile(bucket: string, file: string, options: Options)
   const progress = new Progress();
   try {
     let isFirst = true;
-    let length = 0;
-    Bun.gc(true);
     for await (const chunk of chunksOf(source.rows(reading), place)) {
       const { line } = chunk.rows[0]!;
       const failed = failedBefore + report.failed;
@@ -97,10 +90,6 @@ export async function importFile(bucket: string, file: string, options: Options)
       const sent = chunk.rows.filter(({ refusal }) => refusal === undefined);
       report.add(chunk.rows, sent, await sendChunk(client, bucket, sent, modeOf(options)));
       progress.counted(source.bytesRead / size, line + chunk.rows.length, "lines");
-      length += chunk.length;
-      if (length < COLLECT_EVERY_LENGTH) continue;
-      Bun.gc(true);
-      length = 0;
     }
   } finally {
     progress.stop(`imported ${report.imported}, failed ${failedBefore + report.failed}`);
