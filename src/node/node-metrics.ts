@@ -5,7 +5,7 @@ import type { Config } from "../config.ts";
 import type { AppOptions } from "../http/exchange/services.ts";
 import { sipHash24 } from "../kernels/kernels.ts";
 import type { NodePorts } from "./node-ports.ts";
-import type { ProcessMeter } from "../ports/process-meter.ts";
+import type { GcPauses, ProcessMeter } from "../ports/process-meter.ts";
 import type { Tracer } from "../ports/tracer.ts";
 import type { Identity } from "../storage/data-directory.ts";
 
@@ -15,6 +15,7 @@ function defineProcessMetrics(metrics: Metrics, meter: ProcessMeter): void {
   metrics
     .histogram("hutch_event_loop_lag", "How late timers fire; this delay affects every request")
     .adopt(meter.eventLoopLag);
+  if (meter.gcPauses !== undefined) definePauseMetrics(metrics, meter.gcPauses);
   metrics.gauge(
     "hutch_process_start_time_seconds",
     "When the process began, Unix time",
@@ -43,6 +44,13 @@ function defineProcessMetrics(metrics: Metrics, meter: ProcessMeter): void {
   metrics.gauge("hutch_http_open_requests", "Client requests that have no response yet", () =>
     meter.openRequests(),
   );
+}
+
+function definePauseMetrics(metrics: Metrics, { young, full }: GcPauses): void {
+  const help = "Pauses of the event loop for the garbage collections that the node starts";
+  const pauses = metrics.histogram("hutch_gc_pause", help, "kind");
+  pauses.adopt(young, "young");
+  pauses.adopt(full, "full");
 }
 
 function defineTracerMetrics(metrics: Metrics, { counters }: Tracer): void {

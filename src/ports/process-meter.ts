@@ -4,6 +4,8 @@ import type { Histogram } from "../base/metrics.ts";
 export interface ProcessMeter {
   /** How late timers of the event loop are. */
   readonly eventLoopLag: Histogram;
+  /** How long the garbage collections that the node starts block the event loop. */
+  readonly gcPauses?: GcPauses;
   /** The version of hutch. */
   readonly version: string;
   readonly runtime: string;
@@ -19,6 +21,11 @@ export interface ProcessMeter {
   openConnections(): number;
   /** Client requests that have no response yet. */
   openRequests(): number;
+}
+
+export interface GcPauses {
+  readonly young: Histogram;
+  readonly full: Histogram;
 }
 
 export interface ProcessMemory {

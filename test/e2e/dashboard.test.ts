@@ -645,6 +645,24 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     await close();
   });
 
+  test("the charts of memory and pauses are left out for a node that reports neither", async () => {
+    const { page: shown, troubles, close } = await watchedPage(browser, [cluster.url(0)]);
+    const charts = shown.locator("figure", { hasText: /Memory on n1|Longest GC pause on n1/ });
+    await shown.goto(`${cluster.url(0)}/ui`);
+    await charts.getByText(/without mapped files \d+ MiB/).waitFor();
+    expect(await charts.count()).toBe(2);
+    await shown.addInitScript(`{
+      const { parse } = JSON;
+      JSON.parse = (text) => parse(text, (name, value) => (name === "runtime" ? undefined : value));
+      Response.prototype.json = async function () { return JSON.parse(await this.text()); };
+    }`);
+    await shown.reload();
+    await shown.locator("figure canvas").first().waitFor();
+    expect(await charts.count()).toBe(0);
+    await close();
+    expect(troubles).toEqual([]);
+  });
+
   test("the hints for a node that is down fit 390 pixels", async () => {
     await put(cluster.key(0, "demo", "hinted"), "later");
     await page.setViewportSize({ width: 390, height: 800 });

@@ -3,10 +3,15 @@ import { expect, test } from "bun:test";
 import { RateHistory } from "../../src/http/observe/rate-history.ts";
 import { HttpCounters } from "../../src/http/request/http-counters.ts";
 import { ManualClock } from "../support/fakes/fake-kv.ts";
+import { fakeMeter } from "../support/fakes/fake-meter.ts";
 
 function started(downCount: number) {
   const [counters, clock] = [new HttpCounters(), new ManualClock()];
-  const history = new RateHistory(counters, clock);
+  const history = new RateHistory(
+    counters,
+    clock,
+    fakeMeter(() => 5e8),
+  );
   const node = { view: { down: Array.from({ length: downCount }, (_, index) => `n${index}`) } };
   history.start(node);
   return { kv: counters.kv, clock, history, node };
@@ -51,4 +56,21 @@ test("RateHistory keeps 15 minutes in less than 2 MiB, also among 1,000 members"
     return bytesOf(history.samples);
   });
   expect(Math.max(few!, many!)).toBeLessThan(2 * 2 ** 20);
+});
+
+test("RateHistory records the memory, and the longest pause of each kind in each second", () => {
+  const clock = new ManualClock();
+  const meter = fakeMeter(() => 1000);
+  const { young, full } = meter.gcPauses;
+  full.record(500);
+  const history = new RateHistory(new HttpCounters(), clock, meter);
+  history.start({ view: { down: [] } });
+  for (const ms of [1, 8, 2]) young.record(ms);
+  clock.advance(1000);
+  young.record(4);
+  full.record(30);
+  clock.advance(1000);
+  clock.advance(1000);
+  const rows = history.samples.map(({ runtime }) => Object.values(runtime!).map(Math.round).join());
+  expect(rows).toEqual(["1000,8,0", "1000,4,31", "1000,0,0"]);
 });

@@ -10,6 +10,7 @@
  */
 import * as fs from "node:fs";
 import { attempt } from "../../base/errors.ts";
+import { collectFully } from "../memory/full-collection.ts";
 
 /** Deleted files may hold this share of the free space. */
 const HELD_SHARE_MAX = 1 / 32;
@@ -78,7 +79,7 @@ export class FileMaps {
     setImmediate(() => {
       this.#isCollectionDue = false;
       this.#collectionsLeft--;
-      Bun.gc(true);
+      collectFully();
     });
   }
 }

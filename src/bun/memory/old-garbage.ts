@@ -4,13 +4,12 @@
  * Invariant: after a check, that memory is at most a quarter, or the given minimum, above its lowest value since the
  * last full collection. Live data that grows costs one collection for each quarter.
  */
-import { Histogram } from "../../base/metrics.ts";
+import { collectFully } from "./full-collection.ts";
 import { unmappedBytes } from "./unmapped-bytes.ts";
 
 const GROWTH_SHARE = 1 / 4;
 
 export class OldGarbage {
-  readonly pauses = new Histogram();
   readonly #growthBytesMin: number;
   #lowestBytes = unmappedBytes() ?? Infinity;
   /** Memory that is known to have become garbage since the last collection. */
@@ -35,9 +34,7 @@ export class OldGarbage {
 
   /** Blocks the thread, and returns the freed memory to the system. */
   collect(): void {
-    const startMs = performance.now();
-    Bun.gc(true);
-    this.pauses.record(performance.now() - startMs);
+    collectFully();
     this.#lowestBytes = unmappedBytes() ?? Infinity;
     this.#freedBytes = 0;
   }

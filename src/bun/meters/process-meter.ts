@@ -5,7 +5,9 @@
  * of a second.
  */
 import { Histogram } from "../../base/metrics.ts";
-import type { ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
+import type { GcPauses, ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
+import { fullPauses } from "../memory/full-collection.ts";
+import { GarbageCollector } from "../memory/garbage-collector.ts";
 import { unmappedBytes } from "../memory/unmapped-bytes.ts";
 import { textOf } from "../memory/control-group.ts";
 import { DescriptorCounts } from "./descriptor-counts.ts";
@@ -23,6 +25,7 @@ export interface ServerLoad {
 
 export class BunProcessMeter implements ProcessMeter {
   readonly eventLoopLag = new Histogram();
+  readonly gcPauses: GcPauses = { young: GarbageCollector.start().youngPauses, full: fullPauses };
   readonly version: string;
   readonly runtime = `bun ${Bun.version}`;
   readonly startSeconds = (Date.now() - performance.now()) / 1000;

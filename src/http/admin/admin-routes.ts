@@ -158,7 +158,7 @@ const OF_A_NODE: readonly Route[] = [
   },
   view(
     "/v1/admin/history",
-    "List the rates and latencies of the last 15 minutes",
+    "List the rates, latencies, memory and pauses of the last 15 minutes",
     ({ services }) => ({ samples: services.history.samples }),
   ),
 ];

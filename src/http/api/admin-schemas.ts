@@ -47,7 +47,7 @@ import {
   optional,
   word,
 } from "./json-schema.ts";
-import type { LiveLatency, LiveRates, PastSample } from "./live-api.ts";
+import type { LiveLatency, LiveRates, LiveRuntime, PastSample } from "./live-api.ts";
 
 function integers(...names: readonly string[]): ReturnType<typeof object> {
   return object(Object.fromEntries(names.map((name) => [name, INTEGER])));
@@ -241,6 +241,9 @@ export const ADMIN_SCHEMAS = {
       failed: NUMBER,
     }),
     latency: object({ read: named("Latency"), write: named("Latency") }),
+    runtime: optional(
+      objectOf<LiveRuntime>({ unmappedBytes: INTEGER, youngPauseMs: NUMBER, fullPauseMs: NUMBER }),
+    ),
     nodesDown: INTEGER,
   }),
   Latency: objectOf<LiveLatency>({ count: INTEGER, p50: NUMBER, p95: NUMBER, p99: NUMBER }),

@@ -27,10 +27,12 @@ export interface LiveSample {
   readonly hotKeys: HotKeyReport;
   /** PUTs without a context that replaced a value, on the reporting node since its start. */
   readonly replacedUnread: number;
+  /** Absent before 0.4.0, and on a node whose process is not measured. */
+  readonly runtime?: LiveRuntime;
 }
 
 /** One second of `GET /v1/admin/history`. */
-export interface PastSample extends Pick<LiveSample, "atMs" | "rates" | "latency"> {
+export interface PastSample extends Pick<LiveSample, "atMs" | "rates" | "latency" | "runtime"> {
   /** The members that the reporting node saw as down. */
   readonly nodesDown: number;
 }
@@ -52,6 +54,14 @@ export interface LiveLatency {
   readonly p50: number;
   readonly p95: number;
   readonly p99: number;
+}
+
+export interface LiveRuntime {
+  /** The memory without pages of mapped files. */
+  readonly unmappedBytes: number;
+  /** The longest pause for a garbage collection of each kind since the previous sample; 0 if there was none. */
+  readonly youngPauseMs: number;
+  readonly fullPauseMs: number;
 }
 
 export interface LiveRepair {

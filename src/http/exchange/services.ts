@@ -8,6 +8,7 @@ import { Semaphore } from "../../base/semaphore.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
+import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { ReadGuard } from "../../redis/limits/paced-reads.ts";
@@ -52,6 +53,8 @@ export interface AppOptions {
   readonly logger: Logger;
   /** Requests with a body get 503 `overloaded` while it says so. */
   readonly memory?: MemoryPressure;
+  /** Without it, the samples of the dashboard have no memory and no pauses. */
+  readonly meter?: ProcessMeter;
   /** Those that differ from `DEFAULT_HTTP_LIMITS`. */
   readonly limits?: Partial<HttpLimits>;
   /** Host names without port that requests may come under, besides loopback: the bound host and configured names. */
@@ -115,8 +118,8 @@ export function httpServices(options: AppOptions) {
     requestIds,
     hotAnswers: new HotAnswers(kv, counters, requestIds, access, memory),
     hotKeys,
-    live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger),
-    history: new RateHistory(counters, clock),
+    live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger, options.meter),
+    history: new RateHistory(counters, clock, options.meter),
     /** For listeners to the live feed. */
     listeners: new AnswerPlaces(undefined, LISTENERS_MAX),
     /** For streaming responses. */

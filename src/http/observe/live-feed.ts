@@ -10,6 +10,7 @@ import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
+import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { AdminApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
 import type { HotKeys } from "./hot-keys.ts";
@@ -39,6 +40,7 @@ export class LiveFeed {
   readonly #hotKeys: HotKeys;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #meter: ProcessMeter | undefined;
   #rates: RateMeter;
   #count = 0;
   #change: LiveSample["change"] = null;
@@ -57,6 +59,7 @@ export class LiveFeed {
     hotKeys: HotKeys,
     clock: Clock,
     logger: Logger,
+    meter?: ProcessMeter,
   ) {
     this.#kv = kv;
     this.#admin = admin;
@@ -64,7 +67,8 @@ export class LiveFeed {
     this.#hotKeys = hotKeys;
     this.#clock = clock;
     this.#logger = logger;
-    this.#rates = new RateMeter(counters, clock.monoMs());
+    this.#meter = meter;
+    this.#rates = new RateMeter(counters, clock.monoMs(), meter);
   }
 
   /**
@@ -106,7 +110,7 @@ export class LiveFeed {
     const clock = this.#clock;
     if (this.#isTelling) await clock.sleep(Math.max(0, this.#lastMs + SAMPLE_MS - clock.monoMs()));
     else {
-      this.#rates = new RateMeter(this.#counters, clock.monoMs());
+      this.#rates = new RateMeter(this.#counters, clock.monoMs(), this.#meter);
       this.#count = 0;
     }
     try {
@@ -139,15 +143,14 @@ export class LiveFeed {
     const every = cluster.q > LARGE_Q ? MANY_PARTITIONS_EVERY : PARTITIONS_EVERY;
     if (this.#count % every === 0) await this.#lookAtPartitions(cluster.layoutVersion);
     this.#count++;
-    const { rates, latency } = this.#rates.measure(this.#clock.monoMs());
+    const measured = this.#rates.measure(this.#clock.monoMs());
     const { tableBytes, walBytes, freeBytes } = admin.storage();
     return {
       node: this.#kv.nodeId,
       atMs: this.#clock.wallMs(),
       cluster,
       nodes,
-      rates,
-      latency,
+      ...measured,
       hints,
       disk: { usedBytes: tableBytes + walBytes, freeBytes },
       repair: this.#repair,

@@ -4,6 +4,7 @@
  * It asks no other node, and the size of a sample does not depend on the cluster.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
+import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { PastSample } from "../api/live-api.ts";
 import type { HttpCounters } from "../request/http-counters.ts";
 import { RateMeter } from "./rate-meter.ts";
@@ -23,9 +24,9 @@ export class RateHistory {
   readonly #samples: PastSample[] = [];
   #timer: Timer | undefined;
 
-  constructor(counters: HttpCounters, clock: Clock) {
+  constructor(counters: HttpCounters, clock: Clock, meter?: ProcessMeter) {
     this.#clock = clock;
-    this.#meter = new RateMeter(counters, clock.monoMs());
+    this.#meter = new RateMeter(counters, clock.monoMs(), meter);
   }
 
   /** The oldest first. */
@@ -45,8 +46,8 @@ export class RateHistory {
   }
 
   #record(nodesDown: number): void {
-    const { rates, latency } = this.#meter.measure(this.#clock.monoMs());
+    const measured = this.#meter.measure(this.#clock.monoMs());
     if (this.#samples.length === SAMPLES_MAX) this.#samples.shift();
-    this.#samples.push({ atMs: this.#clock.wallMs(), rates, latency, nodesDown });
+    this.#samples.push({ atMs: this.#clock.wallMs(), ...measured, nodesDown });
   }
 }

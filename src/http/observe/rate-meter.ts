@@ -1,10 +1,13 @@
 /**
- * Converts the counters of operations into the rates and latencies since the previous call. It
- * reuses its histograms, because an idle node calls it every second and seldom collects garbage.
+ * Converts the counters of operations into the rates and latencies since the previous call, and adds
+ * a sample of the process. It reuses its histograms, because an idle node calls it every second and
+ * seldom collects garbage.
  */
 import { Histogram } from "../../base/metrics.ts";
+import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { LiveLatency, LiveRates, LiveSample } from "../api/live-api.ts";
 import type { HttpCounters } from "../request/http-counters.ts";
+import { ProcessSampler } from "./process-sampler.ts";
 
 const NOTHING = new Histogram();
 const NO_LATENCY: LiveLatency = { count: 0, p50: 0, p95: 0, p99: 0 };
@@ -13,10 +16,12 @@ export class RateMeter {
   readonly #kv: HttpCounters["kv"];
   readonly #readsBefore: Histogram;
   readonly #writesBefore: Histogram;
+  readonly #runtime: ProcessSampler | undefined;
   #before: Totals;
   #beforeMs: number;
 
-  constructor({ kv }: HttpCounters, nowMs: number) {
+  constructor({ kv }: HttpCounters, nowMs: number, meter?: ProcessMeter) {
+    this.#runtime = meter && new ProcessSampler(meter);
     this.#kv = kv;
     this.#readsBefore = kv.read.ok.since(NOTHING);
     this.#writesBefore = kv.write.ok.since(NOTHING);
@@ -24,7 +29,7 @@ export class RateMeter {
     this.#beforeMs = nowMs;
   }
 
-  measure(nowMs: number): Pick<LiveSample, "rates" | "latency"> {
+  measure(nowMs: number): Pick<LiveSample, "rates" | "latency" | "runtime"> {
     const now = totalsOf(this.#kv);
     const before = this.#before;
     const seconds = Math.max(0.001, (nowMs - this.#beforeMs) / 1000);
@@ -44,6 +49,7 @@ export class RateMeter {
         read: takeLatency(this.#kv.read.ok, this.#readsBefore),
         write: takeLatency(this.#kv.write.ok, this.#writesBefore),
       },
+      ...(this.#runtime && { runtime: this.#runtime.measure() }),
     };
   }
 }

@@ -10,8 +10,9 @@ const STEP_MS_MAX = 5000;
 type History = readonly PastSample[];
 
 export function remembered(history: History, sample: LiveSample): History {
-  const { atMs, rates, latency, cluster } = sample;
-  return recent([...history, { atMs, rates, latency, nodesDown: cluster.nodes.down }]);
+  const { atMs, rates, latency, runtime, cluster } = sample;
+  const nodesDown = cluster.nodes.down;
+  return recent([...history, { atMs, rates, latency, ...(runtime && { runtime }), nodesDown }]);
 }
 
 /** The page's own samples stay where the node has none, for example from before its restart. */

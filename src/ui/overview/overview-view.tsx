@@ -17,6 +17,7 @@ import { Caches, Links, useLinks } from "./buckets.tsx";
 import { Findings, useFindings } from "./findings.tsx";
 import { healthOf } from "./health.ts";
 import { NodeTable } from "./node-table.tsx";
+import { ProcessCharts } from "./process-charts.tsx";
 
 export function OverviewView() {
   const state = useLive();
@@ -173,6 +174,7 @@ function Charts({ state }: { readonly state: LiveState }) {
           ]}
         />
       </div>
+      <ProcessCharts node={node} points={points} seconds={seconds} shaded={shaded} />
       {lacksPast && (
         <p class="soft">
           The charts begin when this page was opened, because the history of {node} is not

@@ -20,6 +20,8 @@ export interface ChartProps {
   readonly format: (value: number) => string;
   /** The minimum upper bound of the axis. */
   readonly topMin: number;
+  /** The possible distances between the labels of the axis; decimal ones by default. */
+  readonly steps?: readonly number[];
   /** In place of the lines while all of them are empty or zero. */
   readonly quiet: ComponentChildren;
 }
@@ -50,7 +52,10 @@ export function Chart({ title, quiet, ...plot }: ChartProps) {
   );
 }
 
-function Plot({ seconds, shaded, lines, format, topMin }: Omit<ChartProps, "title" | "quiet">) {
+type PlotProps = Omit<ChartProps, "title" | "quiet">;
+
+function Plot(props: PlotProps) {
+  const { seconds, shaded, lines } = props;
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | undefined>(undefined);
   const data = [
@@ -60,7 +65,7 @@ function Plot({ seconds, shaded, lines, format, topMin }: Omit<ChartProps, "titl
   ] as unknown as UPlot.AlignedData;
   useEffect(() => {
     const element = place.current!;
-    const made = new UPlot(optionsOf(lines, format, topMin, element.clientWidth), data, element);
+    const made = new UPlot(optionsOf(props, element.clientWidth), data, element);
     plot.current = made;
     const watch = new ResizeObserver(() =>
       made.setSize({ width: element.clientWidth, height: HEIGHT }),
@@ -102,12 +107,7 @@ function newest(values: Line["values"], format: ChartProps["format"]): string {
 /** The minimum time window. It grows with the available data. */
 const WINDOW_SECONDS = 60;
 
-function optionsOf(
-  lines: readonly Line[],
-  format: (value: number) => string,
-  topMin: number,
-  width: number,
-): UPlot.Options {
+function optionsOf({ lines, format, topMin, steps }: PlotProps, width: number): UPlot.Options {
   const axis = {
     stroke: () => colourOf("var(--text-soft)"),
     grid: { stroke: () => colourOf("var(--line)"), width: 1 },
@@ -138,6 +138,7 @@ function optionsOf(
         scale: "y",
         size: 62,
         space: 36,
+        ...(steps && { incrs: [...steps] }),
         values: (_, ticks) => ticks.map((tick) => format(tick)),
       },
     ],
