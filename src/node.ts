@@ -29,11 +29,12 @@ import { Tombstones } from "./cluster/tombstones/tombstones.ts";
 import { NO_PEERS, viewOfOne } from "./cluster/view/alone.ts";
 import { ViewHolder } from "./cluster/view/view-holder.ts";
 import type { Config } from "./config.ts";
+import { MemoryWatch } from "./node/memory-watch.ts";
 import { observationOf } from "./node/node-metrics.ts";
 import type { NodePorts } from "./node/node-ports.ts";
 import { respNodeOf, sharedAlone } from "./node/node-redis.ts";
 import { selfOf } from "./node/node-self.ts";
-import { type AppOptions, httpServices } from "./http/exchange/services.ts";
+import { type AppOptions, type HttpServices, httpServices } from "./http/exchange/services.ts";
 import { type App, appOn } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
 import type { Logger } from "./ports/logger.ts";
@@ -238,8 +239,9 @@ async function assemble(
   channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
+  const memoryWatch = new MemoryWatch(config, ports.clock, store, coordinator);
   const services = httpServices(
-    appOptionsOf(parts, {
+    appOptionsOf(parts, memoryWatch, {
       kv: coordinator,
       links,
       admin,
@@ -258,8 +260,7 @@ async function assemble(
   local.state.start();
   mechanisms.start();
   await recoverBucketsAtStart(local);
-  // A simulated node has no meter, so this timer takes no part in the schedule of a seed.
-  if (ports.meter !== undefined) services.history.start(local);
+  const stopSampling = startSampling(services, local, memoryWatch);
   return {
     app,
     id: coordinator.nodeId,
@@ -273,7 +274,7 @@ async function assemble(
       await mechanisms.stop();
     },
     close: async () => {
-      services.history.stop();
+      stopSampling();
       admin.close();
       await cluster?.close();
       bootstrap?.close();
@@ -281,6 +282,23 @@ async function assemble(
     },
     onFailure: (listener) => void failure.promise.then(listener),
     onGone: (listener) => void ending.promise.then(listener),
+  };
+}
+
+/** Starts the histories of the dashboard and of the memory, and returns the function that stops them. */
+function startSampling(
+  { meter, history }: HttpServices,
+  local: LocalNode,
+  memoryWatch: MemoryWatch,
+): () => void {
+  // A simulated node has no meter, so these timers take no part in the schedule of a seed.
+  if (meter !== undefined) {
+    history.start(local);
+    memoryWatch.start(meter);
+  }
+  return () => {
+    history.stop();
+    memoryWatch.stop();
   };
 }
 
@@ -309,6 +327,7 @@ function coreAlone(parts: NodeParts): Core {
 
 function appOptionsOf(
   { config, ports, directory }: NodeParts,
+  { trend }: MemoryWatch,
   node: Pick<
     AppOptions,
     "kv" | "links" | "others" | "neighbours" | "scripts" | "channels" | "refusals"
@@ -323,7 +342,7 @@ function appOptionsOf(
     ...ports,
     ...observationOf(config, ports, directory.identity, metrics),
     ...node,
-    self: selfOf(config, ports, node.admin),
+    self: selfOf(config, ports, node.admin, trend),
     hosts: hostsOf(config),
     origins: config.allowedOrigins.split(",").filter((origin) => origin !== ""),
     limits: {

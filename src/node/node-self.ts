@@ -5,9 +5,16 @@ import { VERSION } from "../base/version.ts";
 import type { Admin } from "../cluster/admin/admin.ts";
 import { type Config, SETTING_KEYS, settingName, showValue } from "../config.ts";
 import type { SelfApi } from "../http/api/admin-api.ts";
+import type { SelfFacts } from "../quorum/findings.ts";
+import type { MemoryTrend } from "./memory-trend.ts";
 import type { NodePorts } from "./node-ports.ts";
 
-export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi {
+export function selfOf(
+  config: Config,
+  ports: NodePorts,
+  admin: Admin,
+  trend: MemoryTrend,
+): SelfApi {
   const { clock, meter, peers } = ports;
   const startMs = clock.monoMs();
   return {
@@ -25,6 +32,7 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
       openFiles: meter?.openFileUsage?.() ?? null,
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
+      ...riseOf(trend),
       ...admin.clockFacts(),
       ...admin.collectionFacts(),
       ...admin.fenceFacts(),
@@ -33,6 +41,11 @@ export function selfOf(config: Config, ports: NodePorts, admin: Admin): SelfApi 
     }),
     settings: () => shownSettings(config),
   };
+}
+
+function riseOf(trend: MemoryTrend): Pick<SelfFacts, "memoryRise"> {
+  const memoryRise = trend.rise();
+  return memoryRise === undefined ? {} : { memoryRise };
 }
 
 function certificateOf(setting: string, expiresAtMs: number | undefined) {

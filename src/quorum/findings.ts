@@ -20,6 +20,7 @@ export const FINDING_CODES = [
   "backup-missing",
   "backup-stale",
   "memory-exhausted",
+  "memory-rising",
   "cache-full",
   "open-files-exhausted",
   "open-files-limit-low",
@@ -104,6 +105,12 @@ export interface PendingRemoval {
   readonly obstacle: string;
 }
 
+/** How much the memory has risen within a span of time, apart from garbage and from what the data explains. */
+export interface MemoryRise {
+  readonly bytes: number;
+  readonly spanMs: number;
+}
+
 /** The facts that a node knows apart from its tokens and links. `http/findings/node-facts.ts` describes them. */
 export interface SelfFacts {
   readonly version: string;
@@ -115,6 +122,7 @@ export interface SelfFacts {
   readonly openFiles: { readonly count: number; readonly limit: number } | null;
   readonly lastBackupMs: number;
   readonly writeRefusal: string;
+  readonly memoryRise?: MemoryRise;
   readonly skewedClocks?: SkewedClock[];
   readonly distantClock?: DistantClock;
   readonly clockStepMs?: number;

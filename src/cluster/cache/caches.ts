@@ -216,6 +216,11 @@ export class Caches {
     });
   }
 
+  /** The memory that the caches hold, including freed blocks. */
+  get committedBytes(): number {
+    return this.byBucket.values().reduce((total, { memory }) => total + memory.committedBytes, 0);
+  }
+
   defineMetrics(metrics: Metrics): void {
     const sum = (of: keyof CacheCounts) => (): number =>
       this.counts().reduce((total, counts) => total + Number(counts[of]), 0);
@@ -226,7 +231,7 @@ export class Caches {
     metrics.gauge(
       "hutch_cache_committed_bytes",
       "Memory that the caches hold, including freed blocks",
-      () => this.byBucket.values().reduce((total, { memory }) => total + memory.committedBytes, 0),
+      () => this.committedBytes,
     );
   }
 }

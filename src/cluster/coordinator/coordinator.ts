@@ -374,6 +374,10 @@ export class Coordinator implements Mechanism {
     return this.caches.caches.full();
   }
 
+  cacheCommittedBytes(): number {
+    return this.caches.caches.committedBytes;
+  }
+
   bucketSizes(bucketNames: readonly string[]): Promise<readonly (BucketSize | undefined)[]> {
     return this.sizes.of(bucketNames);
   }

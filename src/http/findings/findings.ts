@@ -372,6 +372,19 @@ function memoryFindings(nodes: readonly CheckedNode[]): Finding[] {
         `(${name} holds ${mib(heldBytes)} MiB, and may fill 80 % of ${mib(limitBytes)} MiB).`,
     ),
     ...about(
+      nodes.flatMap(({ name, memoryRise }) => (memoryRise ? [{ name, ...memoryRise }] : [])),
+      {
+        code: "memory-rising",
+        severity: "warning",
+        remedy:
+          "Check whether the load or the number of connections has risen too. Otherwise save " +
+          "`/metrics` for a bug report, and restart the node before it reaches `memory-limit`.",
+      },
+      (names, { name, bytes, spanMs }) =>
+        `The memory keeps rising on ${names} (${name} has gained ${mib(bytes)} MiB in the last ` +
+        `${countdownText(spanMs)}, besides caches and Bloom filters).`,
+    ),
+    ...about(
       nodes.filter(({ fullCaches = [] }) => fullCaches.length > 0),
       {
         code: "cache-full",

@@ -32,6 +32,10 @@ export const NODE_FACTS = z.object({
     .object({ heldBytes: z.number(), limitBytes: z.number() })
     .optional()
     .describe("present if the node has lacked the memory for writes for several seconds"),
+  memoryRise: z
+    .object({ bytes: z.number(), spanMs: z.number() })
+    .optional()
+    .describe("present if the memory keeps rising by more than the node's data explains"),
   fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
   nearlyFullCollections: z
     .array(z.object({ bucket: z.string(), share: z.number() }))

@@ -50,6 +50,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["link-incomplete", link("incomplete")],
   ["link-missing", { missingLinks: [{ bucket: "b", cluster: "eu", third: "ap" }] }],
   ["memory-exhausted", { memoryShortage: { heldBytes: 9e8, limitBytes: 1e9 } }],
+  ["memory-rising", { memoryRise: { bytes: 3e8, spanMs: HOUR } }],
   ["value-nearly-full", { nearlyFullCollections: [{ bucket: "app", share: 0.9 }] }],
   ["cache-full", { fullCaches: ["sessions"] }],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
