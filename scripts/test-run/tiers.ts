@@ -29,6 +29,8 @@ export const TIERS: Readonly<Record<Tier, readonly string[]>> = {
     // These need a compiler, OpenSSL, shells, HTTP clients or redis-server.
     ...["bun/durable-sync", "cli/cluster/certificates", "cli/completions/", "http/early-refusals"],
     "redis/differential",
+    // It needs the permission to leave SCHED_IDLE.
+    "bun/yielding-workers",
   ],
 };
 
