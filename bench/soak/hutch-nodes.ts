@@ -2,13 +2,17 @@
  * The nodes of one run, each on its own copy of a built store. They start as the `hutch` script starts them, so each
  * gives itself the runtime settings of its own checkout. They get only addresses and names, and no preset.
  */
-import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import type { Target } from "../../src/load/lane.ts";
 import { Load } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import { freePort, freePorts } from "../../test/harness/free-port.ts";
+import {
+  SPARSE_PRELOAD,
+  expectSparseMaps,
+  makeSparseFile,
+} from "../../test/harness/sparse-maps.ts";
 import type { BuiltStore } from "../depth/built-store.ts";
 import { HOST } from "../depth/depth-node.ts";
 import { BUCKET, VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
@@ -21,8 +25,6 @@ import { referenceLoad } from "./reference-load.ts";
 import type { Servers, SoakLoad } from "./servers.ts";
 
 const START_MS_MAX = 120_000;
-const SPARSE_FILE = "sparse";
-const SPARSE_FILE_BYTES = 1e9;
 
 export class HutchNodes implements Servers {
   readonly processes: Processes;
@@ -63,7 +65,8 @@ export class HutchNodes implements Servers {
     await warmPageCache(directories);
     const nodes = new HutchNodes(plan, checkout, store.keyCount, directories);
     await nodes.processes.until("hutch", () => nodes.#complaint(), START_MS_MAX);
-    nodes.#expectMaps();
+    for (const index of directories.keys())
+      expectSparseMaps(nodes.processes.pid(index), plan.mappedTerabytes);
     return nodes;
   }
 
@@ -96,22 +99,7 @@ export class HutchNodes implements Servers {
         return `port ${target.port} is not ready`;
     return complaintAboutAcks(this.#targets, {});
   }
-
-  /** A node replaces its process when it starts, and the preload has to survive that. */
-  #expectMaps(): void {
-    for (const index of this.directories.keys()) {
-      const maps = readFileSync(`/proc/${this.processes.pid(index)}/maps`, "utf8").split("\n");
-      const count = maps.filter((line) => line.endsWith(`/${SPARSE_FILE}`)).length;
-      if (count !== mapCountOf(this.#plan))
-        throw new Error(
-          `Cannot map the sparse file: ${count} of ${mapCountOf(this.#plan)} maps exist`,
-        );
-    }
-  }
 }
-
-const mapCountOf = (plan: Plan): number =>
-  Math.ceil((plan.mappedTerabytes * 1e12) / SPARSE_FILE_BYTES);
 
 /** The words that stand for `hutch`. The bench's own settings for hutch and for Bun do not reach the node. */
 function programOf(plan: Plan, checkout: string, directory: string): string[] {
@@ -121,20 +109,18 @@ function programOf(plan: Plan, checkout: string, directory: string): string[] {
   const variables: string[] = [];
   const preloads: string[] = [];
   if (plan.mappedTerabytes > 0) {
-    const file = join(directory, SPARSE_FILE);
-    writeFileSync(file, "");
-    truncateSync(file, SPARSE_FILE_BYTES);
-    variables.push(`SOAK_SPARSE_FILE=${file}`, `SOAK_MAP_COUNT=${mapCountOf(plan)}`);
-    preloads.push("map-sparse-file.ts");
+    const sparse = Object.entries(makeSparseFile(directory, plan.mappedTerabytes));
+    variables.push(...sparse.map(([name, value]) => `${name}=${value}`));
+    preloads.push(SPARSE_PRELOAD);
   }
   if (plan.logsCollections) {
     variables.push("BUN_JSC_logGC=1");
-    preloads.push("mark-main-heap.ts");
+    preloads.push(join(import.meta.dir, "mark-main-heap.ts"));
   }
   return [
     ...["env", ...hidden.flatMap((name) => ["-u", name]), ...variables],
     ...[process.execPath, "--config=/dev/null"],
-    ...preloads.map((file) => `--preload=${join(import.meta.dir, file)}`),
+    ...preloads.map((file) => `--preload=${file}`),
     join(checkout, "src", "cli", "main.ts"),
   ];
 }

@@ -50,13 +50,6 @@ test.if(process.platform === "linux")(
   },
 );
 
-/** The kernel's record of the peak, which misses no short spike, without the pages of mapped files. */
-function peakMiBOf({ child }: NodeProcess): number {
-  const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
-  const kibOf = (name: string): number => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)![1]);
-  return (kibOf("VmHWM") - kibOf("RssFile")) / 1024;
-}
-
 test.if(process.platform === "linux").each([
   [512, "1MiB", { "long separator": GREEDY_SCRIPTS["long separator"]! }],
   [256, "1MiB", GREEDY_SCRIPTS],
@@ -81,7 +74,7 @@ test.if(process.platform === "linux").each([
         // The garbage of the script before may still count against the node.
         while (error.includes("near its memory limit"))
           error = await Bun.sleep(100).then(() => run(source));
-        expect(peakMiBOf(node), name).toBeLessThan(limitMiB);
+        expect(node.peakMiB(), name).toBeLessThan(limitMiB);
         expect(error, name).toContain("no memory left for it");
       }
       expect((await fetch(node.key("app", "k"))).status).toBe(404);

@@ -1,6 +1,6 @@
 /** The real program as a child process: nodes on free ports with data in a directory of their own, and single commands. */
 
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
@@ -12,6 +12,7 @@ import { until } from "./until.ts";
 function cleanEnvironment(
   extra: Readonly<Record<string, string>> = {},
   checkout?: string,
+  preloads?: readonly string[],
 ): Record<string, string | undefined> {
   // A node has to find its runtime settings by itself, as it does outside the tests.
   const isPassedOn = (name: string): boolean =>
@@ -19,7 +20,7 @@ function cleanEnvironment(
   const own = Object.entries(process.env).filter(([name]) => isPassedOn(name));
   return {
     ...Object.fromEntries(own),
-    ...hutchProgram(checkout).environment,
+    ...hutchProgram(checkout, preloads).environment,
     NO_COLOR: "1",
     ...extra,
   };
@@ -170,6 +171,8 @@ export interface StartOptions {
   readonly directory?: string;
   /** Whose program it is; this one without it. */
   readonly checkout?: string;
+  /** Modules that its process loads first. */
+  readonly preloads?: readonly string[];
   /** Its limit of file descriptors. */
   readonly openFilesMax?: number;
   /** Called at once, before the node is ready. */
@@ -191,15 +194,15 @@ export class NodeProcess {
   /** Starts `hutch serve` and waits until it is ready. */
   static async start(dataDir: string, options: StartOptions = {}): Promise<NodeProcess> {
     const { port = freePort(), args = [], environment, tls = false, onSpawn } = options;
-    const { host = "127.0.0.1", directory = process.cwd(), checkout } = options;
+    const { host = "127.0.0.1", directory = process.cwd(), checkout, preloads } = options;
     const peer = args.includes("--peer") ? [] : ["--peer", `127.0.0.1:${freePort()}`];
     const own = ["--listen", `${host}:${port}`, "--data-dir", dataDir, ...peer];
-    const words = [...hutchProgram(checkout).words, "serve", ...own, ...args];
+    const words = [...hutchProgram(checkout, preloads).words, "serve", ...own, ...args];
     if (options.openFilesMax !== undefined)
       words.unshift("sh", "-c", `ulimit -n ${options.openFilesMax} && exec "$@"`, "sh");
     const child = Bun.spawn(words, {
       cwd: directory,
-      env: cleanEnvironment(environment, checkout),
+      env: cleanEnvironment(environment, checkout, preloads),
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",
@@ -230,6 +233,14 @@ export class NodeProcess {
   async end(signal: "SIGTERM" | "SIGINT" | "SIGKILL"): Promise<number> {
     this.child.kill(signal);
     return this.child.exited;
+  }
+
+  /** The kernel's record of the peak of its memory, which misses no short spike, without the pages of mapped files. */
+  peakMiB(): number {
+    const status = readFileSync(`/proc/${this.child.pid}/status`, "utf8");
+    const kibOf = (name: string): number =>
+      Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)![1]);
+    return (kibOf("VmHWM") - kibOf("RssFile")) / 1024;
   }
 
   log(): Promise<string> {

@@ -13,16 +13,17 @@ export interface HutchProgram {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-/** Of this checkout, or of another one. */
-export function hutchProgram(checkout = ROOT): HutchProgram {
+/** Of this checkout, or of another one. With modules to preload, it is always the source. */
+export function hutchProgram(checkout = ROOT, preloads: readonly string[] = []): HutchProgram {
   const executable = process.env["TESTED_PROGRAM"];
-  if (checkout === ROOT && executable)
+  if (checkout === ROOT && executable && preloads.length === 0)
     return {
       words: [executable],
       environment: { BUN_BE_BUN: undefined, BUN_OPTIONS: "--no-orphans" },
     };
+  const options = ["--no-orphans", ...preloads.map((file) => `--preload=${file}`)];
   return {
-    words: [process.execPath, "--no-orphans", join(checkout, "src", "cli", "main.ts")],
+    words: [process.execPath, ...options, join(checkout, "src", "cli", "main.ts")],
     environment: { BUN_BE_BUN: "1" },
   };
 }

@@ -2,7 +2,7 @@
  * Preloaded into a node: maps a sparse file many times, as a node maps its tables, and never touches it. The runtime
  * counts the maps as heap, so its collector behaves as if the node had that much data.
  */
-const { SOAK_SPARSE_FILE: file, SOAK_MAP_COUNT: count } = process.env;
+const { SPARSE_FILE: file, SPARSE_MAP_COUNT: count } = process.env;
 
 if (Bun.isMainThread && file !== undefined) {
   const maps = Array.from({ length: Number(count) }, () => Bun.mmap(file, { shared: false }));
