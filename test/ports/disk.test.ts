@@ -153,7 +153,8 @@ describe("BunDisk alone", () => {
         Bun.gc(true);
         await Bun.sleep(1);
         expect(countHeld()).toBe(names.length);
-        return maps.map((map) => String(Buffer.from(map)));
+        // The array is emptied, because one stale reference to it on the stack would keep all maps.
+        return names.map(() => String(Buffer.from(maps.shift()!)));
       };
       expect(await read()).toEqual(names);
       // The collector takes what it finds on the stack for a reference, and may spare one or two.
