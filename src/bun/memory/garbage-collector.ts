@@ -6,12 +6,13 @@
  *
  *   young   after `YOUNG_WORK_MS` of CPU time, so that a pause is short at any rate of requests
  *   full    when the anonymous memory has grown (`old-garbage.ts`)
- *   full    once when the node has become idle, so that it gives back what its last load has left
+ *   full    when the node is idle, so that it gives back its last load's memory and the disk space of deleted tables
  *
  * The first and the last rule replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
  */
 import { edenGC } from "bun:jsc";
 import { Histogram } from "../../base/metrics.ts";
+import { IDLE_PERIOD_MS, IdleSchedule } from "./idle-schedule.ts";
 import { OldGarbage } from "./old-garbage.ts";
 
 const TICK_MS = 100;
@@ -20,18 +21,14 @@ const YOUNG_WORK_MS = 150;
 const OLD_CHECK_MS = 1000;
 /** Two memtables, whose first filling is no garbage. */
 const GROWTH_BYTES_MIN = 128 * 1024 * 1024;
-/** The loop is idle when it has used less than `IDLE_WORK_MS` of CPU time in such a period. */
-const IDLE_PERIOD_MS = 10_000;
-const IDLE_WORK_MS = 500;
 
 export class GarbageCollector {
   static #ofProcess: GarbageCollector | undefined;
   readonly youngPauses = new Histogram();
   readonly old = new OldGarbage(GROWTH_BYTES_MIN);
-  /** The thread's CPU time at the last young collection, and at the last check for idleness. */
+  /** The CPU time of the thread at the last young collection. */
   #youngWorkMs = 0;
-  #periodWorkMs = 0;
-  #wasIdle = false;
+  readonly #idle = new IdleSchedule();
 
   private constructor() {
     setInterval(() => this.old.collectIfGrown(), OLD_CHECK_MS).unref();
@@ -46,23 +43,18 @@ export class GarbageCollector {
   }
 
   #collectYoung(): void {
-    if (workMs() - this.#youngWorkMs < YOUNG_WORK_MS) return;
+    if (msOf(process.threadCpuUsage()) - this.#youngWorkMs < YOUNG_WORK_MS) return;
     const startMs = performance.now();
     edenGC();
     this.youngPauses.record(performance.now() - startMs);
-    this.#youngWorkMs = workMs();
+    this.#youngWorkMs = msOf(process.threadCpuUsage());
   }
 
   #collectIfIdle(): void {
-    const isIdle = workMs() - this.#periodWorkMs < IDLE_WORK_MS;
-    if (isIdle && !this.#wasIdle) this.old.collect();
-    this.#wasIdle = isIdle;
-    this.#periodWorkMs = workMs();
+    if (this.#idle.endPeriod(msOf(process.cpuUsage()))) this.old.collect();
   }
 }
 
-/** The CPU time of this thread. */
-function workMs(): number {
-  const { user, system } = process.threadCpuUsage();
+function msOf({ user, system }: NodeJS.CpuUsage): number {
   return (user + system) / 1000;
 }
