@@ -33,7 +33,11 @@ export class Spinner {
 
   static async open(directory: string): Promise<Spinner> {
     const jobs = { jobs: spinJobs, jobsModule: import.meta.url, jobsExport: "spinJobs" };
-    const workers = new BunWorkers({ disk: new BunDisk(directory), ...jobs });
+    const workers = new BunWorkers({
+      disk: new BunDisk(directory),
+      ...jobs,
+      isHostBusy: () => false,
+    });
     return new Spinner(workers, await workers.run<null, number>("threadId", null));
   }
 

@@ -21,6 +21,7 @@ function watched() {
       use: () => (world.isHidden ? undefined : { ...world }),
     },
     clock,
+    () => world.isHostBusy === true,
   );
   thread.watch(() => world.isUrgent);
   const idleAfter = (checks) => {
@@ -59,6 +60,16 @@ describe("YieldingThread", () => {
       false,
       true,
     ]);
+  });
+
+  test("a job does not begin to yield on a busy host", () => {
+    const { world, thread, idleAfter } = watched();
+    thread.endJob();
+    world.isHostBusy = true;
+    thread.watch(() => false);
+    expect([idleAfter(0), idleAfter(20)]).toEqual([false, false]);
+    world.isHostBusy = false;
+    expect(idleAfter(1)).toBe(true);
   });
 
   test("a job that sleeps for its rate limit or the disk is not starving", () => {

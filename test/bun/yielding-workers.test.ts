@@ -2,6 +2,7 @@
 import { expect } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { isHostBusy } from "../../src/bun/workers/thread-priority.ts";
 import { CHECK_MS } from "../../src/bun/workers/yielding-thread.ts";
 import { withDirectory } from "../harness/node-process.ts";
 import { type WhyNot, lacking, lackingProc, testUnless } from "../harness/skips.ts";
@@ -68,6 +69,8 @@ testUnless(cannotYield)(
       const loop = ["sh", "-c", "while kill -0 $PPID; do :; done"];
       const busy = Array.from({ length: 2 * availableParallelism() }, () => Bun.spawn(loop));
       try {
+        await until("the host is busy", () => isHostBusy(false));
+        // The spinner does not ask, like a job that has begun before the busy processes.
         spinner.startJob();
         expect(spinner.policy).toBe(SCHED_IDLE);
         await until("the job has normal priority", () => spinner.policy === SCHED_OTHER);

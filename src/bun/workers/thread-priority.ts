@@ -6,7 +6,7 @@
  */
 import type { Library } from "bun:ffi";
 import { readlinkSync } from "node:fs";
-import { getPriority } from "node:os";
+import { availableParallelism, getPriority } from "node:os";
 import { attempt } from "../../base/errors.ts";
 import { cFunctions } from "../c-library.ts";
 import { textOf } from "../memory/control-group.ts";
@@ -48,6 +48,14 @@ export interface ThreadUse {
 export function ownThreadId(): number | undefined {
   const path = attempt(Error, () => readlinkSync("/proc/thread-self"));
   return path === undefined ? undefined : Number(path.split("/").at(-1));
+}
+
+export type IsHostBusy = typeof isHostBusy;
+
+/** True if there is a runnable thread for each core at this instant, besides the caller and its worker. */
+export function isHostBusy(isWorkerRunnable: boolean): boolean {
+  const runnableCount = Number.parseInt(textOf("/proc/loadavg").split(" ")[3] ?? "", 10);
+  return !(runnableCount - (isWorkerRunnable ? 2 : 1) < availableParallelism());
 }
 
 export class ThreadPriority {

@@ -17,7 +17,7 @@ import type { JobTable, Workers } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import type { BunDisk } from "../disk/disk.ts";
 import { addressOf } from "../own-files.ts";
-import { ThreadPriority } from "./thread-priority.ts";
+import { type IsHostBusy, isHostBusy, ThreadPriority } from "./thread-priority.ts";
 import type { WorkerInit, WorkerJob, WorkerReply } from "./worker-main.ts";
 import { YieldingThread } from "./yielding-thread.ts";
 
@@ -38,6 +38,8 @@ export interface BunWorkersOptions {
   /** ... and where a worker finds the same table: the URL of a module and the name it exports. */
   readonly jobsModule: string;
   readonly jobsExport: string;
+  /** For tests, which cannot make the machine calm. */
+  readonly isHostBusy?: IsHostBusy;
 }
 
 export class BunWorkers implements Workers {
@@ -85,6 +87,7 @@ interface WaitingJob {
 class Lane {
   private readonly init: WorkerInit;
   private readonly disk: BunDisk;
+  private readonly isHostBusy: IsHostBusy;
   private readonly queue: WaitingJob[] = [];
   private running: WaitingJob | undefined;
   private worker: BunWorker | undefined;
@@ -94,7 +97,9 @@ class Lane {
   private whenIdle: (() => void) | undefined;
   private readonly whenStarted: (() => void)[] = [];
 
-  constructor({ disk, jobsModule, jobsExport }: BunWorkersOptions) {
+  constructor(options: BunWorkersOptions) {
+    const { disk, jobsModule, jobsExport } = options;
+    this.isHostBusy = options.isHostBusy ?? isHostBusy;
     this.init = { type: "init", root: disk.root, jobsModule, jobsExport };
     this.disk = disk;
   }
@@ -167,7 +172,7 @@ class Lane {
 
   private ready(threadId: number | undefined): void {
     const priority = threadId === undefined ? undefined : ThreadPriority.of(threadId);
-    this.thread = priority && new YieldingThread(priority, new BunClock());
+    this.thread = priority && new YieldingThread(priority, new BunClock(), this.isHostBusy);
     this.yieldCore();
     this.started();
   }

@@ -3,21 +3,22 @@
  * (docs/decisions/yielding.md). The event loop does the checks, because a starved worker cannot.
  *
  * Invariant: the thread has normal priority between jobs, one check after its job has become urgent, and four checks
- * after it has begun to starve.
+ * after it has begun to starve. It does not begin to yield on a busy host: a starved thread may hold a lock that the
+ * event loop needs, and the event loop could not end that.
  */
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { ThreadPriority } from "./thread-priority.ts";
+import type { IsHostBusy, ThreadPriority, ThreadUse } from "./thread-priority.ts";
 
 export const CHECK_MS = 100;
 /** A runnable thread starves if it has had less than this share of a core at so many checks in a row. */
 const CORE_SHARE_MIN = 1 / 4;
 export const STARVED_CHECKS_MAX = 3;
-/** A starved thread may hold a lock that the event loop needs, so a busy host is tried again only rarely. */
 export const NORMAL_AFTER_STARVING_MS = 30_000;
 
 export class YieldingThread {
   readonly #thread: Pick<ThreadPriority, "setIdle" | "use">;
   readonly #clock: Clock;
+  readonly #isHostBusy: IsHostBusy;
   #timer: Timer | undefined;
   #isIdle = false;
   /** Monotonic. */
@@ -26,7 +27,12 @@ export class YieldingThread {
   #checkedMs = 0;
   #ranMs = 0;
 
-  constructor(thread: Pick<ThreadPriority, "setIdle" | "use">, clock: Clock) {
+  constructor(
+    thread: Pick<ThreadPriority, "setIdle" | "use">,
+    clock: Clock,
+    isHostBusy: IsHostBusy,
+  ) {
+    this.#isHostBusy = isHostBusy;
     this.#thread = thread;
     this.#clock = clock;
   }
@@ -34,8 +40,10 @@ export class YieldingThread {
   /** Begins the checks of a job. */
   watch(isUrgent: () => boolean): void {
     const nowMs = this.#clock.monoMs();
-    if (this.#isStarving(nowMs)) this.#normalUntilMs = nowMs + NORMAL_AFTER_STARVING_MS;
-    this.#setIdle(nowMs >= this.#normalUntilMs && !isUrgent());
+    const use = this.#thread.use();
+    if (this.#isStarving(use, nowMs)) this.#normalUntilMs = nowMs + NORMAL_AFTER_STARVING_MS;
+    const mayYield = nowMs >= this.#normalUntilMs && !isUrgent();
+    this.#setIdle(mayYield && (this.#isIdle || !this.#isHostBusy(use?.isRunnable === true)));
     this.#timer = this.#clock.after(CHECK_MS, () => this.watch(isUrgent));
   }
 
@@ -50,8 +58,7 @@ export class YieldingThread {
   }
 
   /** A thread that cannot be observed counts as starving. */
-  #isStarving(nowMs: number): boolean {
-    const use = this.#thread.use();
+  #isStarving(use: ThreadUse | undefined, nowMs: number): boolean {
     if (use === undefined) return true;
     const share = (use.ranMs - this.#ranMs) / (nowMs - this.#checkedMs);
     this.#ranMs = use.ranMs;
