@@ -26,9 +26,8 @@ const PLAIN_FOLDER = "scripts/plain";
 export async function buildPackage(folder: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const licences = await licenceTexts();
-  writeFileSync(join(folder, "THIRD-PARTY-LICENSES.txt"), licences);
-  await buildProgram(join(folder, "program"), licences);
+  writeFileSync(join(folder, "THIRD-PARTY-LICENSES.txt"), await licenceTexts());
+  await buildProgram(join(folder, "program"));
   await buildPlain(join(folder, PLAIN_FOLDER));
   for (const file of ["hutch", "LICENSE"]) copyFileSync(join(root, file), join(folder, file));
   packageManual(root, folder);
@@ -36,7 +35,7 @@ export async function buildPackage(folder: string): Promise<void> {
 }
 
 /** The program alone, with `cli/main.js` to start it by. */
-export async function buildProgram(outdir: string, licences: string): Promise<void> {
+async function buildProgram(outdir: string): Promise<void> {
   await Bun.build({
     entrypoints: [MAIN, ...LOADED_BY_ADDRESS, "index.ts", DEV].map((path) => join(source, path)),
     root: source,
@@ -47,7 +46,6 @@ export async function buildProgram(outdir: string, licences: string): Promise<vo
     naming: { chunk: "chunks/[name]-[hash].[ext]" },
     // Names stay: what goes wrong is told in words of the source.
     minify: { whitespace: true, syntax: true, identifiers: false },
-    define: { LICENCE_TEXTS: JSON.stringify(licences) },
   });
 }
 

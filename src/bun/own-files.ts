@@ -42,3 +42,6 @@ export function hasWorkerFiles(): boolean {
     existsSync(isExecutable ? address : fileURLToPath(address)),
   );
 }
+
+/** The licences of the libraries in a package, which has them beside its program. Other builds lack the file. */
+export const PACKAGE_LICENCES: URL = new URL("../THIRD-PARTY-LICENSES.txt", FILES_ROOT);

@@ -1,6 +1,8 @@
 /** The commands about this program, its files and its configuration. */
+import { existsSync, readFileSync } from "node:fs";
 import { Argument } from "commander";
 import { VERSION } from "../../base/version.ts";
+import { PACKAGE_LICENCES } from "../../bun/own-files.ts";
 import type { Shell } from "../completions/completions.ts";
 import { briefHelp } from "../console/brief-help.ts";
 import { addSettingOptions } from "../console/setting-options.ts";
@@ -94,15 +96,17 @@ export const OTHER_COMMANDS: Commands = {
       .action(printVersion),
 };
 
-/** Filled in by the builds (`scripts/builds/licences.ts`); a checkout has each licence beside its library. */
+/** Filled in for an executable (`scripts/builds/licences.ts`). */
 declare const LICENCE_TEXTS: string;
 
 function printVersion(options: { readonly licenses?: boolean }): void {
-  if (options.licenses === true) {
-    const isBuilt = typeof LICENCE_TEXTS === "string";
-    return print(isBuilt ? LICENCE_TEXTS : "This is a checkout: see LICENSE, and node_modules");
-  }
-  print(versionLine());
+  print(options.licenses === true ? licenceTexts() : versionLine());
+}
+
+function licenceTexts(): string {
+  if (typeof LICENCE_TEXTS === "string") return LICENCE_TEXTS;
+  if (existsSync(PACKAGE_LICENCES)) return readFileSync(PACKAGE_LICENCES, "utf8");
+  return "This is a checkout: see LICENSE, and node_modules";
 }
 
 export function versionLine(): string {
