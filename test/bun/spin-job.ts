@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { ownThreadId } from "../../src/bun/workers/thread-priority.ts";
 import { BunWorkers } from "../../src/bun/workers/workers.ts";
+import { CHECK_MS } from "../../src/bun/workers/yielding-thread.ts";
 import type { JobTable } from "../../src/ports/workers.ts";
 
 /** The kernel's numbers of the scheduling classes. */
@@ -47,9 +48,11 @@ export class Spinner {
     return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[38]);
   }
 
-  startJob(): void {
+  /** Resolves between the second and the third check of the job, because timers fire in order. */
+  async startJob(): Promise<void> {
     Atomics.store(this.#stop, 0, 0);
     this.#job = this.#workers.run("spin", this.#stop, () => this.isUrgent);
+    await Bun.sleep(1.5 * CHECK_MS);
   }
 
   async finishJob(): Promise<void> {

@@ -36,30 +36,29 @@ function watched() {
 }
 
 describe("YieldingThread", () => {
-  test("a job yields from its start to its end, and the thread is normal afterwards", () => {
+  test("a job yields from its second check to its end, and the thread is normal afterwards", () => {
     const { thread, idleAfter } = watched();
-    expect([idleAfter(0), idleAfter(50)]).toEqual([true, true]);
+    expect([idleAfter(0), idleAfter(1), idleAfter(50)]).toEqual([false, true, true]);
     thread.endJob();
     expect([idleAfter(0), idleAfter(5)]).toEqual([false, false]);
   });
 
   test("a job does not yield while it is urgent", () => {
     const { world, idleAfter } = watched();
+    idleAfter(1);
     world.isUrgent = true;
     expect(idleAfter(1)).toBe(false);
     world.isUrgent = false;
-    expect(idleAfter(1)).toBe(true);
+    expect(idleAfter(2)).toBe(true);
   });
 
   test("a starving job gets normal priority, and keeps it for a while", () => {
     const { world, idleAfter } = watched();
+    idleAfter(1);
     world.share = 0.003;
     expect([idleAfter(STARVED_CHECKS_MAX - 1), idleAfter(1)]).toEqual([true, false]);
     world.share = 1;
-    expect([idleAfter(NORMAL_AFTER_STARVING_MS / CHECK_MS - 1), idleAfter(1)]).toEqual([
-      false,
-      true,
-    ]);
+    expect([idleAfter(NORMAL_AFTER_STARVING_MS / CHECK_MS), idleAfter(1)]).toEqual([false, true]);
   });
 
   test("a job does not begin to yield on a busy host", () => {
@@ -69,7 +68,7 @@ describe("YieldingThread", () => {
     thread.watch(() => false);
     expect([idleAfter(0), idleAfter(20)]).toEqual([false, false]);
     world.isHostBusy = false;
-    expect(idleAfter(1)).toBe(true);
+    expect([idleAfter(1), idleAfter(1)]).toEqual([false, true]);
   });
 
   test("a job that sleeps for its rate limit or the disk is not starving", () => {
@@ -80,6 +79,7 @@ describe("YieldingThread", () => {
 
   test("a thread that cannot be observed does not yield", () => {
     const { world, idleAfter } = watched();
+    idleAfter(1);
     world.isHidden = true;
     expect(idleAfter(1)).toBe(false);
   });

@@ -32,14 +32,14 @@ const cannotDrop: WhyNot =
     ? undefined
     : "needs a way to drop CAP_SYS_NICE");
 
-/** The first check of a job runs at once, so these steps do not depend on the load of the machine. */
+/** A job cannot starve within two checks, so these steps do not depend on the load of the machine. */
 testUnless(cannotYield)("a worker is in SCHED_IDLE only during a job that is not urgent", () =>
   withDirectory(async (directory) => {
     await using spinner = await Spinner.open(directory);
     const policies = [spinner.policy];
     for (const isUrgent of [true, false]) {
       spinner.isUrgent = isUrgent;
-      spinner.startJob();
+      await spinner.startJob();
       policies.push(spinner.policy);
       await spinner.finishJob();
       policies.push(spinner.policy);
@@ -51,10 +51,10 @@ testUnless(cannotYield)("a worker is in SCHED_IDLE only during a job that is not
 testUnless(cannotYield)("a job that becomes urgent gets normal priority at the next check", () =>
   withDirectory(async (directory) => {
     await using spinner = await Spinner.open(directory);
-    spinner.startJob();
+    await spinner.startJob();
     expect(spinner.policy).toBe(SCHED_IDLE);
     spinner.isUrgent = true;
-    // Timers fire in order, so exactly one check precedes this one, which is too few for starving.
+    // Timers fire in order, so at most two checks precede this one, which are too few for starving.
     await Bun.sleep(1.5 * CHECK_MS);
     expect(spinner.policy).toBe(SCHED_OTHER);
   }),
@@ -71,11 +71,11 @@ testUnless(cannotYield)(
       try {
         await until("the host is busy", () => isHostBusy(false));
         // The spinner does not ask, like a job that has begun before the busy processes.
-        spinner.startJob();
+        await spinner.startJob();
         expect(spinner.policy).toBe(SCHED_IDLE);
         await until("the job has normal priority", () => spinner.policy === SCHED_OTHER);
         await spinner.finishJob();
-        spinner.startJob();
+        await spinner.startJob();
         expect(spinner.policy).toBe(SCHED_OTHER);
       } finally {
         for (const child of busy) child.kill();

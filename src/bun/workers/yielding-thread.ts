@@ -21,6 +21,7 @@ export class YieldingThread {
   readonly #isHostBusy: IsHostBusy;
   #timer: Timer | undefined;
   #isIdle = false;
+  #wasCalm = false;
   /** Monotonic. */
   #normalUntilMs = 0;
   #starvedChecks = 0;
@@ -43,13 +44,17 @@ export class YieldingThread {
     const use = this.#thread.use();
     if (this.#isStarving(use, nowMs)) this.#normalUntilMs = nowMs + NORMAL_AFTER_STARVING_MS;
     const mayYield = nowMs >= this.#normalUntilMs && !isUrgent();
-    this.#setIdle(mayYield && (this.#isIdle || !this.#isHostBusy(use?.isRunnable === true)));
+    const isCalm = mayYield && (this.#isIdle || !this.#isHostBusy(use?.isRunnable === true));
+    // One look at the host can mislead, and a job that ends before the second one has little to yield.
+    this.#setIdle(isCalm && this.#wasCalm);
+    this.#wasCalm = isCalm;
     this.#timer = this.#clock.after(CHECK_MS, () => this.watch(isUrgent));
   }
 
   endJob(): void {
     this.stopWatching();
     this.#setIdle(false);
+    this.#wasCalm = false;
   }
 
   /** For a thread that has ended, whose id may be another one's soon. */
