@@ -20,9 +20,9 @@ const SETTINGS: Settings = {
   MIMALLOC_PURGE_DELAY: "10000",
   // So do the free parts of pages that are in use.
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "10000",
-  // The node decides when garbage is collected (src/bun/memory/garbage-collector.ts), not the runtime's timers.
+  // The node decides when garbage is collected (src/bun/memory/garbage-collector.ts). Only the timer that follows
+  // the rate of allocation stays, because downloads would take 200 MB more without it.
   BUN_GC_TIMER_DISABLE: "1",
-  BUN_JSC_percentCPUPerMBForEdenTimer: "0",
   BUN_JSC_percentCPUPerMBForFullTimer: "0",
   // A thread that prepares memory ahead takes 8 % of two cores.
   BUN_JSC_useWarmUpMarkedBlocks: "false",
