@@ -1,10 +1,14 @@
 /** The sizes and quotas of buckets, on whole nodes in virtual time. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
+import { metricsText } from "../../../src/base/exposition.ts";
+import { Metrics } from "../../../src/base/metrics.ts";
+import { LocalSizes } from "../../../src/cluster/sizes/local-sizes.ts";
 import { SizeSample } from "../../../src/cluster/sizes/size-sample.ts";
 import { addressOf, bucketPrefix, internalKeyOf } from "../../../src/ring/partition.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { expectStatus, freshSize, runQuotas } from "../../support/scenarios/quota-run.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 
@@ -111,4 +115,31 @@ test("a large partition is estimated within 15 % from a part of its records", ()
   expectAbout(40_000);
   write(records[1], 0, 20_000, 1);
   expectAbout(20_000);
+});
+
+test("a count sleeps between its turns after a scrape, but not while a request waits for it", () => {
+  const cluster = new SimCluster("paced", { nodes: 3, flags: ROOMY }).form();
+  const body = Array.from({ length: 2000 }, (_, key) => `{"key":"${key}","value":"v"}`).join("\n");
+  const headers = { "content-type": "application/x-ndjson" };
+  expect(cluster.request(0, "/v1/import/b", { method: "POST", body, headers }).status).toBe(200);
+  const { local } = cluster.clusterOf(0);
+  const sleepsOf = (count: (sizes: LocalSizes) => void) => {
+    const clock = new ManualClock();
+    const sleeps = spyOn(clock, "sleep").mockResolvedValue();
+    // Work takes no virtual time, so each partition is charged a millisecond.
+    const sample = (...range) => (clock.advance(1), local.store.sample(...range));
+    const store = new Proxy(local.store, { get: (of, name) => ({ sample })[name] ?? of[name] });
+    count(
+      new LocalSizes(Object.create(local, { clock: { value: clock }, store: { value: store } })),
+    );
+    cluster.world.run(1000);
+    return sleeps.mock.calls.flat();
+  };
+  expect(new Set(sleepsOf((sizes) => void sizes.sharesOf(["b"])))).toEqual(new Set([0]));
+  const scrape = (sizes: LocalSizes) => {
+    const metrics = new Metrics();
+    sizes.defineMetrics(metrics);
+    metricsText(metrics);
+  };
+  expect(Math.max(...sleepsOf(scrape))).toBeWithin(8, 21);
 });
