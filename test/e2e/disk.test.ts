@@ -180,6 +180,9 @@ for (const spare of [4, 8])
           if (answer.value.status === 204) acknowledged.push(keys[i]!);
         });
       }
+      // The node samples its memory once a second, which takes a descriptor too.
+      limitFiles(node, 3);
+      await Bun.sleep(1200);
       for (const status of statuses) expect([204, 503, 507]).toContain(status);
       limitFiles(node, 1024);
       const untilMs = performance.now() + 30_000;

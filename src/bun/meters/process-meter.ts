@@ -4,6 +4,7 @@
  * Lag is the lateness of a timer of `TICK_MS`, so a loop that is blocked for a second is one sample
  * of a second.
  */
+import { attempt } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
 import type { GcPauses, ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
 import { fullPauses } from "../memory/full-collection.ts";
@@ -34,6 +35,7 @@ export class BunProcessMeter implements ProcessMeter {
     [this.#server?.port, this.#server?.sharedPort].filter((port) => port !== undefined),
   );
   #openFilesLimit = openFilesLimit();
+  #usage = { rss: 0, heapUsed: 0 };
   #dueMs = performance.now() + TICK_MS;
 
   constructor(version: string, server?: ServerLoad) {
@@ -53,8 +55,10 @@ export class BunProcessMeter implements ProcessMeter {
     return (user + system) / MICROSECONDS;
   }
 
+  /** The runtime needs a descriptor for this. While none is left, the last figures stand. */
   memory(): ProcessMemory {
-    const { rss, heapUsed } = process.memoryUsage();
+    this.#usage = attempt(Error, () => process.memoryUsage()) ?? this.#usage;
+    const { rss, heapUsed } = this.#usage;
     return { residentBytes: rss, heapBytes: heapUsed, unmappedBytes: unmappedBytes() ?? rss };
   }
 
