@@ -9,7 +9,7 @@
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
-import type { DeletionStatus } from "../src/client/prefix-deletion.ts";
+import type { DeletionStatus } from "../src/client/operations/prefix-deletion.ts";
 import { uniform } from "../src/load/key-choice.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import type { Workload } from "../src/load/workload.ts";

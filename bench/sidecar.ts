@@ -1,7 +1,8 @@
 /**
- * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts,hung] [--other CHECKOUT]
+ * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts,hung,restart,logouts] [--other CHECKOUT]
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
+ * `restart` and `logouts` fail if a session does.
  * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial, and
  * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
@@ -11,6 +12,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { HutchClient } from "../src/client/index.ts";
 import type { ExplainAnswer } from "../src/quorum/administration.ts";
+import { logoutsBesideTouches, restartUnderShop } from "./sidecar/sessions.ts";
 import { removeDirectory, spawnServer, temporaryDirectory } from "./support/cleanup.ts";
 import { type ClientCluster, startClientCluster } from "./support/client-cluster.ts";
 import { type Cluster, startHutchCluster } from "./support/clusters.ts";
@@ -34,7 +36,7 @@ import { compareVersions } from "./support/two-versions.ts";
 const { values: options } = parseArgs({
   options: {
     ...ROUND_OPTIONS,
-    only: { type: "string", default: "hot,calls,bursts,hung" },
+    only: { type: "string", default: "hot,calls,bursts,hung,restart,logouts" },
     other: { type: "string" },
     hang: { type: "string", default: "120" },
     protocols: { type: "string", default: "http,https" },
@@ -340,8 +342,15 @@ async function unboundedReads(other: string): Promise<void> {
   );
 }
 
-for (const [name, measure] of Object.entries({ hot: hotKeys, calls, bursts, hung }))
+let failedCount = 0;
+const logoutCount = Math.ceil(1000 * Number(options.scale));
+const PARTS: Readonly<Record<string, () => Promise<unknown>>> = {
+  ...{ hot: hotKeys, calls, bursts, hung },
+  restart: async () => (failedCount += await restartUnderShop()),
+  logouts: async () => (failedCount += await logoutsBesideTouches(logoutCount)),
+};
+for (const [name, measure] of Object.entries(PARTS))
   if (options.only.split(",").includes(name)) await measure();
 if (options.other !== undefined) await unboundedReads(options.other);
 removeDirectory(directory);
-process.exit(0);
+process.exit(failedCount === 0 ? 0 : 1);

@@ -13,13 +13,6 @@ export interface Environment {
   readonly nodes?: { readonly fetch: Send };
 }
 
-/**
- * A worker has no name under which it could keep a part of the count (docs/merging.md), so its counts go without a context: one node lets one of them through at a
- * time. On the two sides of a broken network they become siblings, and the greater one is nearest to the truth.
- */
-const greatest = (siblings: readonly { readonly value: number | undefined }[]): number =>
-  Math.max(...siblings.map(({ value = 0 }) => value));
-
 // A worker is its default export.
 export default {
   async fetch(request: Request, environment: Environment): Promise<Response> {
@@ -30,12 +23,10 @@ export default {
       timeoutMs: 2000,
       ...(nodes && { fetch: (url, init) => nodes.fetch(url, init) }),
     });
-    const visits = hutch.bucket<number>("visits", { resolve: greatest });
     const { pathname } = new URL(request.url);
-    const { value } = await visits.update(pathname, (count = 0) => count + 1, {
-      context: "",
-      signal: request.signal,
-    });
+    // Simultaneous increments add up, on whichever nodes they arrive (docs/merging.md).
+    const visits = hutch.bucket<number>("visits");
+    const value = await visits.patch(pathname, { increment: 1 }, { signal: request.signal });
     return new Response(`${pathname} was visited ${value} times\n`);
   },
 };

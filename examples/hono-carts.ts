@@ -9,7 +9,7 @@
  * see docs/merging.md.) The session's token goes to the browser as a cookie, so that everybody sees their own additions at once, whichever node answers.
  */
 
-import { Hono } from "hono";
+import { type Context, Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 import { z } from "zod";
 import { HutchClient, HutchError, json } from "hutch/client";
@@ -25,20 +25,34 @@ export function cartsApp(hutch: HutchClient): Hono {
       resolve: (siblings) => sorted(siblings.flatMap(({ value }) => value?.items ?? [])),
     });
 
+  /** A token of an earlier cluster is refused before anything is done, so the work starts again in a new session. */
+  async function inSession<Result>(
+    c: Context,
+    work: (carts: ReturnType<typeof cartsOf>) => Promise<Result>,
+    token = getCookie(c, "hutch"),
+  ): Promise<Result> {
+    const session = hutch.withSession(token);
+    try {
+      const result = await work(cartsOf(session));
+      setCookie(c, "hutch", session.sessionToken, { httpOnly: true, sameSite: "Lax" });
+      return result;
+    } catch (error) {
+      const isForeign = error instanceof HutchError && /^bad-(session|request)$/.test(error.code);
+      if (!token || !isForeign) throw error;
+      return inSession(c, work, "");
+    }
+  }
+
   app.get("/carts/:id", async (c) => {
-    const session = hutch.withSession(getCookie(c, "hutch"));
-    const cart = await cartsOf(session).get(c.req.param("id"));
-    setCookie(c, "hutch", session.sessionToken, { httpOnly: true, sameSite: "Lax" });
+    const cart = await inSession(c, (carts) => carts.get(c.req.param("id")));
     return c.json(cart ?? { items: [] });
   });
 
   app.post("/carts/:id/items", async (c) => {
-    const session = hutch.withSession(getCookie(c, "hutch"));
     const item = await c.req.text();
-    const { value } = await cartsOf(session).update(c.req.param("id"), (cart) =>
-      sorted([...(cart?.items ?? []), item]),
+    const { value } = await inSession(c, (carts) =>
+      carts.update(c.req.param("id"), (cart) => sorted([...(cart?.items ?? []), item])),
     );
-    setCookie(c, "hutch", session.sessionToken, { httpOnly: true, sameSite: "Lax" });
     return c.json(value, 201);
   });
 

@@ -82,7 +82,7 @@ describe("tidy", () => {
     expect(importTableIn(fs.readFileSync(`${root}src/README.md`, "utf8"))).toEqual(importTable());
   });
 
-  test("inside cluster, http and cli a folder imports only those below it", () => {
+  test("inside cluster, http, client and cli a folder imports only those below it", () => {
     const order = folderOrder(fs.readFileSync(`${root}src/README.md`, "utf8"));
     expect(order.length).toBeGreaterThan(30);
     expectNone(source.flatMap((file) => orderComplaints(file, order)));

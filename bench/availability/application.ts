@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { HutchClient, HutchError, text } from "../../src/client/index.ts";
 import { Ledger, SLOW_MS, type Store, type Verdict, WrongRead } from "./ledger.ts";
+import { otherCallsOf } from "./other-calls.ts";
 
 export interface Phase {
   calls: number;
@@ -23,10 +24,14 @@ export interface Phase {
 
 export interface Outcome extends Verdict {
   readonly phases: Readonly<Record<string, Phase>>;
+  /** The calls of `other-calls.ts` after the warm-up, by their kind. */
+  readonly others: Readonly<Record<string, Phase>>;
 }
 
 const FIRST_KEYS = 200;
 const WRITE_EVERY = 6;
+/** One call of each other kind comes on top of so many reads and writes. */
+const OTHERS_EVERY = 70;
 /** `etcd3` has no deadline by default. Its four attempts get the 10 s that a call of `hutch/client` has. */
 const ETCD_ATTEMPT_MS = 2500;
 /** Further calls fail without being sent. */
@@ -34,8 +39,8 @@ const CALLS_IN_FLIGHT_MAX = 50_000;
 
 const [storeName, urls, rate, checkout] = process.argv.slice(2) as [string, string, string, string];
 
-function hutchStore(): Store {
-  const bucket = new HutchClient({ urls: urls.split(",") }).bucket("bench", { codec: text() });
+function hutchStore(client: HutchClient): Store {
+  const bucket = client.bucket("bench", { codec: text() });
   return {
     async read(key) {
       const entry = await bucket.getEntry(key);
@@ -67,17 +72,25 @@ function codeOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.constructor.name : String(thrown);
 }
 
-const ledger = new Ledger(storeName === "hutch" ? hutchStore() : etcdStore());
+const client = storeName === "hutch" ? new HutchClient({ urls: urls.split(",") }) : undefined;
+const ledger = new Ledger(client ? hutchStore(client) : etcdStore());
+const otherCalls = Object.entries(client ? await otherCallsOf(client) : {});
+const others: Record<string, Phase> = {};
 const inFlight = new Set<Promise<unknown>>();
 let current = newPhase();
 const phases: Record<string, Phase> = { "warm-up": current };
 let isOver = false;
 
-async function call(kind: "read" | "write", dueMs: number, phase: Phase): Promise<void> {
+async function call(
+  kind: string,
+  make: () => Promise<unknown>,
+  dueMs: number,
+  phase: Phase,
+): Promise<void> {
   phase.calls++;
   try {
     if (inFlight.size >= CALLS_IN_FLIGHT_MAX) throw new RangeError("Too many calls are in flight");
-    await ledger[kind]();
+    await make();
     if (performance.now() - dueMs > SLOW_MS) phase.slow++;
   } catch (thrown) {
     phase.failed++;
@@ -85,6 +98,12 @@ async function call(kind: "read" | "write", dueMs: number, phase: Phase): Promis
     (phase.errors[`${kind} ${codeOf(thrown)}`] ??= { count: 0, first }).count++;
   }
   phase.longestMs = Math.max(phase.longestMs, performance.now() - dueMs);
+}
+
+function begin(...args: Parameters<typeof call>): void {
+  const running = call(...args);
+  inFlight.add(running);
+  void running.then(() => inFlight.delete(running));
 }
 
 for (let index = 0; index < FIRST_KEYS; index++) await ledger.write();
@@ -99,11 +118,13 @@ for (let index = 0; !isOver;) {
   await sleep(Math.max(1, Math.ceil(dueMsOf(index) - performance.now())));
   // All calls that are due begin in one turn, so that slow turns do not lower the rate.
   for (const nowMs = performance.now(); dueMsOf(index) <= nowMs; index++) {
-    const running = call(index % WRITE_EVERY === 0 ? "write" : "read", dueMsOf(index), current);
-    inFlight.add(running);
-    void running.then(() => inFlight.delete(running));
+    const [kind, at] = [index % WRITE_EVERY === 0 ? "write" : "read", index] as const;
+    begin(kind, () => ledger[kind](), dueMsOf(at), current);
+    if (at % OTHERS_EVERY === 0 && current !== phases["warm-up"])
+      for (const [other, make] of otherCalls)
+        begin(other, () => make(at / OTHERS_EVERY), dueMsOf(at), (others[other] ??= newPhase()));
   }
 }
 await Promise.all(inFlight);
-const outcome: Outcome = { phases, ...(await ledger.check()) };
+const outcome: Outcome = { phases, others, ...(await ledger.check()) };
 process.stdout.write(`${JSON.stringify(outcome)}\n`, () => process.exit(0));

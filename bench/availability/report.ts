@@ -30,6 +30,12 @@ export function printReport(results: readonly Result[], skips: readonly string[]
     "all faults (goals: of at least 200,000 calls, 99.99 % succeed, and 99.9 % within a second)",
     results.map(totalRow),
   );
+  const others = results.flatMap((result) => Object.entries(result.others));
+  if (others.length > 0)
+    printTable(
+      "other calls of hutch, in all faults",
+      others.map(([call, phase]) => ({ call, ...countsOf([phase]), errors: errorsOf(phase) })),
+    );
   for (const skip of skips) console.log(skip);
   printTable(
     "writes (goal: none is lost)",
@@ -46,7 +52,6 @@ export function printReport(results: readonly Result[], skips: readonly string[]
 
 function phaseRow({ store, phases, courses }: Result, name: string): object {
   const [phase, course] = [phases[name]!, courses.get(name)];
-  const errors = Object.entries(phase.errors).map(([code, { count }]) => `${count} x ${code}`);
   return {
     store,
     ...countsOf([phase]),
@@ -55,8 +60,14 @@ function phaseRow({ store, phases, courses }: Result, name: string): object {
       "healthy after, s":
         course.recoveryMs === undefined ? "FAILED" : (course.recoveryMs / 1000).toFixed(1),
     }),
-    errors: errors.join(", "),
+    errors: errorsOf(phase),
   };
+}
+
+function errorsOf({ errors }: Phase): string {
+  return Object.entries(errors)
+    .map(([code, { count }]) => `${count} x ${code}`)
+    .join(", ");
 }
 
 function totalRow({ store, phases, courses }: Result): object {

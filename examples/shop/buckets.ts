@@ -4,6 +4,7 @@ export const buckets = {
   sessions: { conflicts: "lww", ttl: "2h" },
   carts: { ttl: "7d" },
   limits: { cache: { bytesMax: "16MiB" }, ttl: 60 },
+  pages: { cache: { bytesMax: "16MiB" }, ttl: 60 },
   flags: { conflicts: "lww" },
   names: { strong: true },
   users: { strong: true },

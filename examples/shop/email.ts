@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { Hono } from "hono";
 import { type Entry, type HutchClient, RequestError } from "hutch/client";
 import type { Env } from "./session.ts";
@@ -30,7 +31,7 @@ export async function setEmail(hutch: HutchClient, id: string, email: string) {
     } catch (error) {
       const isRace = error instanceof RequestError && error.code === "precondition-failed";
       if (!isRace || attempt === 10) throw error;
-      await Bun.sleep(Math.random() * 2 ** attempt);
+      await sleep(Math.random() * 2 ** attempt);
     }
   }
 }

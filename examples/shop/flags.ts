@@ -1,10 +1,18 @@
 import { createMiddleware } from "hono/factory";
 import type { HutchClient } from "hutch/client";
 
+const KEPT_MS = 10 * 60_000;
+
 export function openingHours(hutch: HutchClient) {
   const flags = hutch.bucket<boolean>("flags", { maxStalenessMs: 1000 });
+  let last = { isClosed: false, atMs: 0 };
   return createMiddleware(async (c, next) => {
-    if (!(await flags.get("closed"))) return next();
+    try {
+      last = { isClosed: !!(await flags.get("closed", { timeoutMs: 500 })), atMs: Date.now() };
+    } catch (error) {
+      console.log(`The flag cannot be read: ${error}`);
+    }
+    if (!last.isClosed || Date.now() - last.atMs > KEPT_MS) return next();
     return c.text("The shop is closed for a moment.", 503);
   });
 }

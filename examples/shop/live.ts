@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import type { HutchClient } from "hutch/client";
@@ -15,7 +16,7 @@ export function live(hutch: HutchClient) {
       } catch (error) {
         console.log("The watch restarts in a second:", error);
       }
-      await Bun.sleep(1000);
+      await sleep(1000);
     }
   }
   void watchCarts();

@@ -1,3 +1,5 @@
+import { readFile } from "node:fs/promises";
+import { serve } from "@hono/node-server";
 import { Hono } from "hono";
 import { HutchClient } from "hutch/client";
 import { start } from "hutch/dev";
@@ -8,17 +10,21 @@ import { email } from "./email.ts";
 import { openingHours } from "./flags.ts";
 import { limit } from "./limit.ts";
 import { live } from "./live.ts";
+import { members } from "./members.ts";
 import { name } from "./name.ts";
-import { session } from "./session.ts";
+import { logout, session } from "./session.ts";
 
-const { HUTCH_URL, HUTCH_TOKEN, PORT = "3000" } = process.env;
+const { HUTCH_URL, HUTCH_TOKEN, PORT = "3000", LIMIT = "300" } = process.env;
 const urls = HUTCH_URL?.split(",") ?? [(await start({ dataDir: ".hutch/dev", buckets })).url];
 const hutch = new HutchClient({ urls, token: HUTCH_TOKEN });
 await hutch.ensure(buckets);
 
-const page = await Bun.file(new URL("index.html", import.meta.url)).text();
+const page = await readFile(new URL("index.html", import.meta.url), "utf8");
 const app = new Hono()
-  .use(openingHours(hutch), limit(hutch, 300), session(hutch))
+  .post("/logout", logout(hutch))
+  .use(openingHours(hutch), limit(hutch, Number(LIMIT)))
+  .route("/members", members(hutch))
+  .use(session(hutch))
   .get("/", (c) => c.html(page))
   .route("/cart", cart(hutch))
   .route("/name", name(hutch))
@@ -26,5 +32,8 @@ const app = new Hono()
   .route("/avatar", avatar(hutch))
   .route("/live", live(hutch));
 
-const server = Bun.serve({ hostname: "127.0.0.1", port: PORT, fetch: app.fetch });
-console.log(`The shop is at ${server.url} and uses HUTCH_URL=${urls.join()}`);
+// The adapter would replace `Request` and `Response` for the whole process.
+const server = { hostname: "127.0.0.1", port: Number(PORT), overrideGlobalObjects: false };
+serve({ ...server, fetch: app.fetch }, ({ port }) =>
+  console.log(`The shop is at http://127.0.0.1:${port} and uses HUTCH_URL=${urls.join()}`),
+);

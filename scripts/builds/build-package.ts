@@ -28,7 +28,7 @@ export async function buildPackage(folder: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "THIRD-PARTY-LICENSES.txt"), await licenceTexts());
   await buildProgram(join(folder, "program"));
-  await buildPlain(join(folder, PLAIN_FOLDER));
+  await buildPlain(join(folder, PLAIN_FOLDER), true);
   for (const file of ["hutch", "LICENSE"]) copyFileSync(join(root, file), join(folder, file));
   packageManual(root, folder);
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(packageManifest(), null, 2)}\n`);

@@ -64,7 +64,7 @@ interface Group {
 
 /** In the order of the page. */
 const GROUPS: readonly Group[] = [
-  { title: "One key", pattern: /^\/v1\/kv\/\{bucket\}\/\{key\}/ },
+  { title: "One key", pattern: /^\/v1\/(kv|touch|touch64)\/\{bucket\}\/\{key\}/ },
   { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch|deletions)/ },
   { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   {

@@ -129,7 +129,7 @@ function utf8Text(bytes) {
   }
 }
 
-// src/client/errors.ts
+// src/client/values/errors.ts
 class RequestError extends HutchError {
   name = "RequestError";
   status;
@@ -176,15 +176,16 @@ class ValueError extends HutchError {
   }
 }
 
-// src/client/arguments.ts
+// src/client/values/arguments.ts
 var INHERITED_OPTIONS = [
   ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
   ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"]
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"],
+  ...["touch", "onError"]
 ];
 function takeOptions(options) {
   const taken = { ...options };
-  if (Object.getPrototypeOf(options) !== Object.prototype) {
+  if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype) {
     for (const name of INHERITED_OPTIONS)
       if (name in options)
         taken[name] = Reflect.get(options, name);
@@ -211,215 +212,30 @@ async function takeBody(body) {
     throw new ValueError("Cannot read the bytes of the value", [], cause);
   }
 }
-
-// src/base/bucket-name.ts
-var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
-function bucketNameMistake(name) {
-  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit";
-}
-
-// src/client/base64.ts
-function toBase64url(bytes) {
-  let text = "";
-  for (const byte of bytes)
-    text += String.fromCharCode(byte);
-  return btoa(text).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-}
-function fromBase64url(text) {
-  const decoded = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
-  return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
-}
-
-// src/client/node-url.ts
-function nodeUrl(text) {
-  const trimmed = text.trim();
-  if (/^\d+$/.test(trimmed))
-    return;
-  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
-  if (socket !== undefined)
-    return socketUrl(socket);
-  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
-  if (!URL.canParse(whole))
-    return;
-  const { protocol, host, username, password, pathname } = new URL(whole);
-  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
-    return;
-  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
-}
-function socketOf(url) {
-  const [, path, target] = /^unix:([^/]*)(.*)$/s.exec(url) ?? [];
-  return path ? { path: decodeURIComponent(path), target: target || "/" } : undefined;
-}
-function shownUrl(url) {
-  return url.replace(/^unix:[^/]*/, decodeURIComponent);
-}
-function socketUrl(path) {
-  if (path === "")
-    return;
-  try {
-    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
-  } catch {
-    return;
-  }
-}
-
-// src/client/wire.ts
-var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
-var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
-var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
-var PLAIN_KEY = /^[\w-]+$/;
-var CODE_OF_STATUS = {
-  401: ["unauthenticated", "no"],
-  403: ["forbidden", "no"],
-  404: ["key-not-found", "no"],
-  408: ["body-timeout", "safe"],
-  412: ["precondition-failed", "no"],
-  413: ["value-too-large", "no"],
-  429: ["rate-limited", "safe"],
-  502: ["unavailable", "safe-with-idempotency-key"],
-  503: ["unavailable", "safe-with-idempotency-key"],
-  504: ["write-indeterminate", "safe-with-idempotency-key"]
-};
 function wellFormed(text) {
   if (text.isWellFormed())
     return text;
   throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
 }
-function bucketPath(route, bucket) {
-  const mistake = bucketNameMistake(bucket);
-  if (mistake === "")
-    return `/v1/${route}/${bucket}`;
-  throw new RequestError("bad-bucket", mistake);
-}
-function keyPath(bucket, key) {
-  if (typeof key !== "string")
-    return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
-  if (PLAIN_KEY.test(key))
-    return `${bucketPath("kv", bucket)}/${key}`;
-  const segments = wellFormed(key).split("/");
-  if (segments.some((segment) => segment === "." || segment === ".."))
-    return keyPath(bucket, utf8(key));
-  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
-}
-function writeHeaders(options) {
-  const { ttl, metadata } = options;
-  const headers = {
-    "X-Consistency": options.consistency,
-    "X-Causal-Context": options.context,
-    "If-Match": options.ifMatch,
-    "If-None-Match": options.ifNoneMatch,
-    "X-TTL": ttl === undefined ? undefined : String(ttl),
-    "X-Expires-At": options.expiresAt,
-    "Content-Type": options.contentType,
-    "Content-Encoding": options.contentEncoding,
-    "Idempotency-Key": options.idempotencyKey
-  };
-  for (const [name, value] of Object.entries(metadata ?? {})) {
-    if (/[^\w!#$%&'*+.^`|~-]/.test(name))
-      throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
-    if (CONTROL.test(value))
-      throw unsendable(`metadata "${name}"`, "no line break or other control character");
-    headers[`X-Meta-${name}`] = headerOfText(value);
-  }
-  return headers;
-}
-function unsendable(what, wanted) {
-  return new RequestError("bad-request", `Cannot send the ${what}: want ${wanted}`);
-}
-function addressOf(url, { path, query }) {
-  if (query === undefined)
-    return url + path;
-  const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
-  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
-}
-function escaped(value) {
-  if (!(value instanceof Uint8Array))
-    return encodeURIComponent(wellFormed(String(value)));
-  return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
-}
-function requestInit({ method, headers, body }, more) {
-  const given = {};
-  addHeaders(given, more);
-  addHeaders(given, headers);
-  const request = { method, headers: given, redirect: "manual" };
-  if (body !== undefined && !isOutgoing(body))
-    request.body = body;
-  return request;
-}
-function isOutgoing(body) {
-  return typeof body === "object" && "send" in body;
-}
-function addHeaders(target, headers) {
-  for (const name in headers) {
-    const value = headers[name];
-    if (value !== undefined && value !== "")
-      target[name] = checkedHeader(name, value);
-  }
-}
-function checkedHeader(name, value) {
-  if (!/[^ -~]/.test(value) || name.startsWith("X-Meta-"))
-    return value;
-  const trimmed = value.trim();
-  if (!(name === "Content-Type" ? /[^\t -\xff]/ : /[^\t -~]/).test(trimmed))
-    return trimmed;
-  throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
-}
-var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
-function checkedAnswer(response, url) {
-  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
-    return response;
-  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
-}
-async function problemOf(response) {
-  const text = await response.text();
-  const problem = attempt(Error, () => JSON.parse(text)) ?? {};
-  const { status, headers } = response;
-  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
-  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
-  const isNode = headers.get("X-Node") !== null;
-  const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
-  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
-  const isOfProxy = !isNode && status >= 502;
-  const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
-  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
-  const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
-  return new RequestError(code, detail, {
-    status,
-    retry,
-    requestId: headers.get("X-Request-Id") ?? "",
-    retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
-    context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
-    data: problem
-  });
-}
-function isBodiless(text, isNode, status) {
-  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
-}
-function headerOfText(text) {
-  if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
-    return text;
-  return Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
-}
-function textOfHeader(value) {
-  if (!/[^\x00-\x7f]/.test(value))
-    return value;
-  const text = /[^\x00-\xff]/.test(value) ? undefined : utf8Text(Uint8Array.from(value, (character) => character.charCodeAt(0)));
-  if (text !== undefined)
-    return text;
-  if (hasTextHeaders())
-    return value;
-  throw new ValueError(`Cannot read the metadata "${value}": it is not UTF-8`);
-}
-function hasTextHeaders() {
-  try {
-    return new Headers({ "X-Meta": "Ā" }).has("X-Meta");
-  } catch {
-    return false;
-  }
+var FOREIGN_TTLS = [
+  "ex",
+  "px",
+  "exat",
+  "pxat",
+  "EX",
+  "PX",
+  "expirationTtl",
+  "expiration",
+  "expiresIn",
+  "expireIn"
+];
+function warnOfForeignTtl(options, platform) {
+  for (const name in options)
+    if (FOREIGN_TTLS.includes(name) && !(("ttl" in options) || ("expiresAt" in options)))
+      platform.warn?.(`the option "${name}" is unknown and has no effect; use "ttl", in seconds or as "5m"`);
 }
 
-// src/client/codecs.ts
+// src/client/values/codecs.ts
 async function encodedBy(codec, value) {
   const result = codec.encode(value);
   const isPending = typeof result?.then === "function";
@@ -508,7 +324,19 @@ function issueOf({ message, path = [] }) {
   return { message, path: parts.join(".") };
 }
 
-// src/client/content-encoding.ts
+// src/client/values/base64.ts
+function toBase64url(bytes) {
+  let text = "";
+  for (const byte of bytes)
+    text += String.fromCharCode(byte);
+  return btoa(text).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+function fromBase64url(text) {
+  const decoded = atob(text.replaceAll("-", "+").replaceAll("_", "/"));
+  return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
+}
+
+// src/client/values/content-encoding.ts
 var FORMATS = {
   gzip: "gzip",
   "x-gzip": "gzip",
@@ -545,6 +373,14 @@ async function decodeContent(value, contentEncoding = "") {
     throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", and its bytes are not that`, [], cause);
   }
 }
+function expectDecoded(start, contentEncoding) {
+  if (contentEncoding === null || formatOf(contentEncoding) !== "zstd")
+    return;
+  const magic = start.subarray(0, 4).reduceRight((sum, byte) => 256 * sum + byte, 0);
+  const isFrame = magic === 4247762216 || magic >>> 4 === 25481893;
+  if (isFrame && !canEncode("zstd"))
+    throw new ValueError('Cannot read the value: it is stored as "zstd", which this runtime does not decode; store it as gzip, or use ' + "Node 24 or Bun");
+}
 function formatOf(contentEncoding) {
   const name = contentEncoding.toLowerCase();
   return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
@@ -574,7 +410,202 @@ async function collected(stream) {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
-// src/client/readings.ts
+// src/base/bucket-name.ts
+var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+function bucketNameMistake(name) {
+  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit";
+}
+
+// src/client/wire/node-url.ts
+function nodeUrl(text) {
+  const trimmed = text.trim();
+  if (/^\d+$/.test(trimmed))
+    return;
+  const socket = /^unix:(?!\d+(?:\/|$))(?:\/\/)?(.*)$/is.exec(trimmed)?.[1];
+  if (socket !== undefined)
+    return socketUrl(socket);
+  const whole = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `http://${trimmed}`;
+  if (!URL.canParse(whole))
+    return;
+  const { protocol, host, username, password, pathname } = new URL(whole);
+  if (!/^https?:$/.test(protocol) || username !== "" || password !== "")
+    return;
+  return `${protocol}//${host}${pathname.replace(/\/(?:(?:ui|v1)(?:\/.*)?)?$/, "")}`;
+}
+function socketOf(url) {
+  const [, path, target] = /^unix:([^/]*)(.*)$/s.exec(url) ?? [];
+  return path ? { path: decodeURIComponent(path), target: target || "/" } : undefined;
+}
+function shownUrl(url) {
+  return url.replace(/^unix:[^/]*/, decodeURIComponent);
+}
+function socketUrl(path) {
+  if (path === "")
+    return;
+  try {
+    return `unix:${encodeURIComponent(path.includes("/") ? path : decodeURIComponent(path))}`;
+  } catch {
+    return;
+  }
+}
+
+// src/client/wire/wire.ts
+var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
+var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
+var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
+var PLAIN_KEY = /^[\w-]+$/;
+var CODE_OF_STATUS = {
+  401: ["unauthenticated", "no"],
+  403: ["forbidden", "no"],
+  404: ["key-not-found", "no"],
+  408: ["body-timeout", "safe"],
+  412: ["precondition-failed", "no"],
+  413: ["value-too-large", "no"],
+  429: ["rate-limited", "safe"],
+  502: ["unavailable", "safe-with-idempotency-key"],
+  503: ["unavailable", "safe-with-idempotency-key"],
+  504: ["write-indeterminate", "safe-with-idempotency-key"]
+};
+function bucketPath(route, bucket) {
+  const mistake = bucketNameMistake(bucket);
+  if (mistake === "")
+    return `/v1/${route}/${bucket}`;
+  throw new RequestError("bad-bucket", mistake);
+}
+function keyPath(bucket, key) {
+  if (typeof key !== "string")
+    return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
+  if (PLAIN_KEY.test(key))
+    return `${bucketPath("kv", bucket)}/${key}`;
+  const segments = wellFormed(key).split("/");
+  if (segments.some((segment) => segment === "." || segment === ".."))
+    return keyPath(bucket, utf8(key));
+  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
+}
+function touchRequest(bucket, key, ttl) {
+  const path = `/v1/touch${keyPath(bucket, key).slice("/v1/kv".length)}`;
+  return { method: "POST", path, headers: { "X-TTL": ttl?.toString() } };
+}
+function writeHeaders(options) {
+  const { ttl, metadata } = options;
+  const headers = {
+    "X-Consistency": options.consistency,
+    "X-Causal-Context": options.context,
+    "If-Match": options.ifMatch,
+    "If-None-Match": options.ifNoneMatch,
+    "X-TTL": ttl === undefined ? undefined : String(ttl),
+    "X-Expires-At": options.expiresAt,
+    "Content-Type": options.contentType,
+    "Content-Encoding": options.contentEncoding,
+    "Idempotency-Key": options.idempotencyKey
+  };
+  for (const [name, given] of Object.entries(metadata ?? {})) {
+    const value = String(given).replace(/^[\t\n\r ]+/, "").replace(/(?<![\t\n\r ])[\t\n\r ]+$/, "");
+    if (/[^\w!#$%&'*+.^`|~-]/.test(name))
+      throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
+    if (CONTROL.test(value))
+      throw unsendable(`metadata "${name}"`, "no line break or other control character");
+    headers[`X-Meta-${name}`] = headerOfText(value);
+  }
+  return headers;
+}
+function unsendable(what, wanted) {
+  return new RequestError("bad-request", `Cannot send the ${what}: want ${wanted}`);
+}
+function addressOf(url, { path, query }) {
+  if (query === undefined)
+    return url + path;
+  const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
+  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
+}
+function escaped(value) {
+  if (!(value instanceof Uint8Array))
+    return encodeURIComponent(wellFormed(String(value)));
+  return Array.from(value, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("");
+}
+function requestInit({ method, headers, body }, more) {
+  const given = {};
+  addHeaders(given, more);
+  addHeaders(given, headers);
+  const request = { method, headers: given, redirect: "manual" };
+  if (body !== undefined && !isOutgoing(body))
+    request.body = body;
+  return request;
+}
+function isOutgoing(body) {
+  return typeof body === "object" && "send" in body;
+}
+function addHeaders(target, headers) {
+  for (const name in headers) {
+    const value = headers[name];
+    if (value !== undefined && value !== "")
+      target[name] = checkedHeader(name, String(value));
+  }
+}
+function checkedHeader(name, value) {
+  if (!/[^ -~]/.test(value) || name.startsWith("X-Meta-"))
+    return value;
+  const trimmed = value.trim();
+  if (!(name === "Content-Type" ? /[^\t -\xff]/ : /[^\t -~]/).test(trimmed))
+    return trimmed;
+  throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
+}
+var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
+function checkedAnswer(response, url) {
+  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
+    return response;
+  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+}
+async function problemOf(response) {
+  const text = await response.text();
+  const problem = attempt(Error, () => JSON.parse(text)) ?? {};
+  const { status, headers } = response;
+  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
+  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
+  const isNode = headers.get("X-Node") !== null;
+  const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
+  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
+  const isOfProxy = !isNode && status >= 502;
+  const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
+  const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
+  const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
+  return new RequestError(code, detail, {
+    status,
+    retry,
+    requestId: headers.get("X-Request-Id") ?? "",
+    retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
+    context: headers.get("X-Causal-Context") ?? "",
+    etag: headers.get("ETag") ?? "",
+    data: problem
+  });
+}
+function isBodiless(text, isNode, status) {
+  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
+}
+function headerOfText(text) {
+  if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
+    return text;
+  return Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
+}
+function textOfHeader(value) {
+  if (!/[^\x00-\x7f]/.test(value))
+    return value;
+  const text = /[^\x00-\xff]/.test(value) ? undefined : utf8Text(Uint8Array.from(value, (character) => character.charCodeAt(0)));
+  if (text !== undefined)
+    return text;
+  if (hasTextHeaders())
+    return value;
+  throw new ValueError(`Cannot read the metadata "${value}": it is not UTF-8`);
+}
+function hasTextHeaders() {
+  try {
+    return new Headers({ "X-Meta": "Ā" }).has("X-Meta");
+  } catch {
+    return false;
+  }
+}
+
+// src/client/wire/readings.ts
 var META_PREFIX = "x-meta-";
 var NO_METADATA = {};
 async function readRawEntry(response) {
@@ -603,9 +634,16 @@ async function entryOf(raw, key, codec) {
     return absentEntry(key, raw.context);
   const facts = factsOf(raw.headers);
   if (raw.kind === "value")
-    return { kind: "value", key, value: await codec.decode(raw.bytes), ...facts };
+    return { kind: "value", key, value: await codec.decode(valueBytesOf(raw)), ...facts };
   const siblings = await siblingsOf(raw.siblings, codec);
   return { kind: "siblings", key, siblings, context: facts.context, etag: facts.etag };
+}
+function valueBytesOf({
+  bytes,
+  headers
+}) {
+  expectDecoded(bytes, headers.get("Content-Encoding"));
+  return bytes;
 }
 function factsOf(headers) {
   return {
@@ -753,9 +791,11 @@ async function readBegun(response) {
     return response;
   throw await problemOf(response);
 }
-async function readHead(response) {
-  if (response.ok || response.status === 300)
+async function readPresence(response) {
+  if (response.ok || response.status === 300 || response.status === 304) {
+    await response.body?.cancel();
     return true;
+  }
   const problem = await problemOf(response);
   if (problem.code === "key-not-found")
     return false;
@@ -773,17 +813,22 @@ function problemIn(problem, status) {
   });
 }
 
-// src/client/batch.ts
-async function batchBody(bucket, operations, codec) {
-  const ops = operations.map(async (operation) => {
+// src/client/wire/batch.ts
+async function batchBodies(bucket, operations, codec) {
+  const encoding = operations.map(async (operation) => {
     wellFormed(operation.key);
     if (operation.op !== "put")
       return JSON.stringify({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);
-    return JSON.stringify(typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) });
+    return typeof encoded === "string" ? { bucket, ...others, value: encoded } : { bucket, ...others, valueB64: toBase64url(encoded) };
   });
-  return `{"ops":[${(await Promise.all(ops)).join()}]}`;
+  const ops = await Promise.all(encoding);
+  return (isTyped) => {
+    const contentType = isTyped ? codec.contentType : undefined;
+    const texts = ops.map((op) => typeof op === "string" ? op : JSON.stringify({ contentType, ...op }));
+    return `{"ops":[${texts.join()}]}`;
+  };
 }
 function batchResults(answer, operations, codecOf) {
   const results = listIn(answer, "results");
@@ -805,7 +850,7 @@ async function resultOf(result, { op, key }, codec) {
   return entryIn(result, key, codec);
 }
 
-// src/client/context-memory.ts
+// src/client/operations/context-memory.ts
 var CONTEXTS_MAX = 1024;
 var UNREAD = { readCount: 0, isShared: false };
 
@@ -860,7 +905,144 @@ function keep(recent, key, value) {
     recent.delete(recent.keys().next().value);
 }
 
-// src/client/kept.ts
+// src/client/platform/platform.ts
+var abortListeners = new WeakMap;
+function tellAborted({ target }) {
+  const signal = target;
+  for (const listener of abortListeners.get(signal) ?? [])
+    listener(signal.reason);
+}
+function whenAborted(signal, listener) {
+  if (signal === undefined)
+    return () => {
+      return;
+    };
+  const listeners = abortListeners.get(signal) ?? new Set;
+  if (listeners.size === 0)
+    signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+function unlessAborted(work, signal) {
+  if (signal === undefined)
+    return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted)
+      reject(signal.reason);
+    work.then(resolve, reject).then(whenAborted(signal, reject));
+  });
+}
+function sleep(platform, ms, signal) {
+  let cancel;
+  const rung = new Promise((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
+}
+
+// src/client/operations/get-or-set.ts
+function getOrSet(handle, calls, codec, key, compute, options) {
+  const { signal, onError = warn } = options;
+  function warn(error) {
+    const reason = error instanceof RequestError ? error.code : messageOf(error);
+    calls.platform.warn?.(`getOrSet in bucket "${handle.name}" went on without the store: ${reason}`);
+  }
+  return calls.computed.join(`${handle.name}/${key}`, async (round) => {
+    let mayStore = true;
+    try {
+      const entry = await handle.getEntry(key, options);
+      if (entry.kind === "value")
+        return entry.value;
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      onError(thrown);
+      mayStore = !(thrown instanceof RequestError);
+    }
+    const computeAndStore = async () => {
+      const value = await compute();
+      const encoded = await encodedBy(codec, value);
+      const write = { ...options, context: "", signal: undefined };
+      if (mayStore && !round.isOutdated)
+        await handle.put(key, value, write).catch(onError);
+      return encoded;
+    };
+    round.computed ??= computeAndStore().finally(round.close);
+    const encoded = await unlessAborted(round.computed, signal);
+    return codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
+  });
+}
+
+// src/client/operations/key-writes.ts
+class KeyWrites {
+  isStrong = false;
+  #bucket;
+  #calls;
+  #contexts;
+  #contentType;
+  constructor(bucket, calls, contexts, contentType) {
+    this.#bucket = bucket;
+    this.#calls = calls;
+    this.#contexts = contexts;
+    this.#contentType = contentType;
+  }
+  async send(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
+    const [calls, contexts] = [this.#calls, this.#contexts];
+    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const body = await value;
+    if (turn !== undefined)
+      await calls.reached(turn, options);
+    const isOwn = options.context === undefined && chain !== undefined;
+    const context = isOwn ? contexts.continued(key, remembered, since, chain) : options.context ?? remembered;
+    const request = this.#requestOf(key, options, context, body);
+    const send = (more) => {
+      const sent = { ...request, headers: { ...request.headers, ...more } };
+      const read = (response) => readWritten(response, key);
+      return calls.key(this.#bucket, key, sent, options, read, turn);
+    };
+    let written;
+    try {
+      written = await send({});
+    } catch (thrown) {
+      const isOwnCondition = isOwn && context !== "" && !options.ifMatch && !options.ifNoneMatch;
+      if (!isOwnCondition || !isRefused(thrown))
+        throw thrown;
+      written = await send(this.#insteadOfContext(thrown, key, body));
+    }
+    if (chain)
+      contexts.written(key, written.context, context !== "", chain);
+    else if (context !== "")
+      contexts.set(key, written.context);
+    return written;
+  }
+  #insteadOfContext(refusal, key, body) {
+    const isCache = !this.isStrong && !refusal.data["fencingToken"];
+    const isRepeatable = !isOutgoing(body) || body.isRepeatable;
+    if (isCache && body === undefined)
+      return { "X-Causal-Context": "" };
+    if (isCache && isRepeatable && refusal.context === "")
+      return { "X-Causal-Context": "", "If-None-Match": "*" };
+    throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
+  }
+  #requestOf(key, options, context, body) {
+    const path = keyPath(this.#bucket, key);
+    const headers = this.headersOf(options, context, body !== undefined);
+    const hasNewKey = !options.idempotencyKey;
+    return body === undefined ? { method: "DELETE", path, headers, hasNewKey } : { method: "PUT", path, headers, hasNewKey, body };
+  }
+  headersOf(options, context, hasValue = true) {
+    const { ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    if (!hasValue)
+      return writeHeaders({ context, ifMatch, ifNoneMatch, idempotencyKey });
+    warnOfForeignTtl(options, this.#calls.platform);
+    return writeHeaders({ ...options, context, contentType, idempotencyKey });
+  }
+}
+
+// src/client/values/kept.ts
 var UNTYPED = "application/octet-stream";
 var METADATA_BYTES_MAX = 4096;
 function keeping(kept, options) {
@@ -1152,45 +1334,7 @@ function parseSwitch(text) {
   return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
 }
 
-// src/client/platform.ts
-var abortListeners = new WeakMap;
-function tellAborted({ target }) {
-  const signal = target;
-  for (const listener of abortListeners.get(signal) ?? [])
-    listener(signal.reason);
-}
-function whenAborted(signal, listener) {
-  if (signal === undefined)
-    return () => {
-      return;
-    };
-  const listeners = abortListeners.get(signal) ?? new Set;
-  if (listeners.size === 0)
-    signal.addEventListener("abort", tellAborted);
-  abortListeners.set(signal, listeners.add(listener));
-  return () => {
-    if (listeners.delete(listener) && listeners.size === 0)
-      signal.removeEventListener("abort", tellAborted);
-  };
-}
-function unlessAborted(work, signal) {
-  if (signal === undefined)
-    return work;
-  return new Promise((resolve, reject) => {
-    if (signal.aborted)
-      reject(signal.reason);
-    work.then(resolve, reject).then(whenAborted(signal, reject));
-  });
-}
-function sleep(platform, ms, signal) {
-  let cancel;
-  const rung = new Promise((resolve) => {
-    cancel = platform.alarm(ms, resolve);
-  });
-  return unlessAborted(rung, signal).finally(cancel);
-}
-
-// src/client/lease.ts
+// src/client/operations/lease.ts
 var STRONG = { consistency: "STRONG", context: "" };
 var TTL_DEFAULT = "30s";
 var TTL_MS_MIN = 5000;
@@ -1336,7 +1480,7 @@ function msOf(ttl) {
   throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
 }
 
-// src/client/listing.ts
+// src/client/wire/listing.ts
 function listQuery(options, withValues) {
   const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
   return {
@@ -1385,7 +1529,7 @@ async function readPage(response, isWhole) {
   throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
 }
 
-// src/client/prefix-deletion.ts
+// src/client/operations/prefix-deletion.ts
 var POLL_MS_MIN = 20;
 var POLL_MS_MAX = 1000;
 
@@ -1437,11 +1581,84 @@ function unfinished(status) {
   return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
 }
 
-// src/client/upload.ts
+// src/base/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/client/platform/web-platform.ts
+var KEY_BYTES = 16;
+var WARNINGS_MAX = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  warn,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+var warnings = new Set;
+function warn(message) {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
+    return;
+  warnings.add(message);
+  console.warn(`hutch: ${message}`);
+}
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+// src/client/operations/upload.ts
 var UPLOAD_SILENT_MS = 60000;
 var PIECE_BYTES = 64 * 1024;
 var SMALL_BYTES_MAX = 1024 * 1024;
 var STARVED_MS = 1000;
+var UNREPEATED = IS_WORKERD ? {} : { redirect: "error", window: null };
 
 class Upload {
   movedMs;
@@ -1522,7 +1739,14 @@ class Upload {
   #streaming(request) {
     const length = this.#sizeBytes === undefined ? {} : { "Content-Length": `${this.#sizeBytes}` };
     const headers = { ...request.headers, ...length };
-    return { ...request, headers, body: this.#stream(), duplex: "half" };
+    const init = {
+      ...request,
+      ...UNREPEATED,
+      headers,
+      body: this.#stream(),
+      duplex: "half"
+    };
+    return init;
   }
   #stream() {
     let pieces;
@@ -1594,18 +1818,20 @@ class Bucket {
   #calls;
   #options;
   #contexts = new ContextMemory;
+  #writes;
   constructor(name, calls, options) {
     const { consistency } = options;
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
+    this.#writes = new KeyWrites(name, this.#calls, this.#contexts, options.codec.contentType);
   }
   async get(key, options = {}) {
     options = takeOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value")
-      return this.#codecOf(key).decode(raw.bytes);
+      return this.#codecOf(key).decode(valueBytesOf(raw));
     const entry = await this.#entry(raw, key, options);
     if (entry.kind === "siblings")
       throw new SiblingsError(key, entry.siblings, entry.context);
@@ -1623,9 +1849,11 @@ class Bucket {
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
     const contexts = this.#contexts;
-    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
+    const { touch = false } = options;
+    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness && touch === false;
     const remember = (raw) => {
       const context = raw.headers.get("X-Causal-Context") ?? "";
+      this.#writes.isStrong ||= raw.headers.has("X-Fencing-Token");
       const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
       if (turn === undefined)
         contexts.read(key, isUsable ? context : "");
@@ -1633,7 +1861,7 @@ class Bucket {
         contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
-    const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
+    const raw = touch === false ? this.#calls.read(this.name, key, options, maxStalenessMs, turn) : this.#calls.touch(this.name, key, touch === true ? undefined : touch, options, readRawEntry);
     return "then" in raw ? raw.then(remember) : remember(raw);
   }
   async #entry(raw, key, options, turn) {
@@ -1642,13 +1870,23 @@ class Bucket {
     return entry.kind === "siblings" && resolve !== undefined ? this.#resolve(entry, resolve, options, turn) : entry;
   }
   async has(key, options = {}) {
-    const request = { method: "HEAD", path: keyPath(this.name, key) };
-    return this.#calls.key(this.name, key, request, options, readHead);
+    const headers = { "If-None-Match": "*" };
+    const request = { method: "GET", path: keyPath(this.name, key), headers };
+    return this.#calls.key(this.name, key, request, options, readPresence);
+  }
+  async touch(key, options = {}) {
+    options = takeOptions(options);
+    warnOfForeignTtl(options, this.#calls.platform);
+    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
+  }
+  async getOrSet(key, compute, options = {}) {
+    const own = new Bucket(this.name, this.#calls, this.#options);
+    return getOrSet(own, this.#calls, this.#codecOf(key), key, compute, takeOptions(options));
   }
   async put(key, value, options = {}) {
     options = takeOptions(options);
     const body = this.#bodyOf(value, options);
-    return this.#inTurn(key, (turn) => this.#write(key, options, body, turn));
+    return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
   }
   async #bodyOf(value, { contentEncoding }) {
     return encodeContent(await encodedBy(this.#options.codec, value), contentEncoding);
@@ -1662,7 +1900,7 @@ class Bucket {
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
     try {
-      return await this.#inTurn(key, (turn) => this.#write(key, write, body, turn));
+      return await this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
     } catch (thrown) {
       throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
     }
@@ -1682,13 +1920,14 @@ class Bucket {
     return { key, stream, sizeBytes, ...facts };
   }
   delete(key, options = {}) {
-    return this.#inTurn(key, (turn) => this.#write(key, takeOptions(options), undefined, turn));
+    return this.#inTurn(key, (turn) => this.#writes.send(key, takeOptions(options), undefined, turn));
   }
   deletePrefix(prefix, options = {}) {
     return deleteByPrefix(this.#calls, this.name, prefix, options);
   }
   async patch(key, change, options = {}) {
     options = takeOptions(options);
+    warnOfForeignTtl(options, this.#calls.platform);
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -1710,7 +1949,7 @@ class Bucket {
   async add(value, options = {}) {
     options = takeOptions(options);
     const body = await this.#bodyOf(value, options);
-    const headers = this.#writeHeaders(options, "");
+    const headers = this.#writes.headersOf(options, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body };
     return this.#calls.any(request, true, options, (response) => {
@@ -1738,7 +1977,7 @@ class Bucket {
       const conditional = entry.kind === "value" ? { ...keeping(entry, write), context, ifMatch: entry.etag } : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
-        return { value, written: await this.#write(key, conditional, body, turn, chain) };
+        return { value, written: await this.#writes.send(key, conditional, body, turn, chain) };
       } catch (thrown) {
         if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX)
           throw thrown;
@@ -1750,7 +1989,7 @@ class Bucket {
   lease(key, options = {}) {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target = {
-      put: (_, value, write) => write.ifMatch ? texts.#write(key, write, value) : texts.put(key, value, write),
+      put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
       delete: (_, write) => texts.delete(key, write)
     };
     return Lease.take(target, this.#calls.platform, key, takeOptions(options));
@@ -1807,11 +2046,19 @@ class Bucket {
     const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
     return calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
-      const body = await batchBody(this.name, operations, this.#options.codec);
+      const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const request = { method: "POST", path: "/v1/batch", headers, body };
-      const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
+      const send = (isTyped) => {
+        const request = {
+          method: "POST",
+          path: "/v1/batch",
+          headers,
+          body: bodyOf(isTyped)
+        };
+        return calls.any(request, isWrite, options, readJson, turn);
+      };
+      const answer = await send(true).catch((error) => error?.code === "unknown-field" ? send(false) : Promise.reject(error)).finally(() => {
         for (const place of places)
           calls.written(place);
       });
@@ -1822,30 +2069,6 @@ class Bucket {
       return results;
     });
   }
-  async #write(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
-    const contexts = this.#contexts;
-    const [remembered, since] = [contexts.get(key), contexts.writeCount];
-    const body = await value;
-    const path = keyPath(this.name, key);
-    if (turn !== undefined)
-      await this.#calls.reached(turn, options);
-    const context = options.context ?? (chain ? contexts.continued(key, remembered, since, chain) : remembered);
-    const headers = this.#writeHeaders(options, context, body !== undefined);
-    const common = { path, headers, hasNewKey: !options.idempotencyKey };
-    const request = body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
-    const read = (response) => readWritten(response, key);
-    const written = await this.#calls.key(this.name, key, request, options, read, turn);
-    if (chain)
-      contexts.written(key, written.context, context !== "", chain);
-    else if (context !== "")
-      contexts.set(key, written.context);
-    return written;
-  }
-  #writeHeaders(options, context, hasValue = true) {
-    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    return writeHeaders(hasValue ? { ...options, context, contentType, idempotencyKey } : { context, ifMatch, ifNoneMatch, idempotencyKey });
-  }
   async #resolve({ key, siblings, context, etag }, resolve, options, turn) {
     const { codec } = this.#options;
     if (siblings.some(({ sizeBytes }) => sizeBytes !== undefined))
@@ -1855,7 +2078,7 @@ class Bucket {
         if (options.writeBack !== false)
           return await write();
       } catch (thrown) {
-        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
+        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded|bad-ttl)$/.test(thrown.code)))
           throw thrown;
       }
       return { context, etag };
@@ -1863,19 +2086,21 @@ class Bucket {
     const resolving = () => resolve(siblings, key);
     const input = await (turn === undefined ? resolving() : turn.calling(resolving));
     if (input === undefined) {
-      const deleted = await writeBack(() => this.#write(key, { ...options, context }, undefined));
+      const deleted = await writeBack(() => this.#writes.send(key, { ...options, context }, undefined));
       return absentEntry(key, deleted.context);
     }
-    const write = keeping(keptOf(siblings), { ...options, context });
+    const { expiresAt } = siblings.find(({ isDeleted }) => !isDeleted) ?? {};
+    const end = "ttl" in options || "expiresAt" in options ? {} : { expiresAt };
+    const write = keeping(keptOf(siblings), { ...options, ...end, context });
     const encoded = await encodedBy(codec, input);
-    const written = await writeBack(() => this.#write(key, write, encodeContent(encoded, write.contentEncoding)));
+    const written = await writeBack(() => this.#writes.send(key, write, encodeContent(encoded, write.contentEncoding)));
     return {
       kind: "value",
       key,
       value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
       context: written.context,
       etag: written.etag,
-      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
+      expiresAt,
       metadata: write.metadata ?? {},
       contentType: write.contentType ?? codec.contentType,
       contentEncoding: write.contentEncoding
@@ -1908,7 +2133,48 @@ async function changedOf(line, codecOf) {
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry };
 }
-// src/client/call-clock.ts
+// src/client/operations/computed-values.ts
+var ROUND_MS_MAX = 1e4;
+
+class ComputedValues {
+  #rounds = new Map;
+  #platform;
+  #isShared;
+  constructor(platform, isShared) {
+    this.#platform = platform;
+    this.#isShared = isShared;
+  }
+  async join(place, call) {
+    const round = this.#roundOf(place);
+    round.callCount++;
+    try {
+      return await call(round);
+    } finally {
+      if (--round.callCount === 0)
+        round.close();
+    }
+  }
+  #roundOf(place) {
+    const [rounds, nowMs] = [this.#rounds, this.#platform.nowMs()];
+    const open = rounds.get(place);
+    if (open !== undefined && nowMs - open.sinceMs < ROUND_MS_MAX)
+      return open;
+    const close = () => void (rounds.get(place) === round && rounds.delete(place));
+    const round = { sinceMs: nowMs, callCount: 0, isOutdated: false, close };
+    if (this.#isShared)
+      rounds.set(place, round);
+    return round;
+  }
+  written(place) {
+    const round = this.#rounds.get(place);
+    if (round === undefined)
+      return;
+    round.isOutdated = true;
+    round.close();
+  }
+}
+
+// src/client/transport/call-clock.ts
 var LATE_MS_MAX = 25;
 var STEP_MS_MAX = 2 ** 30;
 
@@ -1990,7 +2256,7 @@ function inTime(platform, work, timeoutMs) {
   });
 }
 
-// src/client/retry.ts
+// src/client/transport/retry.ts
 var BUSY = new Set([
   "overloaded",
   "rate-limited",
@@ -2007,7 +2273,7 @@ function isAwayOrBusy(thrown) {
   return !(thrown instanceof HutchError) || isPassing(thrown.code);
 }
 
-// src/client/download.ts
+// src/client/operations/download.ts
 var SILENT_MS = 1e4;
 var PAUSE_MS_MIN = 100;
 var PAUSE_MS_MAX = 5000;
@@ -2115,6 +2381,8 @@ class Incoming {
     const piece = await this.#read();
     if (piece === undefined)
       return;
+    if (this.#place === 0)
+      expectDecoded(piece, this.headers.get("Content-Encoding"));
     const wanted = piece.subarray(0, this.#end - this.#place);
     this.#place += wanted.length;
     const totalBytes = this.#end === Infinity ? undefined : this.#end - this.#start;
@@ -2191,7 +2459,7 @@ class OpenAnswer {
   }
 }
 
-// src/client/watching.ts
+// src/client/operations/watching.ts
 var SILENT_MS2 = 1e4;
 var PAUSE_MS_MIN2 = 100;
 var PAUSE_MS_MAX2 = 5000;
@@ -2282,70 +2550,7 @@ function lineOf(text) {
   }
 }
 
-// src/base/this-machine.ts
-function isLoopback(host) {
-  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
-}
-function isEverywhere(host) {
-  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
-}
-function pastProxy(url) {
-  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
-  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
-}
-var HERE = { proxy: false };
-var ELSEWHERE = {};
-
-// src/client/web-platform.ts
-var KEY_BYTES = 16;
-var IS_WORKERD = "WebSocketPair" in globalThis;
-var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
-  sendWhole: isBrowser() ? sendAndTell : undefined,
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
-  alarm: (ms, ring) => {
-    const timer = setTimeout(ring, ms);
-    return () => clearTimeout(timer);
-  },
-  newIdempotencyKey
-};
-function isBrowser() {
-  const { navigator, XMLHttpRequest } = globalThis;
-  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
-}
-function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
-  const request = new globalThis.XMLHttpRequest;
-  onSent(0);
-  const answered = new Promise((resolve, reject) => {
-    request.open(method, url);
-    for (const [name, value] of Object.entries(headers))
-      request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded }) => onSent(loaded);
-    request.onload = resolve;
-    request.onerror = () => reject(new TypeError("the connection failed"));
-    signal?.addEventListener("abort", () => {
-      request.abort();
-      reject(signal.reason);
-    });
-    request.send(body);
-  });
-  return answered.then(() => answerOf(request));
-}
-function answerOf(request) {
-  const { status, response } = request;
-  const headers = new Headers;
-  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
-    headers.append(name, value);
-  return new Response(status === 204 ? null : response, { status, headers });
-}
-function newIdempotencyKey() {
-  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
-// src/client/call-queue.ts
+// src/client/transport/call-queue.ts
 var WAITING_CALLS_MAX = 1e6;
 
 class CallQueue {
@@ -2384,7 +2589,7 @@ class CallQueue {
   }
 }
 
-// src/client/write-order.ts
+// src/client/transport/write-order.ts
 var CALLBACK_MS_MAX = 1000;
 var CALLBACK_ALONE_MS_MAX = 1e4;
 var BEAT_MS = 20;
@@ -2535,7 +2740,7 @@ class Turn {
   }
 }
 
-// src/client/calls.ts
+// src/client/operations/calls.ts
 var DURABLE_BUCKETS_MAX = 1024;
 var MOVED_BYTES_MAX = 64 * 1024;
 
@@ -2543,10 +2748,13 @@ class Calls {
   #options;
   #durableBuckets;
   order;
+  computed;
   constructor(options) {
     this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
     this.#durableBuckets = options.durableBuckets ?? new Set;
-    this.#options = { ...options, order: this.order, durableBuckets: this.#durableBuckets };
+    this.computed = options.computed ?? new ComputedValues(options.transport.options.platform, !IS_WORKERD);
+    const { order, computed } = this;
+    this.#options = { ...options, order, computed, durableBuckets: this.#durableBuckets };
   }
   with(others) {
     return new Calls({ ...this.#options, ...others });
@@ -2584,6 +2792,19 @@ class Calls {
   reached(turn, { timeoutMs, signal }) {
     return turn.reached((timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity, signal);
   }
+  async touch(bucket, key, ttl, options, read) {
+    const request = touchRequest(bucket, key, ttl);
+    const prefer = read === readRawEntry ? "return=representation" : undefined;
+    try {
+      const headers = { ...request.headers, Prefer: prefer };
+      return await this.key(bucket, key, { ...request, headers }, options, read);
+    } catch (cause) {
+      if (!(cause instanceof RequestError && cause.code === "no-such-route"))
+        throw cause;
+      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
+      throw new RequestError("not-implemented", detail, { ...cause, cause });
+    }
+  }
   read(bucket, key, options, maxStalenessMs, turn) {
     const { recent, transport } = this.#options;
     if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
@@ -2608,10 +2829,12 @@ ${consistency}`;
   }
   written(place) {
     this.#options.recent?.written(place);
+    if (place !== undefined)
+      this.computed.written(place);
   }
   key(bucket, key, request, options, read, turn) {
     const { ring, session, transport, kind } = this.#options;
-    const isWrite = request.method !== "GET" && request.method !== "HEAD";
+    const isWrite = request.method !== "GET" && request.method !== "POST";
     const levelled = this.#levelled(request, options);
     const call = {
       isWrite,
@@ -2650,9 +2873,10 @@ ${consistency}`;
       buckets.delete(bucket);
   }
   any(request, isWrite, options, read, turn) {
-    const { transport, kind } = this.#options;
+    const { transport, kind, awaitsNode } = this.#options;
     const call = {
       isWrite,
+      awaitsNode,
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       kind,
@@ -2674,11 +2898,12 @@ async function readLoaded(response) {
   return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
 }
 
-// src/client/ensure.ts
+// src/client/operations/ensure.ts
 var ENSURE_ATTEMPTS_MAX = 6;
 var PAUSE_MS_MIN3 = 100;
 var EMPTIES = "another size or policy empties the cache";
 async function ensureBuckets(calls, buckets, options) {
+  calls = calls.with({ awaitsNode: true });
   const differing = [];
   const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
   for (const bucket of all)
@@ -2797,7 +3022,7 @@ function flagOf([name, value]) {
   return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
 }
 
-// src/client/runtime.ts
+// src/client/platform/runtime.ts
 var IDLE_MS = 4000;
 function runtimeOf() {
   const { process: runtime, navigator } = globalThis;
@@ -2805,7 +3030,7 @@ function runtimeOf() {
   return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
 }
 
-// src/client/node-send.ts
+// src/client/platform/node-send.ts
 var DECODERS = {
   gzip: "createGunzip",
   deflate: "createInflate",
@@ -2922,7 +3147,7 @@ function streamOf2(chunks, source) {
   });
 }
 
-// src/client/node-health.ts
+// src/client/transport/node-health.ts
 var BACKOFF_MS_MIN = 1000;
 var BACKOFF_MS_MAX = 8000;
 
@@ -2957,7 +3182,7 @@ class NodeHealth {
   }
 }
 
-// src/client/node-pool.ts
+// src/client/transport/node-pool.ts
 var NODES_MAX = 1024;
 
 class NodePool {
@@ -3006,6 +3231,7 @@ class NodePool {
   }
   answered(node, id, nowMs) {
     node.health.responded(nowMs);
+    node.isBalancer ||= id !== null && node.id !== "" && id !== node.id;
     if (id !== null)
       node.id = id;
     if (this.#order === "sticky")
@@ -3038,10 +3264,17 @@ class NodePool {
   }
 }
 function newNode(url, isGiven) {
-  return { url: url.replace(/\/+$/, ""), isGiven, id: "", health: new NodeHealth, queues: {} };
+  return {
+    url: url.replace(/\/+$/, ""),
+    isGiven,
+    id: "",
+    isBalancer: false,
+    health: new NodeHealth,
+    queues: {}
+  };
 }
 
-// src/client/probe.ts
+// src/client/transport/probe.ts
 var PROBE_MS = 2000;
 function probe(platform, url) {
   const controller = new AbortController;
@@ -3164,7 +3397,7 @@ function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
   target[3] = high;
 }
 
-// src/client/ring-view.ts
+// src/client/transport/ring-view.ts
 var REFRESH_MS = 30000;
 var REFRESH_AGAIN_MS = 5000;
 var PROBES_MAX = 16;
@@ -3252,7 +3485,7 @@ function lookupIn(ring) {
   return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
 }
 
-// src/client/session.ts
+// src/client/transport/session.ts
 var SESSION_LANES = 256;
 var NEW_SESSION = "new";
 
@@ -3278,7 +3511,7 @@ function hashOf(place) {
   return hash ^ hash >>> 16;
 }
 
-// src/client/retry-budget.ts
+// src/client/transport/retry-budget.ts
 var SHARE = 0.2;
 var PER_SECOND = 10;
 var BALANCE_MAX = 2000;
@@ -3304,7 +3537,7 @@ class RetryBudget {
   }
 }
 
-// src/client/certificate-errors.ts
+// src/client/platform/certificate-errors.ts
 var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
 var REMEDIES = {
   CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
@@ -3321,10 +3554,15 @@ function certificateRemedy(thrown) {
   return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
 }
 
-// src/client/running-call.ts
+// src/client/transport/running-call.ts
+var NO_DESCRIPTOR = new Set(["EMFILE", "ENFILE"]);
+var NOT_LISTENING = new Set([
+  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"]
+]);
 var NEVER_SENT = new Set([
-  ...["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "ENOENT", "EACCES", "EMFILE", "ENFILE"],
-  ...["ConnectionRefused", "FailedToOpenSocket", "connect", "getaddrinfo", "bad port"],
+  ...NO_DESCRIPTOR,
+  ...NOT_LISTENING,
+  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
   ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
   ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
 ]);
@@ -3355,13 +3593,32 @@ function reasonOf(thrown) {
   return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
 }
 function wasNeverSent(thrown) {
+  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
+}
+function hasSign(thrown, signs) {
   const { cause } = Object(thrown);
-  const signs = [thrown, cause, cause?.errors?.[0]].flatMap((error) => [
-    error?.code,
-    error?.syscall,
-    error?.message
-  ]);
-  return certificateRemedy(Object(thrown)) !== "" || signs.some((sign) => NEVER_SENT.has(sign));
+  return [thrown, cause, cause?.errors?.[0]].some((error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message));
+}
+function failureOf(error, isWrite) {
+  const { retry, retryAfterMs, status } = error;
+  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
+}
+function kindOf(error, isWrite) {
+  const { code, status, retry, cause, requestId } = error;
+  if (status === 0 && cause !== undefined) {
+    if (hasSign(cause, NO_DESCRIPTOR))
+      return "no-descriptor";
+    if (hasSign(cause, NOT_LISTENING))
+      return "away";
+    return wasNeverSent(cause) ? "other" : "closed";
+  }
+  if (status === 408)
+    return "closed";
+  if (retry === "safe" && code === "overloaded")
+    return "overloaded";
+  if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
+    return "away";
+  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
 }
 function finalError({ isUncertain, request }, error) {
   if (!isUncertain || error.retry === "safe-with-idempotency-key")
@@ -3374,7 +3631,7 @@ function finalError({ isUncertain, request }, error) {
   });
 }
 
-// src/client/attempts.ts
+// src/client/transport/attempts.ts
 var SLOW_FACTOR = 4;
 var SLOW_MS_MIN = 250;
 var LATENCY_WEIGHT = 1 / 16;
@@ -3425,8 +3682,8 @@ class Attempts {
           settle(value);
           cancel(undefined, sent);
         };
-        all.push(sent);
-        this.#exchange(running, sent, budgetMs - waitedMs(), read).then((answer) => end(resolve, answer), (thrown) => node === first ? end(reject, thrown) : this.#hedgeFailed(sent, thrown));
+        const isHedge = all.push(sent) > 1;
+        this.#exchange(running, sent, budgetMs - waitedMs(), read).then((answer) => end(resolve, answer), (thrown) => isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown));
       };
       const check = () => {
         const ms = waitedMs();
@@ -3437,7 +3694,7 @@ class Attempts {
           send(hedge);
         if (outgoing !== undefined)
           call.turn?.moved(this.#options.platform.nowMs() - ms);
-        if (budgetMs === Infinity && !this.#hasChoice)
+        if (budgetMs === Infinity && !this.#mayRepeat(running))
           return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
@@ -3445,9 +3702,9 @@ class Attempts {
       return { check, cancel };
     });
   }
-  get #hasChoice() {
+  #mayRepeat({ call }) {
     const { pool, isRetryingProblems } = this.#options;
-    return isRetryingProblems && pool.size > 1;
+    return isRetryingProblems && (pool.size > 1 || call.isSmall === true && !call.isWrite);
   }
   #slowMs({ call }) {
     return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
@@ -3458,14 +3715,17 @@ class Attempts {
     const last = all.at(-1);
     const slowMs = this.#slowMs(running);
     const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
-    if (!isSlow || !this.#hasChoice || outgoing !== undefined)
+    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
       return;
     const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
+    if (pool.size === 1)
+      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
     const wasSuspect = last.node.health.state !== "up";
     if (silentMs >= slowMs)
       pool.wasSilent(last.node, nowMs);
     const used = [...running.tried, ...all.map(({ node }) => node)];
-    if (all.length > Math.min(HEDGES_MAX, retries) || !pool.hasFresh(used))
+    if (!mayHedge || !pool.hasFresh(used))
       return;
     const isHung = wasSuspect && silentMs >= 2 * slowMs;
     if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
@@ -3484,7 +3744,7 @@ class Attempts {
     const { request, call, outgoing } = running;
     const { node, controller } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
-    if (budgetMs !== Infinity || call.signal !== undefined || this.#hasChoice)
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
       init.signal = controller.signal;
     const startMs = platform.nowMs();
     const onBegin = (abandon) => controller.signal.onabort = abandon;
@@ -3516,9 +3776,79 @@ function nodeTimeout(budgetMs) {
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
 }
 
-// src/client/transport.ts
+// src/client/transport/outages.ts
+var UNSEEN_MS_MAX = 60000;
+var OUTAGES_MAX = 4096;
+var BY_CLOCK = new WeakMap;
+
+class Outages {
+  #times = new Map;
+  static of({ nowMs }) {
+    if (!BY_CLOCK.has(nowMs))
+      BY_CLOCK.set(nowMs, new Outages);
+    return BY_CLOCK.get(nowMs);
+  }
+  sinceMs(name, nowMs) {
+    let times = this.#times.get(name);
+    if (times === undefined || nowMs - times.seenMs > UNSEEN_MS_MAX) {
+      if (this.#times.size >= OUTAGES_MAX)
+        this.#times.clear();
+      this.#times.set(name, times = { sinceMs: nowMs, seenMs: nowMs });
+    }
+    times.seenMs = nowMs;
+    return times.sinceMs;
+  }
+  end(name) {
+    this.#times.delete(name);
+  }
+}
+
+// src/client/transport/retry-policy.ts
+var OUTAGE_MS_MAX = 4000;
+var OVERLOADS_MAX = 60;
+var WAITS_MAX = 1000;
 var PAUSE_MS_MIN4 = 50;
 var PAUSE_MS_MAX3 = 2000;
+function nextAttempt(failure, call, rules) {
+  if (failure.retry === "no" || !call.isRepeatable)
+    return;
+  if (!rules.isRetryingProblems)
+    return failure.hasResponse || isLastAttempt(call, rules) || call.leftMs <= 0 ? undefined : { pauseMs: 0, countsAs: "retry" };
+  const countsAs = countOf(failure, call, rules);
+  if (countsAs === undefined)
+    return;
+  const pauseMs = pauseOf(failure, call, countsAs === "wait");
+  return pauseMs < call.leftMs ? { pauseMs, countsAs } : undefined;
+}
+function isLastAttempt(counts, { retries }) {
+  return counts.failedCount - counts.overloadCount - counts.waitCount >= retries;
+}
+function countOf({ kind, hasResponse }, call, rules) {
+  const mayWait = call.waitCount < WAITS_MAX;
+  if (kind === "no-descriptor" && mayWait)
+    return "wait";
+  if (kind === "away" && rules.isPatient === true) {
+    if (call.outageMs < OUTAGE_MS_MAX && mayWait)
+      return "wait";
+    if (call.waitCount > 0 && !call.hasFreshNode)
+      return;
+  }
+  if (kind === "overloaded" && rules.isPatient === true && call.overloadCount < OVERLOADS_MAX)
+    return "overload";
+  if (isLastAttempt(call, rules))
+    return;
+  const isFree = kind === "closed" && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
+  return isFree ? "retry" : "budgeted-retry";
+}
+function pauseOf(failure, call, isWait) {
+  const { hasFreshNode, random } = call;
+  if (hasFreshNode && !failure.hasResponse && failure.kind !== "no-descriptor")
+    return 0;
+  const jitterMs = isWait ? PAUSE_MS_MIN4 * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
+  return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
+}
+
+// src/client/transport/transport.ts
 var ATTEMPT_MS_MIN = 50;
 var CONCURRENCY_DEFAULT = 128;
 var CONCURRENCY_TOTAL = 2048;
@@ -3529,7 +3859,6 @@ var SHARES = {
   upload: 1 / 8,
   job: 1 / 32
 };
-var OVERLOADS_MAX = 60;
 var WAIT_STEP_MS_MAX = 2500;
 var UPLOAD_STEP_MS = 50;
 
@@ -3537,10 +3866,12 @@ class Transport {
   options;
   attempts;
   #budget;
+  #outages;
   #movedMs = -Infinity;
   constructor(options) {
     this.options = options;
     this.attempts = new Attempts(options);
+    this.#outages = Outages.of(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
   async run(request, call, read) {
@@ -3557,6 +3888,8 @@ class Transport {
       attemptMs: 0,
       failedCount: 0,
       overloadCount: 0,
+      waitCount: 0,
+      outageSinceMs: -Infinity,
       deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
       tried: [],
       failures: [],
@@ -3585,6 +3918,7 @@ class Transport {
           running.attemptMs = this.#budgetMs(running);
           const answer = await this.attempts.run(running, node, read);
           this.#moved(running, queue);
+          this.#endOutages(running, node);
           return answer;
         } catch (thrown) {
           await this.#afterFailure(running, node, queue, thrown);
@@ -3647,66 +3981,68 @@ class Transport {
     throw notSentError(running, node);
   }
   async #afterFailure(running, node, queue, thrown) {
-    const { platform, isRetryingProblems, isPatient } = this.options;
+    const { platform, pool } = this.options;
     const { call, clock, tried, outgoing } = running;
     if (call.signal?.aborted)
       throw thrown;
     const error = asRequestError(thrown, running, node.url);
-    if (isNodeAtFault(running, error))
-      node.health.failed(platform.nowMs());
+    const failure = failureOf(error, call.isWrite);
+    const nowMs = platform.nowMs();
+    if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
+      node.health.failed(nowMs);
     if (!tried.includes(node))
       tried.push(node);
-    const isOverload = error.code === "overloaded" && error.retry === "safe";
-    const isFree = isOverload && isPatient === true && running.overloadCount < OVERLOADS_MAX;
-    const isBehindJobs = isFree && call.kind === "job" && !running.isChosen;
+    if (failure.kind === "away")
+      this.#noteOutage(running, node, error);
+    const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
     if (isBehindJobs)
       running.deadlineMs = clock.spentMs + running.timeoutMs;
     if (isBehindJobs || error.status > 0 && error.status < 500)
       this.#moved(running, queue);
-    const isRetried = error.retry !== "no" && (isRetryingProblems || error.status === 0);
-    const isOver = !isFree && this.#isLast(running) || outgoing?.isRepeatable === false;
-    if (!isRetried || isOver)
-      throw finalError(running, error);
-    const pauseMs = isRetryingProblems ? this.#pauseMs(running, error) : 0;
-    if (clock.spentMs + pauseMs >= running.deadlineMs)
-      throw finalError(running, error);
-    if (isRetryingProblems && !isFree && !this.#isAffordable(running, error))
+    const state = {
+      ...running,
+      leftMs: running.deadlineMs - clock.spentMs,
+      isRepeatable: outgoing?.isRepeatable !== false,
+      hasFreshNode: pool.hasFresh(tried),
+      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
+      random: platform.random()
+    };
+    const next = nextAttempt(failure, state, this.options);
+    if (next === undefined || next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs))
       throw finalError(running, error);
     running.failedCount++;
-    if (isFree)
+    if (next.countsAs === "overload")
       running.overloadCount++;
+    if (next.countsAs === "wait")
+      running.waitCount++;
     if (error.retry === "safe-with-idempotency-key")
       running.isUncertain = call.isWrite;
-    if (pauseMs > 0)
-      await sleep(platform, pauseMs, call.signal);
-    clock.spentMs += pauseMs;
+    if (next.pauseMs > 0)
+      await sleep(platform, next.pauseMs, call.signal);
+    clock.spentMs += next.pauseMs;
   }
-  #isLast({ failedCount, overloadCount }) {
-    return failedCount - overloadCount >= this.options.retries;
+  #noteOutage(running, { url }, { code, requestId }) {
+    const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;
+    const sinceMs = this.#outages.sinceMs(name, this.options.platform.nowMs());
+    running.outageSinceMs = Math.max(running.outageSinceMs, sinceMs);
   }
-  #isAffordable({ tried, failedCount }, { status, cause }) {
-    const { platform, pool } = this.options;
-    const wasClosed = status === 408 || status === 0 && cause && !wasNeverSent(cause);
-    if (wasClosed && failedCount === 0 || status === 0 && pool.hasFresh(tried))
-      return true;
-    return this.#budget.take(platform.nowMs());
-  }
-  #pauseMs({ tried, failedCount }, error) {
-    const { platform, pool } = this.options;
-    const isElsewhere = pool.hasFresh(tried);
-    if (isElsewhere && error.status === 0)
-      return 0;
-    const jitterMs = platform.random() * Math.min(PAUSE_MS_MIN4 * 2 ** failedCount, PAUSE_MS_MAX3);
-    return isElsewhere ? jitterMs : Math.max(jitterMs, error.retryAfterMs);
+  #endOutages({ waitCount, tried }, node) {
+    this.#outages.end(node.url);
+    if (waitCount > 0)
+      for (const { url } of tried)
+        this.#outages.end(replicasOf(url));
   }
   #budgetMs(running) {
     if (running.outgoing !== undefined)
       return running.timeoutMs;
     const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (this.#isLast(running) || running.isHurried)
+    if (isLastAttempt(running, this.options) || running.isHurried)
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
+}
+function replicasOf(url) {
+  return `${url} replicas`;
 }
 function isNodeAtFault({ attemptMs, timeoutMs }, error) {
   if (error.status !== 0)
@@ -3719,7 +4055,7 @@ function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
 }
 
-// src/client/trust.ts
+// src/client/platform/trust.ts
 var PEM = "-----BEGIN CERTIFICATE-----";
 function trustingSend(ca) {
   const runtime = runtimeOf();

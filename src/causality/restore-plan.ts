@@ -17,6 +17,7 @@ import { isManifest } from "./large-value.ts";
 import { collapse, maxHlc, newestFirst } from "./lww.ts";
 import type { Dotted, Record } from "./record.ts";
 import { entryOf, knowsAll, merge } from "./siblings.ts";
+import { lacksTouch } from "./touch.ts";
 
 /**
  * The actor of saved values that have no version, which are the large values in the first backup format. A restore
@@ -83,6 +84,9 @@ function planMerge(held: Record, saved: Record, setting: RestoreSetting): Restor
   const isStrong = conflicts === "strong";
   const [isHeldLive, isSavedLive] = [isLive(held, nowMs), isLive(saved, nowMs)];
   const isLater = maxHlc(held) >= maxHlc(saved);
+  // An earlier backup has restored the same value, before a touch extended its life.
+  if (isSavedLive && lacksTouch(held, saved, isStrong))
+    return { outcome: "restored", write: isStrong ? saved : join(held, saved, setting) };
   if (isStrong ? isLater : knowsAll(held, saved)) {
     if (!isHeldLive) return { outcome: isSavedLive ? "deleted" : "expired" };
     if (!looksSame(held, saved, nowMs)) return { outcome: "newer" };

@@ -78,9 +78,18 @@ function mergeEntries<P>(x: Entry<P>, y: Entry<P>): Entry<P> {
   return { actor: x.actor, counterMax: Math.max(x.counterMax, y.counterMax), values };
 }
 
-/** One dot has two payloads only if its value has expired and was trimmed (`expired.ts`). */
+/**
+ * One dot has two payloads only if its value was touched (`touch.ts`), or has expired and was trimmed (`expired.ts`).
+ * The later expiry wins, even against a tombstone, whose replica has then missed a touch.
+ */
 function ofSameDot<P>(x: DottedValue<P>, y: DottedValue<P>): DottedValue<P> {
+  const [xMs, yMs] = [expiryOf(x.payload), expiryOf(y.payload)];
+  if (xMs !== yMs && xMs !== 0 && yMs !== 0) return yMs > xMs ? y : x;
   return rankOf(y.payload) > rankOf(x.payload) ? y : x;
+}
+
+function expiryOf(generic: unknown): number {
+  return (generic as Payload | undefined)?.expiresAtMs ?? 0;
 }
 
 /** The tombstone wins. One from a backup may lack the expiry or the mark, and loses against one that has them. */

@@ -15,16 +15,18 @@
 
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
-import { takeBytes, takeOptions } from "./arguments.ts";
-import { batchBody, batchResults } from "./batch.ts";
-import type { Calls } from "./calls.ts";
-import { type Codec, bytes, encodedBy, text, naming } from "./codecs.ts";
-import { encodeContent } from "./content-encoding.ts";
-import { type Chain, ContextMemory } from "./context-memory.ts";
-import { RequestError, SiblingsError, isRefused } from "./errors.ts";
-import { keeping, keptOf } from "./kept.ts";
-import { Lease, type LeaseOptions, type LeaseTarget } from "./lease.ts";
-import { type PageJson, listedPage, listQuery, readPage } from "./listing.ts";
+import { takeBytes, takeOptions, warnOfForeignTtl } from "./values/arguments.ts";
+import { batchBodies, batchResults } from "./wire/batch.ts";
+import type { Calls } from "./operations/calls.ts";
+import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
+import { encodeContent } from "./values/content-encoding.ts";
+import { ContextMemory } from "./operations/context-memory.ts";
+import { getOrSet } from "./operations/get-or-set.ts";
+import { KeyWrites } from "./operations/key-writes.ts";
+import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
+import { keeping, keptOf } from "./values/kept.ts";
+import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
+import { type PageJson, listedPage, listQuery, readPage } from "./wire/listing.ts";
 import {
   type RawEntry,
   absentEntry,
@@ -33,19 +35,20 @@ import {
   entryIn,
   entryOf,
   factsOf,
-  readHead,
+  readPresence,
+  valueBytesOf,
   readJson,
   readRawEntry,
   readWritten,
   unreadable,
-} from "./readings.ts";
-import { sleep } from "./platform.ts";
+} from "./wire/readings.ts";
+import { sleep } from "./platform/platform.ts";
 import {
   type DeletePrefixOptions,
   type DeletionPreview,
   type PrefixDeletion,
   deleteByPrefix,
-} from "./prefix-deletion.ts";
+} from "./operations/prefix-deletion.ts";
 import type {
   AbsentEntry,
   BatchOperation,
@@ -57,6 +60,8 @@ import type {
   DownloadOptions,
   Entry,
   FailedEntry,
+  GetOrSetOptions,
+  TouchOptions,
   ListOptions,
   ListedKey,
   ListedPage,
@@ -73,11 +78,11 @@ import type {
   WatchOptions,
   WriteOptions,
   Written,
-} from "./types.ts";
-import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./upload.ts";
-import type { WatchLine } from "./watching.ts";
-import { type HeaderFields, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire.ts";
-import type { Turn } from "./write-order.ts";
+} from "./values/types.ts";
+import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
+import type { WatchLine } from "./operations/watching.ts";
+import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
+import type { Turn } from "./transport/write-order.ts";
 
 export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
@@ -97,12 +102,14 @@ export class Bucket<Value, Input = Value> {
   readonly #calls: Calls;
   readonly #options: BucketOptions<Value, Input>;
   readonly #contexts = new ContextMemory();
+  readonly #writes: KeyWrites;
 
   constructor(name: string, calls: Calls, options: BucketOptions<Value, Input>) {
     const { consistency } = options;
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
+    this.#writes = new KeyWrites(name, this.#calls, this.#contexts, options.codec.contentType);
   }
 
   /**
@@ -115,7 +122,7 @@ export class Bucket<Value, Input = Value> {
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     // Looking through all headers for metadata is a third of what a read costs here.
-    if (raw.kind === "value") return this.#codecOf(key).decode(raw.bytes);
+    if (raw.kind === "value") return this.#codecOf(key).decode(valueBytesOf(raw));
     const entry = await this.#entry(raw, key, options);
     if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
     return entry.value;
@@ -144,9 +151,11 @@ export class Bucket<Value, Input = Value> {
         `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`,
       );
     const contexts = this.#contexts;
-    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness;
+    const { touch = false } = options;
+    const isBounded = maxStalenessMs > 0 && this.#calls.allowsStaleness && touch === false;
     const remember = (raw: RawEntry): RawEntry => {
       const context = raw.headers.get("X-Causal-Context") ?? "";
+      this.#writes.isStrong ||= raw.headers.has("X-Fencing-Token");
       // A write with a stale context would become a sibling, except in a strong bucket, which refuses it.
       const isUsable =
         !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
@@ -155,7 +164,16 @@ export class Bucket<Value, Input = Value> {
       else contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
-    const raw = this.#calls.read(this.name, key, options, maxStalenessMs, turn);
+    const raw =
+      touch === false
+        ? this.#calls.read(this.name, key, options, maxStalenessMs, turn)
+        : this.#calls.touch(
+            this.name,
+            key,
+            touch === true ? undefined : touch,
+            options,
+            readRawEntry,
+          );
     return "then" in raw ? raw.then(remember) : remember(raw);
   }
 
@@ -173,15 +191,43 @@ export class Bucket<Value, Input = Value> {
   }
 
   async has(key: string, options: CallOptions = {}): Promise<boolean> {
-    const request = { method: "HEAD", path: keyPath(this.name, key) } as const;
-    return this.#calls.key(this.name, key, request, options, readHead);
+    // Node closes its connection after each HEAD.
+    const headers = { "If-None-Match": "*" };
+    const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
+    return this.#calls.key(this.name, key, request, options, readPresence);
+  }
+
+  /**
+   * Extends the life of a key to `ttl`, and returns whether the key is there. It never creates a key, changes its value
+   * or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.
+   */
+  async touch(key: string, options: TouchOptions = {}): Promise<boolean> {
+    options = takeOptions(options);
+    warnOfForeignTtl(options, this.#calls.platform);
+    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
+  }
+
+  /**
+   * Returns the stored value, or computes and stores one. Simultaneous calls of one client compute it once. If the
+   * store fails, the computed value is returned all the same.
+   *
+   *   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
+   */
+  async getOrSet(
+    key: string,
+    compute: () => Input | Promise<Input>,
+    options: GetOrSetOptions = {},
+  ): Promise<Value> {
+    // The handle's own contexts stay as they are.
+    const own = new Bucket(this.name, this.#calls, this.#options);
+    return getOrSet(own, this.#calls, this.#codecOf(key), key, compute, takeOptions(options));
   }
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
     options = takeOptions(options);
     const body = this.#bodyOf(value, options);
-    return this.#inTurn(key, (turn) => this.#write(key, options, body, turn));
+    return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
   }
 
   async #bodyOf(value: Input, { contentEncoding }: WriteOptions): Promise<Uint8Array | string> {
@@ -209,7 +255,7 @@ export class Bucket<Value, Input = Value> {
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
     try {
-      return await this.#inTurn(key, (turn) => this.#write(key, write, body, turn));
+      return await this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
     } catch (thrown) {
       throw body.reasonFor(thrown, "a Blob, or a function that opens the stream again");
     }
@@ -240,7 +286,9 @@ export class Bucket<Value, Input = Value> {
 
   /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
-    return this.#inTurn(key, (turn) => this.#write(key, takeOptions(options), undefined, turn));
+    return this.#inTurn(key, (turn) =>
+      this.#writes.send(key, takeOptions(options), undefined, turn),
+    );
   }
 
   /**
@@ -276,6 +324,7 @@ export class Bucket<Value, Input = Value> {
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
     options = takeOptions(options);
+    warnOfForeignTtl(options, this.#calls.platform);
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -298,7 +347,7 @@ export class Bucket<Value, Input = Value> {
   async add(value: Input, options: WriteOptions = {}): Promise<Written> {
     options = takeOptions(options);
     const body = await this.#bodyOf(value, options);
-    const headers = this.#writeHeaders(options, "");
+    const headers = this.#writes.headersOf(options, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body } as const;
     return this.#calls.any(request, true, options, (response) => {
@@ -350,7 +399,7 @@ export class Bucket<Value, Input = Value> {
           : { ...write, context, ifNoneMatch: "*" };
       try {
         const body = this.#bodyOf(value, conditional);
-        return { value, written: await this.#write(key, conditional, body, turn, chain) };
+        return { value, written: await this.#writes.send(key, conditional, body, turn, chain) };
       } catch (thrown) {
         if (!isRefused(thrown) || attempt + 1 >= UPDATE_ATTEMPTS_MAX) throw thrown;
       }
@@ -368,7 +417,7 @@ export class Bucket<Value, Input = Value> {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target: LeaseTarget = {
       put: (_, value, write) =>
-        write.ifMatch ? texts.#write(key, write, value) : texts.put(key, value, write),
+        write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
       delete: (_, write) => texts.delete(key, write),
     };
     return Lease.take(target, this.#calls.platform, key, takeOptions(options));
@@ -455,13 +504,26 @@ export class Bucket<Value, Input = Value> {
     );
     return calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
-      const body = await batchBody(this.name, operations, this.#options.codec);
+      const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
       const since = this.#contexts.writeCount;
-      const request = { method: "POST", path: "/v1/batch", headers, body } as const;
-      const answer = await calls.any(request, isWrite, options, readJson, turn).finally(() => {
-        for (const place of places) calls.written(place);
-      });
+      const send = (isTyped: boolean): Promise<unknown> => {
+        const request = {
+          method: "POST",
+          path: "/v1/batch",
+          headers,
+          body: bodyOf(isTyped),
+        } as const;
+        return calls.any(request, isWrite, options, readJson, turn);
+      };
+      const answer = await send(true)
+        // The first release knows no content type in a batch, and then runs nothing of it.
+        .catch((error: HutchError) =>
+          error?.code === "unknown-field" ? send(false) : Promise.reject(error),
+        )
+        .finally(() => {
+          for (const place of places) calls.written(place);
+        });
       const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
       for (const [index, result] of results.entries())
         if (operations[index]!.op !== "get" && result.kind !== "failed")
@@ -474,42 +536,6 @@ export class Bucket<Value, Input = Value> {
           );
       return results;
     });
-  }
-
-  /** Sends a PUT, or a DELETE if there is no value. A write-back has no turn, and is part of its read. */
-  async #write(
-    key: string,
-    options: WriteOptions,
-    value: WireRequest["body"] | Promise<WireRequest["body"]>,
-    turn?: Turn,
-    chain: Chain | undefined = turn && this.#contexts.join(key),
-  ): Promise<Written> {
-    const contexts = this.#contexts;
-    const [remembered, since] = [contexts.get(key), contexts.writeCount];
-    const body = await value;
-    const path = keyPath(this.name, key);
-    if (turn !== undefined) await this.#calls.reached(turn, options);
-    const context =
-      options.context ?? (chain ? contexts.continued(key, remembered, since, chain) : remembered);
-    const headers = this.#writeHeaders(options, context, body !== undefined);
-    const common = { path, headers, hasNewKey: !options.idempotencyKey };
-    const request: WireRequest =
-      body === undefined ? { method: "DELETE", ...common } : { method: "PUT", ...common, body };
-    const read = (response: Response): Promise<Written> => readWritten(response, key);
-    const written = await this.#calls.key(this.name, key, request, options, read, turn);
-    if (chain) contexts.written(key, written.context, context !== "", chain);
-    else if (context !== "") contexts.set(key, written.context);
-    return written;
-  }
-
-  #writeHeaders(options: WriteOptions, context: string, hasValue = true): HeaderFields {
-    const { ifMatch, ifNoneMatch, contentType = this.#options.codec.contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    return writeHeaders(
-      hasValue
-        ? { ...options, context, contentType, idempotencyKey }
-        : { context, ifMatch, ifNoneMatch, idempotencyKey },
-    );
   }
 
   /**
@@ -530,8 +556,11 @@ export class Bucket<Value, Input = Value> {
       try {
         if (options.writeBack !== false) return await write();
       } catch (thrown) {
-        // A follower and a full bucket serve reads; the siblings are resolved where or when a write is taken.
-        if (!(thrown instanceof HutchError && /^(?:read-only|quota-exceeded)$/.test(thrown.code)))
+        // A follower and a full bucket serve reads; the siblings are resolved where or when a write is taken. Siblings
+        // that expire within a second are left to that.
+        if (!(
+          thrown instanceof HutchError && /^(?:read-only|quota-exceeded|bad-ttl)$/.test(thrown.code)
+        ))
           throw thrown;
       }
       return { context, etag };
@@ -539,13 +568,18 @@ export class Bucket<Value, Input = Value> {
     const resolving = (): ReturnType<typeof resolve> => resolve(siblings, key);
     const input = await (turn === undefined ? resolving() : turn.calling(resolving));
     if (input === undefined) {
-      const deleted = await writeBack(() => this.#write(key, { ...options, context }, undefined));
+      const deleted = await writeBack(() =>
+        this.#writes.send(key, { ...options, context }, undefined),
+      );
       return absentEntry(key, deleted.context);
     }
-    const write = keeping(keptOf(siblings), { ...options, context });
+    // With `keep`, a write that arrives after the siblings have expired would live for ever.
+    const { expiresAt } = siblings.find(({ isDeleted }) => !isDeleted) ?? {};
+    const end = "ttl" in options || "expiresAt" in options ? {} : { expiresAt };
+    const write = keeping(keptOf(siblings), { ...options, ...end, context });
     const encoded = await encodedBy(codec, input);
     const written = await writeBack(() =>
-      this.#write(key, write, encodeContent(encoded, write.contentEncoding)),
+      this.#writes.send(key, write, encodeContent(encoded, write.contentEncoding)),
     );
     return {
       kind: "value",
@@ -553,7 +587,7 @@ export class Bucket<Value, Input = Value> {
       value: await codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded),
       context: written.context,
       etag: written.etag,
-      expiresAt: siblings.find(({ isDeleted }) => !isDeleted)?.expiresAt,
+      expiresAt,
       metadata: write.metadata ?? {},
       contentType: write.contentType ?? codec.contentType,
       contentEncoding: write.contentEncoding,

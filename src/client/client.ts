@@ -15,25 +15,32 @@ import { assert } from "../base/assert.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { HutchError } from "../base/errors.ts";
 import type { SiblingJson } from "../base/sibling-json.ts";
-import { takeBody, takeBytes } from "./arguments.ts";
-import { Calls, type WatchedLines } from "./calls.ts";
-import { Incoming } from "./download.ts";
-import { listQuery, type PageJson } from "./listing.ts";
-import { NodePool } from "./node-pool.ts";
-import { factsOf, readJson, readRawEntry, readStream, readWritten } from "./readings.ts";
-import { isPassing } from "./retry.ts";
-import { Transport } from "./transport.ts";
+import { takeBody, takeBytes } from "./values/arguments.ts";
+import { Calls, type WatchedLines } from "./operations/calls.ts";
+import { Incoming } from "./operations/download.ts";
+import { listQuery, type PageJson } from "./wire/listing.ts";
+import { NodePool } from "./transport/node-pool.ts";
+import {
+  factsOf,
+  readJson,
+  readPresence,
+  readRawEntry,
+  readStream,
+  readWritten,
+} from "./wire/readings.ts";
+import { isPassing } from "./transport/retry.ts";
+import { Transport } from "./transport/transport.ts";
 import type {
   DownloadOptions,
   PageOptions,
   UploadOptions,
   WriteOptions as BucketWriteOptions,
   Written as BucketWritten,
-} from "./types.ts";
-import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./upload.ts";
-import type { WatchLine } from "./watching.ts";
-import { webPlatform } from "./web-platform.ts";
-import { type Send, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire.ts";
+} from "./values/types.ts";
+import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
+import type { WatchLine } from "./operations/watching.ts";
+import { webPlatform } from "./platform/web-platform.ts";
+import { type Send, type WireRequest, bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 
 export { keyPath };
 export type { Send };
@@ -162,6 +169,18 @@ export class Client {
     const contentType = "application/json";
     const request = this.#write("PATCH", bucket, key, { ...options, contentType });
     return this.exchange({ ...request, body: change }, readReading);
+  }
+
+  /** Extends the life of a key to `ttl`. `expiresAt` is `null` for a key that is absent or never expires. */
+  touch(
+    bucket: string,
+    key: string,
+    { ttl, consistency }: Pick<WriteOptions, "ttl" | "consistency"> = {},
+  ): Promise<{ readonly isThere: boolean; readonly expiresAt: string | null }> {
+    return this.#calls.touch(bucket, key, ttl, { consistency }, async (response) => ({
+      isThere: await readPresence(response),
+      expiresAt: response.headers.get("X-Expires-At"),
+    }));
   }
 
   /** Deletes a key; an absent key is no error. */

@@ -12,24 +12,29 @@
 
 import { REFRESH_SHARE, RecentReads } from "../base/recent-reads.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
-import { Calls } from "./calls.ts";
-import { json } from "./codecs.ts";
-import { ensureBuckets } from "./ensure.ts";
-import { RequestError } from "./errors.ts";
-import { withSockets } from "./node-send.ts";
-import { nodeUrl } from "./node-url.ts";
-import { NodePool, type PoolNode } from "./node-pool.ts";
-import type { Platform } from "./platform.ts";
-import { probeHealth } from "./probe.ts";
-import { readJson } from "./readings.ts";
-import { RingView } from "./ring-view.ts";
-import { runtimeOf } from "./runtime.ts";
-import { SESSION_LANES, Session } from "./session.ts";
-import { Transport } from "./transport.ts";
-import { badCa, trustingSend } from "./trust.ts";
-import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.ts";
-import { IS_WORKERD, webPlatform } from "./web-platform.ts";
-import type { Send } from "./wire.ts";
+import { Calls } from "./operations/calls.ts";
+import { json } from "./values/codecs.ts";
+import { ensureBuckets } from "./operations/ensure.ts";
+import { RequestError } from "./values/errors.ts";
+import { withSockets } from "./platform/node-send.ts";
+import { nodeUrl } from "./wire/node-url.ts";
+import { NodePool, type PoolNode } from "./transport/node-pool.ts";
+import type { Platform } from "./platform/platform.ts";
+import { probeHealth } from "./transport/probe.ts";
+import { readJson } from "./wire/readings.ts";
+import { RingView } from "./transport/ring-view.ts";
+import { runtimeOf } from "./platform/runtime.ts";
+import { SESSION_LANES, Session } from "./transport/session.ts";
+import { Transport } from "./transport/transport.ts";
+import { badCa, trustingSend } from "./platform/trust.ts";
+import type {
+  BucketDeclarations,
+  CallOptions,
+  ConsistencyLevel,
+  EnsureOptions,
+} from "./values/types.ts";
+import { IS_WORKERD, webPlatform } from "./platform/web-platform.ts";
+import type { Send } from "./wire/wire.ts";
 
 const TIMEOUT_MS_DEFAULT = 10_000;
 const RETRIES_DEFAULT = 3;
@@ -51,7 +56,7 @@ export interface HutchClientOptions {
    * others that get responses.
    */
   readonly timeoutMs?: number | undefined;
-  /** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
+  /** Attempts after the first one; 0: every call is sent once. Default: 3, and waits for a busy or restarting node. */
   readonly retries?: number | undefined;
   /** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
   readonly concurrency?: number | undefined;

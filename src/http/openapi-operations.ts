@@ -81,6 +81,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   "PUT /v1/kv/{bucket}/{key}": { id: "putKey", bodies: KEY_STATE },
   "PATCH /v1/kv/{bucket}/{key}": { id: "patchKey", bodies: { 200: KEY_STATE[200] } },
   "DELETE /v1/kv/{bucket}/{key}": empty("deleteKey"),
+  "POST /v1/touch/{bucket}/{key}": { id: "touchKey", bodies: KEY_STATE },
+  "POST /v1/touch64/{bucket}/{key}": { id: "touchKey64", bodies: KEY_STATE },
   "GET /v1/kv64/{bucket}/{key}": { id: "getKey64", bodies: READ },
   "PUT /v1/kv64/{bucket}/{key}": { id: "putKey64", bodies: KEY_STATE },
   "PATCH /v1/kv64/{bucket}/{key}": { id: "patchKey64", bodies: { 200: KEY_STATE[200] } },

@@ -44,6 +44,7 @@ import {
 } from "./exchange/route-rows.ts";
 import { uiRoutes } from "./admin/ui-routes.ts";
 import { redisRoutes } from "./keys/redis-routes.ts";
+import { touchRoutes } from "./keys/touch-routes.ts";
 import { unstorageRoutes } from "./keys/unstorage-routes.ts";
 import { WATCH_HEADERS, WATCH_QUERY, watchBucket } from "./keys/watch-routes.ts";
 import { EXPORT_QUERY, IMPORT_QUERY, exportBucket, importBucket } from "./keys/transfer-routes.ts";
@@ -224,6 +225,7 @@ const manyKeysRoutes: readonly Route[] = [
 
 const DOCUMENTED: readonly Route[] = [
   ...keyRoutes,
+  ...touchRoutes,
   ...manyKeysRoutes,
   ...redisRoutes,
   ...unstorageRoutes,

@@ -7,7 +7,7 @@ const WRITE_REFUSED = "Cannot write: the key is not in the state that the condit
 
 export function preconditionFailed(current: KeyState, message = WRITE_REFUSED): HutchError {
   const { etag, context, fencingToken } = current;
-  const expiresAtMs = expiryOf(current);
+  const expiresAtMs = expiryOfLive(current);
   const data = {
     etag,
     context,
@@ -18,7 +18,7 @@ export function preconditionFailed(current: KeyState, message = WRITE_REFUSED): 
 }
 
 /** The expiry of the longest-lived live value; 0 if one never expires, or none is live. */
-function expiryOf({ siblings }: KeyState): number {
+export function expiryOfLive({ siblings }: KeyState): number {
   const expiries = siblings.filter((each) => !each.isDeleted).map((each) => each.expiresAtMs);
   return expiries.includes(0) ? 0 : Math.max(0, ...expiries);
 }

@@ -5,6 +5,7 @@
  * other. The callee takes ownership of the bytes that it receives. Returned bytes may be views on storage, and are
  * valid only until the receiver's next `await`, so the receiver must copy or send them at once.
  */
+import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { Age } from "../base/recent-reads.ts";
 import type { TraceContext } from "../base/trace-context.ts";
@@ -151,9 +152,9 @@ export function dependsOnStored({ condition }: WriteRequest): boolean {
 
 /** A write also has all options of a read. */
 export interface WriteRequest extends ReadRequest {
-  /** `patch` is an update of a CRDT. */
-  readonly kind: "put" | "delete" | "patch";
-  /** Empty for a delete. For a patch, it is the change as JSON (`causality/change.ts`). */
+  /** `patch` is an update of a CRDT. `touch` only extends the expiry (`causality/touch.ts`). */
+  readonly kind: "put" | "delete" | "patch" | "touch";
+  /** Empty for a delete and a touch. For a patch, it is the change as JSON (`causality/change.ts`). */
   readonly value: Uint8Array;
   readonly contentType: string;
   readonly contentEncoding: string;
@@ -170,6 +171,11 @@ export interface WriteRequest extends ReadRequest {
   readonly isContextUnused?: boolean;
   /** The quota does not apply: the write cannot enlarge the bucket, or completes or undoes a move in Redis. */
   readonly isQuotaWaived?: boolean;
+}
+
+export function ttlOfTouch({ expiry }: WriteRequest): number {
+  assert(expiry.kind === "after", "a touch has a TTL");
+  return expiry.ttlMs;
 }
 
 /** A write whose value or options are still to come. */

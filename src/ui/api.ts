@@ -4,7 +4,7 @@
  * (`onTokenWanted`) and tries again with it.
  */
 import { Client } from "../client/client.ts";
-import { RequestError } from "../client/errors.ts";
+import { RequestError } from "../client/values/errors.ts";
 
 let token = "";
 /** Prompts the user; `undefined` if they decline. */

@@ -146,7 +146,7 @@ describe("contexts", () => {
   });
 
   test(`at most ${CONTEXTS_MAX} contexts are remembered, the last ones`, async () => {
-    const { ContextMemory } = await import("../../src/client/context-memory.ts");
+    const { ContextMemory } = await import("../../src/client/operations/context-memory.ts");
     const memory = new ContextMemory();
     memory.set("a", "1");
     for (let i = 1; i < CONTEXTS_MAX; i++) memory.set(`k${i}`, "c");

@@ -1,7 +1,7 @@
 /** The client's queues: a burst takes longer instead of failing, and a silent node still fails its calls in time. */
 import { expect, test } from "bun:test";
 import { HutchClient, type HutchClientOptions, type RequestError } from "../../src/client/index.ts";
-import { CONCURRENCY_DEFAULT } from "../../src/client/transport.ts";
+import { CONCURRENCY_DEFAULT } from "../../src/client/transport/transport.ts";
 import { FakeWorld, type Sent, never, problem, reply } from "./fake-world.ts";
 
 const [A, B] = ["http://a:7001", "http://b:7001"];

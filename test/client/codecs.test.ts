@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
 import { type Codec, HutchClient, ValueError, json, text } from "../../src/client/index.ts";
-import { headerOfText, textOfHeader } from "../../src/client/wire.ts";
+import { headerOfText, textOfHeader } from "../../src/client/wire/wire.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
 
 let node: LocalNode;

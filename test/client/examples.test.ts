@@ -27,15 +27,16 @@ test("hono-carts: items are added, and the session travels in a cookie", async (
     items: ["apple", "pear"],
   });
   expect(await (await app.request("/carts/8")).json()).toEqual({ items: [] });
-  const wrong = await app.request("/carts/7", { headers: { cookie: "hutch=garbage" } });
-  expect([wrong.status, await wrong.json()]).toEqual([500, { error: "bad-session", retry: "no" }]);
+  const foreign = await app.request("/carts/7", { headers: { cookie: "hutch=garbage" } });
+  expect([foreign.status, await foreign.json()]).toEqual([200, { items: ["apple", "pear"] }]);
+  expect(foreign.headers.get("set-cookie")).not.toContain("garbage");
 });
 
 test("edge-worker: visits are counted", async () => {
   const environment = { HUTCH_URL: NODE_URL, nodes: { fetch: node.send } };
   const visit = () => worker.fetch(new Request("https://example.org/about"), environment);
-  await visit();
-  expect(await (await visit()).text()).toBe("/about was visited 2 times\n");
+  await Promise.all(Array.from({ length: 100 }, visit));
+  expect(await (await visit()).text()).toBe("/about was visited 101 times\n");
 });
 
 test("films: there and back, whole and in parts", async () => {

@@ -1,5 +1,5 @@
 /** A client's world in the test's hand: time that stands still until nothing else can happen, chance from a list, answers from a function. */
-import type { Platform } from "../../src/client/platform.ts";
+import type { Platform } from "../../src/client/platform/platform.ts";
 
 export interface Sent {
   readonly url: string;

@@ -1,9 +1,9 @@
 /** Probes, hedged reads and early retries, in virtual time. */
 import { expect, test } from "bun:test";
-import { SLOW_MS_MIN } from "../../src/client/attempts.ts";
+import { SLOW_MS_MIN } from "../../src/client/transport/attempts.ts";
 import { HutchClient, type HutchClientOptions } from "../../src/client/index.ts";
-import { NodePool } from "../../src/client/node-pool.ts";
-import { sleep } from "../../src/client/platform.ts";
+import { NodePool } from "../../src/client/transport/node-pool.ts";
+import { sleep } from "../../src/client/platform/platform.ts";
 import { FakeWorld, never, reply } from "./fake-world.ts";
 
 const [A, B] = ["http://a:7001", "http://b:7001"];

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { nodeUrl, shownUrl, socketOf } from "../../src/client/node-url.ts";
+import { nodeUrl, shownUrl, socketOf } from "../../src/client/wire/node-url.ts";
 
 test.each([
   ["localhost:7001", "http://localhost:7001"],

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { HutchClient } from "../../src/client/index.ts";
-import { SESSION_LANES } from "../../src/client/session.ts";
+import { SESSION_LANES } from "../../src/client/transport/session.ts";
 import { FakeWorld, problem, reply } from "./fake-world.ts";
 
 /** A node whose token says which requests it has seen: `new`, then `new+1`, `new+1+2`. */
@@ -85,7 +85,8 @@ describe("session", () => {
   test("a call that is aborted while waiting leaves at once; the wait counts as time of the call", async () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     const world = new FakeWorld(async (_, count) => {
-      if (count === 1) await promise;
+      // The second request is the hedge of the first.
+      if (count <= 2) await promise;
       return reply(200, '"v"', { "X-Session": "t" });
     });
     const options = { urls: ["http://a:7001"], session: "new", platform: world.platform };
@@ -99,8 +100,8 @@ describe("session", () => {
     await world.run(new Promise<void>((ring) => world.platform.alarm(400, ring)));
     resolve();
     await Promise.all([first, third]);
-    expect(world.sent).toHaveLength(2);
-    expect(world.sent[1]!.headers.get("X-Timeout")).toBe("270ms");
+    expect(world.sent.map(({ url }) => url.at(-1))).toEqual(["a", "a", "c"]);
+    expect(world.sent[2]!.headers.get("X-Timeout")).toBe("270ms");
   });
 
   test("one that gave up while it waited lets nobody past the request before it", async () => {

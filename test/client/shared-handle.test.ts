@@ -48,11 +48,12 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
     return [ends, values.sort()];
   }
 
-  /** An ordinary bucket keeps both writes, and the others refuse the second. */
-  const conflict = (first: string, second: string | undefined): unknown =>
-    name === "ordinary"
-      ? [Array(2).fill("done"), [first, second]]
-      : [["done", "precondition-failed"], [first]];
+  /** An ordinary bucket keeps both writes, and the others refuse the second. A cache takes any delete. */
+  function conflict(first: string, second: string | undefined): unknown {
+    if (name === "ordinary") return [Array(2).fill("done"), [first, second]];
+    if (name === "cache" && second === undefined) return [Array(2).fill("done"), [undefined]];
+    return [["done", "precondition-failed"], [first]];
+  }
 
   test.each(Object.keys(READS))("two tasks that %s and put lose no update", async (read) => {
     const [bucket, key] = [handle(), await newKey()];

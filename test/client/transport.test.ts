@@ -181,7 +181,7 @@ describe("retries", () => {
   });
 
   test("where everything fails, repetitions stay a small part of the load, and come back with time", async () => {
-    const { world, bucket } = clientOf(() => problem(503, "unavailable", "safe"));
+    const { world, bucket } = clientOf(() => problem(504, "read-timeout", "safe"));
     world.randomNext = 0;
     const calls = 200;
     for (let i = 0; i < calls; i++) await errorOf(bucket.get("k"));

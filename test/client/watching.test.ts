@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { watchLines, type WatchLine } from "../../src/client/watching.ts";
-import { webPlatform } from "../../src/client/web-platform.ts";
+import { watchLines, type WatchLine } from "../../src/client/operations/watching.ts";
+import { webPlatform } from "../../src/client/platform/web-platform.ts";
 
 /** Alarms ring at once where they are short: pauses take no time. */
 const platform = {

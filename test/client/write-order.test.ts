@@ -1,8 +1,8 @@
 /** The waits between the writes of one key, in virtual time. `model.test.ts` checks what is stored. */
 import { expect, test } from "bun:test";
 import { HutchClient, type HutchClientOptions } from "../../src/client/index.ts";
-import { sleep } from "../../src/client/platform.ts";
-import { CALLBACK_MS_MAX, WriteOrder } from "../../src/client/write-order.ts";
+import { sleep } from "../../src/client/platform/platform.ts";
+import { CALLBACK_MS_MAX, WriteOrder } from "../../src/client/transport/write-order.ts";
 import { FakeWorld, never, reply } from "./fake-world.ts";
 
 function clientOf(delayMs: number, options: Partial<HutchClientOptions> = {}) {

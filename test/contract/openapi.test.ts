@@ -112,6 +112,9 @@ test.each([
     "x-session": "new",
   });
   await get(key);
+  const touch = `POST ${key.replace("kv", "touch")}`;
+  await call(204, touch, undefined, { "x-ttl": "2h" });
+  await call(200, touch, undefined, { ...SHOWN, "x-ttl": "2h" });
   await get(key, { range: "bytes=0-1" }, 206);
   await get(key, { range: "bytes=99-" }, 416);
   await get(key, { "if-none-match": first.headers.get("etag") }, 304);
@@ -122,6 +125,7 @@ test.each([
     "x-causal-context": first.headers.get("x-causal-context"),
   });
   await get(key, {}, 300);
+  await call(300, touch, undefined, { ...SHOWN, "x-ttl": "2h" });
   await get(key, SIBLINGS);
   await get(key, { accept: "multipart/mixed" }, 300);
   checker.checkValue("#/components/schemas/Explanation", (await get(`${key}?explain=1`)).json);

@@ -11,6 +11,8 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/beside-my-app.md": ["docs/beside-my-app.test.ts"],
   "docs/caches.md": ["docs/caches.test.ts"],
   "docs/client.md": ["e2e/client-guide.test.ts"],
+  "docs/client-connections.md": ["e2e/client-guide.test.ts"],
+  "docs/client-writes.md": ["e2e/client-guide.test.ts"],
   "docs/consistency.md": ["docs/rest.test.ts"],
   "docs/deploy.md": ["docs/deploy.test.ts"],
   "docs/from-redis.md": ["docs/from-redis.test.ts"],

@@ -3,14 +3,17 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { Hono } from "hono";
 import type { Browser, Page } from "playwright-core";
 import { buckets } from "../../examples/shop/buckets.ts";
 import { findUser, setEmail } from "../../examples/shop/email.ts";
+import { limit } from "../../examples/shop/limit.ts";
 import { type DevNode, start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
 import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { hutch } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
 import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
 
 const text = pageText("docs/recipes.md");
@@ -36,17 +39,27 @@ beforeAll(async () => {
   client = new HutchClient({ urls: [node.url] });
   mkdirSync(join(directory, "node_modules"));
   symlinkSync(ROOT, join(directory, "node_modules", "hutch"));
-  symlinkSync(join(ROOT, "node_modules", "hono"), join(directory, "node_modules", "hono"));
+  for (const name of ["hono", "@hono"])
+    symlinkSync(join(ROOT, "node_modules", name), join(directory, "node_modules", name));
   for (const [name, content] of files) writeFileSync(join(directory, name), content);
+  // Node 20 runs no TypeScript by itself.
+  const { outputs } = await Bun.build({
+    entrypoints: [join(directory, "main.ts")],
+    target: "node",
+    packages: "external",
+  });
+  await Bun.write(join(directory, "main.mjs"), outputs[0]!);
 });
 afterAll(async () => {
   await node.stop();
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function startShop(more: object) {
+const COMMANDS = { Bun: [process.execPath, "main.ts"], Node: ["node", "main.mjs"] };
+
+async function startShop(more: object, command = COMMANDS.Bun) {
   const env = { ...process.env, HUTCH_URL: undefined, BUN_BE_BUN: "1", PORT: "0", ...more };
-  const child = Bun.spawn([process.execPath, "main.ts"], {
+  const child = Bun.spawn(command, {
     cwd: directory,
     env,
     stderr: "inherit",
@@ -89,6 +102,61 @@ test("a feature flag closes the shop within its bound, and its deletion opens it
   expect((await fetch(shop.url)).status).toBe(200);
   expect(await statusAfter(close)).toBe(503);
   expect(await statusAfter(open!)).toBe(200);
+});
+
+describe.each(Object.entries(COMMANDS))("on %s", (_, command) => {
+  async function visitor(url: string) {
+    const cookie = (await fetch(url)).headers.get("Set-Cookie")!.split(";")[0]!;
+    const ask = (method: string, path: string, body?: BodyInit) =>
+      fetch(url + path, { method, body, headers: { cookie } });
+    return { id: cookie.split("=")[1]!, ask };
+  }
+
+  test("a session and a cart live on after each use, and a slow request does not undo a logout", async () => {
+    await using shop = await startShop({ HUTCH_URL: node.url }, command);
+    const { id, ask } = await visitor(shop.url);
+    const leftMs = async (bucket: string) =>
+      Date.parse((await client.bucket(bucket).getEntry(id)).expiresAt) - Date.now();
+    await client.bucket("sessions").put(id, {}, { ttl: 60 });
+    await client.bucket("carts").patch(id, { increment: { tea: 1 } }, { ttl: 60 });
+    expect(await (await ask("GET", "/cart")).json()).toEqual({ tea: 1 });
+    expect([(await leftMs("sessions")) > 7e6, (await leftMs("carts")) > 6e8]).toEqual([true, true]);
+
+    await client.bucket("sessions").put(id, {}, { ttl: 60 });
+    const { readable, writable } = new TransformStream();
+    const [renaming, writer] = [ask("PUT", "/name", readable), writable.getWriter()];
+    await writer.write(Buffer.from("slow"));
+    await until("the request has loaded its session", async () => (await leftMs("sessions")) > 7e6);
+    expect((await ask("POST", "/logout")).status).toBe(204);
+    await writer.write(Buffer.from(command[1]!.slice(-2)));
+    await writer.close();
+    expect([(await renaming).status, await client.bucket("sessions").has(id)]).toEqual([
+      204,
+      false,
+    ]);
+  });
+
+  test("the shop caches a page, and keeps its flag without its node", async () => {
+    const own = await start();
+    await using shop = await startShop({ HUTCH_URL: own.url }, command);
+    const other = new HutchClient({ urls: [own.url] });
+    await other.bucket("names").put("<ann>", "1");
+    expect(await (await fetch(`${shop.url}/members`)).text()).toContain("&lt;ann&gt;");
+    expect(await other.bucket("pages").has("/members")).toBe(true);
+    await other.bucket("flags").put("closed", true);
+    await Bun.sleep(1010);
+    expect((await fetch(shop.url)).status).toBe(503);
+    await own.stop();
+    await Bun.sleep(1010);
+    expect(await (await fetch(shop.url)).text()).toBe("The shop is closed for a moment.");
+  });
+});
+
+test("the rate limit lets a request pass that it cannot count", async () => {
+  const away = new HutchClient({ urls: [`unix:${directory}/absent.sock`] });
+  const app = new Hono().use(limit(away, 0)).get("/", (c) => c.text("open"));
+  const incoming = { socket: { remoteAddress: "127.0.0.1" } };
+  expect(await (await app.request("/", {}, { incoming })).text()).toBe("open");
 });
 
 describe("the four mistakes happen, and their remedies work", () => {

@@ -1,4 +1,4 @@
-/** Every example of docs/client.md, run as it stands against a node. */
+/** Every example of the pages of the client, run as it stands against a node. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,9 @@ import { NodeProcess } from "../harness/node-process.ts";
 setDefaultTimeout(120_000);
 
 const root = join(import.meta.dir, "..", "..");
-const page = readFileSync(join(root, "docs", "client.md"), "utf8");
+const page = ["client.md", "client-writes.md", "client-connections.md"]
+  .map((name) => readFileSync(join(root, "docs", name), "utf8"))
+  .join("");
 /** An example that makes no client uses that of the first one. */
 const withClient = (code: string): string =>
   code.includes("new HutchClient")
@@ -27,6 +29,8 @@ const examples = page.split(/^## /m).flatMap((section, index) => {
 /** What each prints, where the page says so or a reader would expect it. */
 const PRINTED: Readonly<Record<string, string>> = {
   first: "world\nundefined\n",
+  "Sliding expiry": "true\nada\n",
+  "Cached values": "<h1>About</h1>\n",
   "Hot keys": "true\n",
   "Batches and listings": '[ "written", "written", "absent" ]\nu/1\nu/2\nu/1 Ada\nu/2 Grace\n',
   "Files as streams": "23 of 23 bytes\nvideo/webm 23 true\nfilm\n",
@@ -71,6 +75,8 @@ describe("docs/client.md", () => {
       "first",
       "Declare buckets",
       "Values",
+      "Sliding expiry",
+      "Cached values",
       "Hot keys",
       "Batches and listings",
       "Files as streams",
@@ -83,6 +89,11 @@ describe("docs/client.md", () => {
       "Tokens and certificates",
     ]);
   });
+
+  test("has at most 1,800 words", () =>
+    expect(
+      readFileSync(join(root, "docs", "client.md"), "utf8").match(/\S+/g)!.length,
+    ).toBeLessThanOrEqual(1800));
 
   test.each(examples)("$heading", async ({ heading, code }) => {
     const { output, errors, exitCode } = await run(code);

@@ -16,21 +16,28 @@ const APPLICATIONS = join(import.meta.dir, "client-apps");
 const SCENE_MS_MAX = 90_000;
 let sceneCount = 0;
 
-/** @param given is passed to the scene, together with the `name` of an unused bucket */
+/**
+ * @param given is passed to the scene, together with the `name` of an unused bucket
+ * @param prefix a command that runs the application, such as `env`
+ */
 export async function runScene(
   runtime: Runtime,
   file: string,
   title: string,
   given: object,
+  prefix: readonly string[] = [],
 ): Promise<void> {
   const program = runtime === "bun" ? process.execPath : "node";
   const input = JSON.stringify({ name: `scene-${sceneCount++}`, ...given });
-  const child = Bun.spawn([program, join(APPLICATIONS, "main.mjs"), file, title, input], {
-    env: { PATH: process.env["PATH"], BUN_BE_BUN: "1" },
-    stderr: "pipe",
-    timeout: SCENE_MS_MAX,
-    killSignal: "SIGKILL",
-  });
+  const child = Bun.spawn(
+    [...prefix, program, join(APPLICATIONS, "main.mjs"), file, title, input],
+    {
+      env: { PATH: process.env["PATH"], BUN_BE_BUN: "1" },
+      stderr: "pipe",
+      timeout: SCENE_MS_MAX,
+      killSignal: "SIGKILL",
+    },
+  );
   const [stdout, stderr] = await Promise.all([child.stdout.text(), child.stderr.text()]);
   expect(`${stderr}${stdout}exit ${await child.exited}`).toBe("done\nexit 0");
 }

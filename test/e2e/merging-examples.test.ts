@@ -1,5 +1,5 @@
 /**
- * The examples that merge, of docs/merging.md, docs/client.md and examples/, each run by three writers at once that have one node each: nothing that was
+ * The examples that merge, of docs/merging.md, docs/client-writes.md and examples/, each run by three writers at once that have one node each: nothing that was
  * acknowledged is lost. One node alone would show nothing, for there one writer comes after the other.
  */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -38,8 +38,8 @@ const examples = merging.map(withClient);
 
 /** The example that has `words`, up to where it begins to do something at once. */
 function exampleWith(words: string): string {
-  const found = [...examples, ...blocksIn("docs/client.md", "ts").map(withClient)].filter((code) =>
-    code.includes(words),
+  const found = [...examples, ...blocksIn("docs/client-writes.md", "ts").map(withClient)].filter(
+    (code) => code.includes(words),
   );
   expect(found).toHaveLength(1);
   return found[0]!.split(/^(?:await |console\.log|const \w+ = (?:await |Object))/m)[0]!;

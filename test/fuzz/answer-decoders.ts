@@ -3,11 +3,11 @@ import fc from "fast-check";
 import { base64url, concatBytes, utf8 } from "../../src/base/bytes.ts";
 import { PROCESS_CODES, REST_CODES } from "../../src/base/errors.ts";
 import { parseCollectorAnswer } from "../../src/bun/tracer/otlp-json.ts";
-import { RequestError } from "../../src/client/errors.ts";
+import { RequestError } from "../../src/client/values/errors.ts";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { samplesIn } from "../../src/cli/admin/top.ts";
 import { ResponseReader } from "../../src/load/response-reader.ts";
-import { EventParser } from "../../src/client/event-parser.ts";
+import { EventParser } from "../../src/client/wire/event-parser.ts";
 import { KeyOfBucket, type KeyReading } from "../../src/ui/keys/key-client.ts";
 import { indentedJson, mergedJson } from "../../src/ui/keys/json-text.ts";
 import { keyOfText } from "../../src/ui/keys/stored-key.ts";
@@ -158,10 +158,10 @@ const client: readonly Decoder[] = [
   decoder({
     name: "answer about a key",
     covers: [
-      "client/readings.ts readRawEntry",
-      "client/codecs.ts decodeJson",
-      "client/wire.ts problemOf",
-      "client/base64.ts fromBase64url",
+      "client/wire/readings.ts readRawEntry",
+      "client/values/codecs.ts decodeJson",
+      "client/wire/wire.ts problemOf",
+      "client/values/base64.ts fromBase64url",
     ],
     valid: fc.oneof(
       value.map((some) => answer(200, some, VALUE_HEADERS)),
@@ -173,7 +173,7 @@ const client: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a write",
-    covers: ["client/readings.ts readWritten", "client/readings.ts readHead"],
+    covers: ["client/wire/readings.ts readWritten", "client/wire/readings.ts readPresence"],
     valid: fc.constantFrom(
       answer(204, new Uint8Array(0), { ...VALUE_HEADERS, "X-Acks": "2/3" }),
       answer(201, new Uint8Array(0), { ...VALUE_HEADERS, Location: "/v1/kv/demo/caf%C3%A9" }),
@@ -187,7 +187,7 @@ const client: readonly Decoder[] = [
   }),
   decoder({
     name: "answer with a value on its way",
-    covers: ["client/readings.ts readBegun"],
+    covers: ["client/wire/readings.ts readBegun"],
     valid: fc.oneof(
       value.map((some) => {
         const headers = { "Content-Range": `bytes 0-${some.length - 1}/${some.length}` };
@@ -206,14 +206,14 @@ const client: readonly Decoder[] = [
   }),
   decoder({
     name: "answer with a page of keys",
-    covers: ["client/listing.ts readPage", "client/readings.ts readJson"],
+    covers: ["client/wire/listing.ts readPage", "client/wire/readings.ts readJson"],
     valid: listing.map((page) => answer(200, page)),
     decode: (input) => asked(input, listed),
     refusals: CLIENT_REFUSALS,
   }),
   decoder({
     name: "answer to a batch",
-    covers: ["client/batch.ts batchResults", "client/readings.ts problemIn"],
+    covers: ["client/wire/batch.ts batchResults", "client/wire/readings.ts problemIn"],
     valid: batch.map((results) => answer(200, results)),
     decode: (input) =>
       asked(input, (from) =>
@@ -326,7 +326,7 @@ function piecesOf<T extends { slice(start: number, end: number): T; readonly len
 const live: readonly Decoder[] = [
   decoder({
     name: "live events on the page",
-    covers: ["client/event-parser.ts EventParser"],
+    covers: ["client/wire/event-parser.ts EventParser"],
     valid: events,
     decode: (input) => {
       const text = Buffer.from(input).toString("utf8");

@@ -50,10 +50,11 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/console/config-file.ts": "hands what TOML or JSON have made to `loadConfig`",
   "cli/console/pem-file.ts": "hands certificates and keys to the runtime",
   "cli/tour/tour.ts": "answers of the nodes that it has started itself",
-  "client/ensure.ts": "parses only the JSON that it has just made, as a copy",
+  "client/operations/ensure.ts": "parses only the JSON that it has just made, as a copy",
   "client/client.ts": "answers of nodes; `test/client`",
-  "client/readings.ts readStream": "hands the body on as it comes",
-  "client/watching.ts": "a line of JSON each, made by a node; `test/client/watching.test.ts`",
+  "client/wire/readings.ts readStream": "hands the body on as it comes",
+  "client/operations/watching.ts":
+    "a line of JSON each, made by a node; `test/client/watching.test.ts`",
   "cluster/pacing/deadlines.ts readTimeout": "makes an error",
   "cluster/tombstones/collection-scan.ts readDead": "scans the store",
   "base/message-table.ts": "every table reads through it",
@@ -81,7 +82,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "storage/table/table-file.ts open": "by `openPath`",
   "storage/table/table-file.ts readBytes": "reads bytes as they are",
   "storage/table/table-file.ts readTableMetadata": "by `openPath`",
-  "client/content-encoding.ts decodeContent":
+  "client/values/content-encoding.ts decodeContent":
     "what the runtime undoes, within a bound; `test/client`",
   "ui/keys/draft.ts": "what somebody has typed, by `JSON.parse`",
   "ui/live/live.ts": "events by `EventParser`, made by the node that serves the page",

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { LiveSample } from "../../src/http/api/live-api.ts";
 import { LISTENERS_MAX } from "../../src/http/observe/live-feed.ts";
-import { EventParser } from "../../src/client/event-parser.ts";
+import { EventParser } from "../../src/client/wire/event-parser.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
 
 const LIVE = "GET /v1/admin/live";

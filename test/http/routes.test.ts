@@ -36,9 +36,9 @@ describe("the route table", () => {
     for (const name of listed) expect(routed).toContain(name);
     // The empty key has a pattern of its own.
     const extra = [...routed].filter((name) => !listed.includes(name));
-    expect(extra.every((name) => /\/(v1\/kv(64)?|redis|unstorage)\/:bucket\/$/.test(name))).toBe(
-      true,
-    );
+    expect(
+      extra.every((name) => /\/(v1\/(kv|touch)(64)?|redis|unstorage)\/:bucket\/$/.test(name)),
+    ).toBe(true);
   });
 
   test("no route is listed twice", () => {

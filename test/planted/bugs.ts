@@ -36,6 +36,7 @@ import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
+import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 
@@ -64,6 +65,7 @@ export const OWN_RUN_NAMES = [
   "hot key",
   "client",
   "staleness",
+  "touch",
   "trimming",
   "wrong clocks",
   "clock scenarios",
@@ -791,6 +793,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...FAULTY_NODES,
   ...SECOND_FAULTS,
   ...RECOVERY,
+  ...TOUCH,
   ...TRIMMING,
   ...STAGES,
   ...CLIENT,

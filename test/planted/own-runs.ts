@@ -64,6 +64,7 @@ import { runStrongScenarios } from "../support/scenarios/strong-scenarios.ts";
 import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
 import { runTold } from "../support/scenarios/told-run.ts";
+import { runTouch } from "../support/scenarios/touch-run.ts";
 import { runTrimming } from "../support/scenarios/trimming-run.ts";
 import { runUneven } from "../support/scenarios/uneven-run.ts";
 import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.ts";
@@ -116,6 +117,7 @@ export const OWN_RUNS = {
   "hot key": (seed) => runHotKey(seed),
   client: (seed) => runClient(seed),
   staleness: (seed) => runStaleness(seed),
+  touch: (seed) => runTouch(seed),
   trimming: (seed) => runTrimming(seed),
   "wrong clocks": (seed) => runWrongClocks(seed),
   "clock scenarios": (seed) => runClockScenario(seed),

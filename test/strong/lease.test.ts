@@ -1,6 +1,6 @@
 /** The holder of a lease, with the client's own code, on simulated nodes: answers that are lost, and a return at a bad moment. */
 import { expect, test } from "bun:test";
-import type { Lease } from "../../src/client/lease.ts";
+import type { Lease } from "../../src/client/operations/lease.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 

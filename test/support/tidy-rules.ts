@@ -95,9 +95,9 @@ const BANNED: readonly (readonly [name: string, pattern: RegExp])[] = [
 const REAL_WORLD = new Set(["bun", "cli", "load", "ui"]);
 /** They hand the world to what runs in browsers and edge workers, and to what runs inside of Next.js. */
 const REAL_WORLD_FILES = new Set([
-  "src/client/web-platform.ts",
-  "src/client/trust.ts",
-  "src/client/runtime.ts",
+  "src/client/platform/web-platform.ts",
+  "src/client/platform/trust.ts",
+  "src/client/platform/runtime.ts",
   "src/adapters/next/world.ts",
 ]);
 /** It writes and reads instants, and never asks what time it is. */
@@ -194,7 +194,9 @@ function allowsPath(rule: FolderRule, folder: string, target: string): boolean {
 
 /** The folders inside `cluster`, `http` and `cli` from the ground up, as `src/README.md` lists them. */
 export function folderOrder(readme: string): readonly string[] {
-  return [...readme.matchAll(/^((?:cluster|http|cli)\/[\w/-]+)\/ /gm)].map(([, folder]) => folder!);
+  return [...readme.matchAll(/^((?:cluster|http|client|cli)\/[\w/-]+)\/ /gm)].map(
+    ([, folder]) => folder!,
+  );
 }
 
 /** Imports of a folder that stands above the file's own, and folders that the list has not got. */
@@ -214,7 +216,7 @@ export function orderComplaints(source: SourceText, order: readonly string[]): s
 
 /** `cluster/peers/sealed` for a file there; `undefined` for files beside such folders, and elsewhere. */
 function innerFolderOf(path: string): string | undefined {
-  return /^src\/((?:cluster|http|cli)\/.+)\/[^/]+$/.exec(path)?.[1];
+  return /^src\/((?:cluster|http|client|cli)\/.+)\/[^/]+$/.exec(path)?.[1];
 }
 
 /** Each way on which a file reaches itself through its imports. */

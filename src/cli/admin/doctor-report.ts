@@ -10,7 +10,7 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Client } from "../../client/client.ts";
-import { readStream } from "../../client/readings.ts";
+import { readStream } from "../../client/wire/readings.ts";
 import type { NodeSummary } from "../../quorum/administration.ts";
 import type { FindingsReport } from "../../quorum/findings.ts";
 import { ask } from "../console/answers.ts";

@@ -5,7 +5,7 @@
 
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { readJson } from "../../client/readings.ts";
+import { readJson } from "../../client/wire/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../quorum/administration.ts";
 import type { FindingsReport } from "../../quorum/findings.ts";
 import { fewNames, uncountedIn } from "../../base/uncounted.ts";

@@ -5,7 +5,7 @@
  * command puts it together from the lists of the nodes instead.
  */
 import { HutchError } from "../../base/errors.ts";
-import { RequestError } from "../../client/errors.ts";
+import { RequestError } from "../../client/values/errors.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
 import { type ListedBucket, ask } from "../console/answers.ts";
 import { connect } from "../console/connect.ts";

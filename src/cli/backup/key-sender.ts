@@ -3,9 +3,9 @@
 import { joinBytes } from "../../base/bytes.ts";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import type { Client, Send } from "../../client/client.ts";
-import { readJson } from "../../client/readings.ts";
-import { isPassing } from "../../client/retry.ts";
-import type { OutgoingBody, WireRequest } from "../../client/wire.ts";
+import { readJson } from "../../client/wire/readings.ts";
+import { isPassing } from "../../client/transport/retry.ts";
+import type { OutgoingBody, WireRequest } from "../../client/wire/wire.ts";
 import {
   type RestoreAnswer,
   type RestoreCounts,

@@ -8,7 +8,7 @@
 
 import { writeFileSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
-import { shownUrl, socketOf } from "../../client/node-url.ts";
+import { shownUrl, socketOf } from "../../client/wire/node-url.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Target } from "../../load/lane.ts";
 import { type BenchNews, type BenchPhase, BenchTotals } from "./bench-figures.ts";

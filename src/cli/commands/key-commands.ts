@@ -60,6 +60,18 @@ export const KEY_COMMANDS: Commands = {
       )
       .does(async () => (await import("../keys/keys.ts")).patchKey),
 
+  touch: (program) =>
+    clientCommand(program, "touch <BUCKET/KEY>", "extend the life of a key")
+      .description(
+        "Extends the expiry of a key without a new version, unless nine tenths of the TTL are left. " +
+          "Never creates a key or shortens its life. An absent key gives the exit code of `hutch get`.",
+      )
+      .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d (default: the bucket's)")
+      .addOption(consistencyOption())
+      .addOption(jsonOption())
+      .examples("hutch touch sessions/7 --ttl 30m")
+      .does(async () => (await import("../keys/keys.ts")).touchKey),
+
   delete: (program) =>
     clientCommand(program, "delete <BUCKET/KEY>", "delete a key, or all keys with a prefix")
       .description(

@@ -2,7 +2,7 @@
 
 import { createInterface } from "node:readline/promises";
 import { HutchError } from "../../base/errors.ts";
-import { shownUrl } from "../../client/node-url.ts";
+import { shownUrl } from "../../client/wire/node-url.ts";
 import { urlsFrom } from "./connect.ts";
 import { note } from "./terminal.ts";
 import type { Options } from "./option-values.ts";

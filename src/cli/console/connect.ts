@@ -5,7 +5,7 @@ import { HutchError } from "../../base/errors.ts";
 import { parseList } from "../../base/spellings.ts";
 import { isEverywhere, pastProxy } from "../../base/this-machine.ts";
 import { Client, type Send } from "../../client/client.ts";
-import { nodeUrl, socketOf } from "../../client/node-url.ts";
+import { nodeUrl, socketOf } from "../../client/wire/node-url.ts";
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { ask } from "./answers.ts";

@@ -10,7 +10,7 @@ import { HutchError } from "../../base/errors.ts";
 import { atHome } from "../../base/home.ts";
 import { isEverywhere, isLoopback, pastProxy } from "../../base/this-machine.ts";
 import type { Send } from "../../client/client.ts";
-import { socketOf } from "../../client/node-url.ts";
+import { socketOf } from "../../client/wire/node-url.ts";
 import { homeFolder } from "./home-folder.ts";
 import { readSecretFile } from "./key-file.ts";
 import { noAnswer } from "./no-answer.ts";

@@ -21,6 +21,7 @@ const OTHER_COMMANDS: OtherWords = {
   incr: ["patch"],
   sadd: ["patch"],
   update: ["patch"],
+  expire: ["touch"],
   new: ["create"],
   read: ["get"],
   cat: ["get"],

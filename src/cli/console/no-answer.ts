@@ -3,7 +3,7 @@
  * messages are for programmers.
  */
 import { messageOf } from "../../base/errors.ts";
-import { socketOf } from "../../client/node-url.ts";
+import { socketOf } from "../../client/wire/node-url.ts";
 
 export class NoAnswer extends Error {
   override readonly name = "NoAnswer";

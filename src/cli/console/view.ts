@@ -8,7 +8,7 @@
 
 import { messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { isAwayOrBusy } from "../../client/retry.ts";
+import { isAwayOrBusy } from "../../client/transport/retry.ts";
 import { connect } from "./connect.ts";
 import { EXIT } from "./exit-codes.ts";
 import { AlternateScreen, printAnswer, terminalWidth } from "./screen.ts";

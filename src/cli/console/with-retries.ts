@@ -1,6 +1,6 @@
 /** Retries with backoff after failures caused by a node that is down or busy. */
 
-import { isAwayOrBusy } from "../../client/retry.ts";
+import { isAwayOrBusy } from "../../client/transport/retry.ts";
 import { failureText } from "./no-answer.ts";
 import { note } from "./terminal.ts";
 

@@ -6,7 +6,7 @@
 import { resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
 import { HutchClient } from "../../client/index.ts";
-import type { BucketDeclarations } from "../../client/types.ts";
+import type { BucketDeclarations } from "../../client/values/types.ts";
 
 export interface DevOptions {
   /** Where your data is kept. Without it they go away with the node. */

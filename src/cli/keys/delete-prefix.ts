@@ -6,7 +6,7 @@ import {
   type DeletionStatus,
   type NamedKey,
   unfinished,
-} from "../../client/prefix-deletion.ts";
+} from "../../client/operations/prefix-deletion.ts";
 import { confirm } from "../console/confirm.ts";
 import { checkBucket, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";

@@ -2,8 +2,8 @@
 
 import { concatBytes } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
-import { readStream } from "../../client/readings.ts";
-import { bucketPath } from "../../client/wire.ts";
+import { readStream } from "../../client/wire/readings.ts";
+import { bucketPath } from "../../client/wire/wire.ts";
 
 const NEWLINE = 0x0a;
 

@@ -8,7 +8,7 @@
  */
 import { base64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { ListedJson } from "../../client/listing.ts";
+import type { ListedJson } from "../../client/wire/listing.ts";
 import { visible } from "../console/terminal.ts";
 
 const COLUMNS = [

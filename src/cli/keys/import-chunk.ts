@@ -1,7 +1,7 @@
 /** Sends one chunk of an import, and retries only the records that have failed for a transient reason. */
 import { type ErrorCode, HutchError, attempt } from "../../base/errors.ts";
 import type { Client, ImportAnswer } from "../../client/client.ts";
-import { isPassing } from "../../client/retry.ts";
+import { isPassing } from "../../client/transport/retry.ts";
 import { readMembers } from "../../records/members.ts";
 import type { Row } from "../../records/row.ts";
 import { withRetries } from "../console/with-retries.ts";

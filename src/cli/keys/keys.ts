@@ -1,13 +1,13 @@
 /**
- * `hutch get put patch delete list watch`: one key, a page of them, or a stream of changes, from
+ * `hutch get put patch touch delete list watch`: one key, a page of them, or a stream of changes, from
  * the shell.
  */
 
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Reading, SiblingAnswer, WriteOptions, Written } from "../../client/client.ts";
-import { Incoming } from "../../client/download.ts";
-import type { ListedJson } from "../../client/listing.ts";
+import { Incoming } from "../../client/operations/download.ts";
+import type { ListedJson } from "../../client/wire/listing.ts";
 import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
 import { sizeText } from "../console/table.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
@@ -15,7 +15,7 @@ import { checkBucket, connect, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { shellWord } from "../console/shell-word.ts";
-import type { WatchLine } from "../../client/watching.ts";
+import type { WatchLine } from "../../client/operations/watching.ts";
 import { deletePrefix, isAboutPrefix } from "./delete-prefix.ts";
 import { isWaitedFor, valueSource, writeValue } from "./value-files.ts";
 
@@ -127,6 +127,14 @@ export async function patchKey(address: string, change: string, options: Options
   const reading = await connect(options).patch(bucket, key, change, writeOptions(options));
   if (options["json"] === true) print(JSON.stringify(readingAsJson(reading), null, 2));
   else if (reading.kind !== "absent") showReading(address, reading);
+}
+
+export async function touchKey(address: string, options: Options): Promise<void> {
+  const { bucket, key } = splitAddress(address);
+  const touched = await connect(options).touch(bucket, key, writeOptions(options));
+  if (!touched.isThere) process.exitCode = EXIT.notFound;
+  if (options["json"] === true) print(JSON.stringify(touched));
+  else if (!touched.isThere) note(`hutch: ${visible(address)}: not found`);
 }
 
 export async function deleteKey(address: string, options: Options): Promise<void> {

@@ -1,7 +1,7 @@
 /** `hutch lease BUCKET/KEY -- COMMAND`: runs a command while holding a lease, for mutual exclusion. */
 import { messageOf } from "../../base/errors.ts";
 import { HutchClient } from "../../client/hutch-client.ts";
-import type { Lease } from "../../client/lease.ts";
+import type { Lease } from "../../client/operations/lease.ts";
 import { splitAddress, urlsFrom } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import { EXIT } from "../console/exit-codes.ts";

@@ -1,7 +1,7 @@
 /** Links a bucket between two clusters. It is configured in both or in neither, and succeeds only once it is up. */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { socketOf } from "../../client/node-url.ts";
+import { socketOf } from "../../client/wire/node-url.ts";
 import { LINK_CHARACTERS_MAX } from "../../cluster/buckets/property-rules.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";

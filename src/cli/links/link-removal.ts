@@ -1,6 +1,6 @@
 /** Decides what `hutch unlink --from` removes: a cluster by its name or id, or only one way to it by an address. */
 import { HutchError } from "../../base/errors.ts";
-import { nodeUrl } from "../../client/node-url.ts";
+import { nodeUrl } from "../../client/wire/node-url.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import { type Named, entryOf, isSameCluster, nameOf } from "./link-pair.ts";
 

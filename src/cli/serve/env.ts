@@ -1,7 +1,7 @@
 /** `hutch env`: the variables by which programs find the node, ready for `>> .env`; never a token. */
 import { fstatSync } from "node:fs";
 import { resolve } from "node:path";
-import { socketOf } from "../../client/node-url.ts";
+import { socketOf } from "../../client/wire/node-url.ts";
 import { messageOf } from "../../base/errors.ts";
 import { urlsFrom } from "../console/connect.ts";
 import { note, print, visible } from "../console/terminal.ts";

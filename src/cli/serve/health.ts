@@ -1,7 +1,7 @@
 /** `hutch health`: is the node up, for a container's health check, which has no other program to ask with. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { shownUrl } from "../../client/node-url.ts";
+import { shownUrl } from "../../client/wire/node-url.ts";
 import { urlsFrom } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import { print } from "../console/terminal.ts";

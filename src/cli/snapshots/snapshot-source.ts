@@ -1,7 +1,7 @@
 /** The files of one snapshot of one node, read through the node's administration routes. */
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import { readStream } from "../../client/readings.ts";
+import { readStream } from "../../client/wire/readings.ts";
 import type { SnapshotFile } from "../../quorum/administration.ts";
 import { ContentDigest } from "../../storage/snapshot-file-source.ts";
 import { withRetries } from "../console/with-retries.ts";

@@ -11,10 +11,16 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { type Waiter, promised, settle } from "../../base/waiter.ts";
 import { type Dotted, type Record, decodeSingle } from "../../causality/record.ts";
+import { touchedPayload } from "../../causality/touch.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
-import { DEFAULT_EXPIRY, type ReadRequest, type ReadResult } from "../../quorum/operation.ts";
+import {
+  DEFAULT_EXPIRY,
+  type ReadRequest,
+  type ReadResult,
+  ttlOfTouch,
+} from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { CacheReports } from "./cache-reports.ts";
 import { Caches } from "./caches.ts";
@@ -236,6 +242,7 @@ export class CacheKeys implements KeyProtocol {
     this.expectFirst(place);
     const { node, exact, caches } = this;
     const held = caches.held(place)?.single;
+    if (write.request.kind === "touch") return this.touch(write, held);
     const current = this.answer(place, held);
     if (!exact.allows(write, current)) throw preconditionFailed(current);
     const { change, result } = exact.changeOf(write, current);
@@ -248,6 +255,17 @@ export class CacheKeys implements KeyProtocol {
     const single = { actor: node.replica.name.actor, counter: payload.hlc, payload };
     const record = caches.write(place, single);
     return this.written(write, this.answer(place, single), record, result);
+  }
+
+  /** The entry keeps its version. The result omits it, because `coordinator/touches.ts` reads the key afterwards. */
+  private touch(write: PendingWrite, held: Dotted | undefined): CoordinatedWrite {
+    const { place, request } = write;
+    if (held !== undefined) {
+      const nowMs = this.node.trusted.nowMsForWrite();
+      const payload = touchedPayload(held.payload, ttlOfTouch(request), nowMs);
+      if (payload !== held.payload) this.caches.write(place, { ...held, payload });
+    }
+    return this.written(write, this.answer(place, undefined), EMPTY_BYTES, EMPTY_BYTES);
   }
 
   private written(

@@ -4,6 +4,7 @@
  *   read, write   the `KeyProtocol` of the bucket's kind: `replicated/replicated-keys.ts`, `strong/strong-keys.ts` or
  *                 `cache/cache-keys.ts`
  *   readBounded   a recent result of `read` (`bounded-reads.ts`)
+ *   touch         a read, and a write if it is due (`touches.ts`)
  *   list          `listing.ts`
  *   watch         `watching.ts`
  *
@@ -68,6 +69,7 @@ import { BucketSizes } from "../sizes/bucket-sizes.ts";
 import { Quota } from "../sizes/quota.ts";
 import { BoundedReads } from "./bounded-reads.ts";
 import { STEP_VERSION } from "../peers/peer-protocol.ts";
+import { Touches } from "./touches.ts";
 import { WriteEntry } from "./write-entry.ts";
 
 export class Coordinator implements Mechanism {
@@ -99,6 +101,7 @@ export class Coordinator implements Mechanism {
   private readonly sizes: BucketSizes;
   private readonly quota: Quota;
   private readonly bounded: BoundedReads;
+  private readonly touches: Touches;
 
   /**
    * @param guard checked before each request, because a node that was just paused may have missed writes
@@ -131,6 +134,7 @@ export class Coordinator implements Mechanism {
     this.sizes = new BucketSizes(node, this.caches.caches);
     this.quota = new Quota(this.sizes);
     this.bounded = new BoundedReads(node);
+    this.touches = new Touches(node, this);
     this.topics = {
       ...this.sizes.topics,
       ...this.kinds.topics,
@@ -221,6 +225,15 @@ export class Coordinator implements Mechanism {
     return new Promise((resolve, reject) =>
       this.writes.write(bucketName, key, request, { resolve, reject }),
     );
+  }
+
+  touch(
+    bucketName: string,
+    key: Uint8Array,
+    request: ReadRequest,
+    ttlMs: number,
+  ): Promise<ReadResult> {
+    return this.touches.touch(bucketName, key, request, ttlMs);
   }
 
   /**

@@ -18,6 +18,7 @@ import { compareBytes } from "../../base/bytes.ts";
 import { attempt, CorruptionError, HutchError } from "../../base/errors.ts";
 import { nodeAt } from "../../causality/actor.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
+import { lacksTouch } from "../../causality/touch.ts";
 import { knowsAll, merge } from "../../causality/siblings.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -425,7 +426,9 @@ export class HintStore {
   private isKnownHere(internalKey: Uint8Array, record: Uint8Array): boolean {
     const isKnown = attempt(CorruptionError, () => {
       const own = this.store.get(internalKey);
-      return own !== undefined && knowsAll(decodeStored(own.value), decodeStored(record));
+      if (own === undefined) return false;
+      const [held, hinted] = [decodeStored(own.value), decodeStored(record)];
+      return knowsAll(held, hinted) && !lacksTouch(held, hinted);
     });
     return isKnown === true;
   }

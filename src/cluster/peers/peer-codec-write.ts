@@ -2,7 +2,8 @@
  * The encoding of a client's write that is forwarded to its coordinator. It carries the whole parsed request.
  *
  *   flags u8          bit 0 delete · bit 1 sloppy · bits 2-3 expiry kind · bits 4-5 condition kind, "command" from
- *                     version 3 on · bit 6 condition "*" · bit 7 patch, from version 2 of the protocol on
+ *                     version 3 on · bit 6 condition "*" · bit 7 patch, from version 2 of the protocol on;
+ *                     bits 0 and 7 together are a touch, from version 9 on
  *   consistency       level u8 | n r w pr pw dw as varints
  *   timeoutMs varint
  *   expiry            varint ms, only for `after` and `at`
@@ -69,8 +70,8 @@ export function encodeWriteRequest(writer: ByteWriter, request: WriteRequest): v
 
 function flagsOf({ kind, consistency, expiry, condition }: WriteRequest): number {
   return (
-    (kind === "delete" ? IS_DELETE : 0) |
-    (kind === "patch" ? IS_PATCH : 0) |
+    (kind === "delete" || kind === "touch" ? IS_DELETE : 0) |
+    (kind === "patch" || kind === "touch" ? IS_PATCH : 0) |
     (consistency.isSloppy ? IS_SLOPPY : 0) |
     (EXPIRIES.indexOf(expiry.kind) << EXPIRY_SHIFT) |
     (CONDITIONS.indexOf(condition.kind) << CONDITION_SHIFT) |
@@ -106,6 +107,8 @@ export function decodeWriteRequest(reader: ByteReader): WriteRequest {
   const consistency = readConsistency(reader, (flags & IS_SLOPPY) !== 0);
   const request = emptyWrite(kindOf(flags), consistency, reader.varint());
   request.expiry = readExpiry(reader, (flags >>> EXPIRY_SHIFT) & 0b11);
+  if (request.kind === "touch" && request.expiry.kind !== "after")
+    throw new DecodeError("Cannot read write: it is a touch without a TTL");
   request.value = reader.view();
   request.contentType = CONTENT_TYPE.read(reader);
   request.contentEncoding = readText(reader);
@@ -119,8 +122,7 @@ export function decodeWriteRequest(reader: ByteReader): WriteRequest {
 
 function kindOf(flags: number): WriteRequest["kind"] {
   if ((flags & IS_PATCH) === 0) return (flags & IS_DELETE) === 0 ? "put" : "delete";
-  if ((flags & IS_DELETE) === 0) return "patch";
-  throw new DecodeError("Cannot read write: it is both a patch and a delete");
+  return (flags & IS_DELETE) === 0 ? "patch" : "touch";
 }
 
 function readConsistency(reader: ByteReader, isSloppy: boolean): Consistency {

@@ -46,7 +46,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 8 };
+export const VERSIONS: VersionRange = { min: 1, max: 9 };
 /** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
 /** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
@@ -81,6 +81,8 @@ export const REMOVAL_NOTICE_VERSION = 7;
 export const SHORT_REPLY_VERSION = 8;
 /** The first protocol version that merges the tombstone of a trimmed value. The batch format is unchanged. */
 export const TRIMMING_VERSION = 8;
+/** The first protocol version that forwards a touch, and merges its later expiry. The batch format is unchanged. */
+export const TOUCH_VERSION = 9;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

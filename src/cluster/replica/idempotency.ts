@@ -61,7 +61,7 @@ export function idempotencyKeyOf(internalKey: Uint8Array, idempotencyKey: string
 }
 
 /** Frozen: these codes are part of digests on disk. */
-const KIND_CODES = { put: 1, delete: 2, patch: 3 } as const;
+const KIND_CODES = { put: 1, delete: 2, patch: 3, touch: 4 } as const;
 
 /** Two requests are the same if they would store the same data. */
 export function bodyDigest(request: WriteRequest): Uint8Array {

@@ -17,6 +17,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { LINK_VERSION } from "../peers/peer-protocol.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
+import type { PendingWrite } from "../request/pending-write.ts";
 import { isDeletion } from "../node/disk-reserve.ts";
 
 /**
@@ -38,6 +39,8 @@ export interface ImportedState {
   readonly isVerified?: boolean;
   /** No fallback nodes are used, as is always the case for a linked state. */
   readonly isStrict?: boolean;
+  /** The touch that has made the state. Its level and deadline apply instead of those of an import. */
+  readonly write?: PendingWrite;
   /** For a chunk, which has no hints: called at most once, when nothing reads the encoded state any more. */
   readonly onReleased?: (() => void) | undefined;
 }
@@ -105,14 +108,15 @@ export async function spreadState(
   // A hint whose version precedes the horizon cannot be told from a hint with a deleted value.
   const { isStrict = isVerified || shared.node.horizon.mayHavePassed(record) } = imported;
   const set = shared.node.replicaSets.of(place);
-  const request = requestFor(set.owners.length, isStrict);
+  const request = requestFor(set.owners.length, isStrict, imported.write?.request);
   // A local hint is not an acknowledgement here. Only hints on other nodes are.
   const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
   const { primary } = set.countPossible(true);
   const possible = Math.min(set.owners.length, isStrict ? primary : primary + standing);
   if (possible < request.consistency.w) throw unavailable("write", possible, request.consistency.w);
   const isOwner = set.isOwner(view.self);
-  const deadline = Math.min(clock.monoMs() + IMPORT_MS_MAX, linkedUntilMs);
+  const deadline =
+    imported.write?.deadlineMonoMs ?? Math.min(clock.monoMs() + IMPORT_MS_MAX, linkedUntilMs);
   if (clock.monoMs() >= deadline) throw unavailable("write", 0, request.consistency.w);
   const tally = { conflictDropped: 0 };
   const options = { tally, encoded, isVerified };
@@ -149,6 +153,10 @@ function valueBytesOf(record: Record): number {
 }
 
 /** A request that only carries the consistency level of an import. No version is assigned for it. */
-function requestFor(n: number, isStrict: boolean): WriteRequest {
-  return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
+function requestFor(n: number, isStrict: boolean, touch: WriteRequest | undefined): WriteRequest {
+  if (touch === undefined)
+    return emptyWrite("put", levelConsistency("QUORUM", n, isStrict), IMPORT_MS_MAX);
+  const { consistency, timeoutMs } = touch;
+  const strict = { ...consistency, isSloppy: false, pw: consistency.w };
+  return emptyWrite("put", isStrict ? strict : consistency, timeoutMs);
 }

@@ -3,6 +3,7 @@ import { HutchError } from "../../base/errors.ts";
 import { decodeChange, takesAway } from "../../causality/change.ts";
 import { type Dots, satisfies, seenOf } from "../../causality/session-token.ts";
 import { type Record, decodeRecord } from "../../causality/record.ts";
+import { deathOf } from "../../causality/retention.ts";
 import { knowsAll } from "../../causality/siblings.ts";
 import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
@@ -34,6 +35,7 @@ export class ReadBeforeWrite {
     const { request, place } = write;
     if (dependsOnStored(request)) return true;
     if (request.context === "" && isTakingAway(request)) return true;
+    if (this.#mayDependOnTouch(write)) return true;
     if (request.session === "" && request.context === "") return false;
     const { store, tokens } = this.#node;
     const seen = this.#seenBefore(write);
@@ -43,6 +45,16 @@ export class ReadBeforeWrite {
     const counts = hasCounts ? tokens.decode(place.fingerprint, request.context).entries : [];
     const dots = [...seen, ...counts];
     return dots.length > 0 && !satisfies(this.#held(place), dots);
+  }
+
+  /**
+   * The local replica may have missed an extension of the expiry. A put with `keep` would copy the old one, and an
+   * update would take a live CRDT for an expired one, and remove its parts.
+   */
+  #mayDependOnTouch({ request, place }: PendingWrite): boolean {
+    if (request.kind !== "patch") return request.expiry.kind === "keep";
+    const stored = this.#node.replica.read(place);
+    return stored !== undefined && deathOf(stored.value) <= this.#node.nowMs();
   }
 
   /** The local replica's state. Its values are views, valid until the next `await`. */

@@ -9,6 +9,7 @@ import type { Record } from "../../causality/record.ts";
 import type { ExplainAnswer } from "../../quorum/administration.ts";
 import type { ReadRequest, ReadResult } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import { kindIsChanging } from "../buckets/bucket-fences.ts";
 import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
@@ -19,6 +20,7 @@ import type { Coordination } from "./coordination.ts";
 import { FallbackActor, LEASE } from "./fallback-actor.ts";
 import { importState } from "./import-state.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
+import { touchState } from "./touch-state.ts";
 
 export class ReplicatedKeys implements KeyProtocol {
   readonly reads: ClientReads;
@@ -60,23 +62,33 @@ export class ReplicatedKeys implements KeyProtocol {
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    if (write.place.bucket.properties.links.length > 0) settle(waiter, this.#writeLinked(write));
+    if (write.request.kind === "touch")
+      settle(
+        waiter,
+        touchState(this.#shared, write, (update) => this.#routed(update)),
+      );
+    else if (write.place.bucket.properties.links.length > 0)
+      settle(waiter, this.#writeLinked(write));
     else new WriteRoute(this.#here, write, waiter).begin();
+  }
+
+  #routed(write: PendingWrite): Promise<CoordinatedWrite> {
+    return promised((waiter) => new WriteRoute(this.#here, write, waiter).begin());
   }
 
   async #writeLinked(write: PendingWrite): Promise<CoordinatedWrite> {
     if (write.request.consistency.level === "EACH_QUORUM")
       this.linked?.expectAll(write.place.bucket);
-    const written = await promised<CoordinatedWrite>((waiter) =>
-      new WriteRoute(this.#here, write, waiter).begin(),
-    );
+    const written = await this.#routed(write);
     // A write that only fallback nodes hold is sent to other clusters once a replica has it.
     if (written.acks.primary > 0) await this.linked?.tell(write, written);
     return written;
   }
 
   writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    coordinateForwarded(this.#here, write, waiter);
+    // The sender may still take the bucket for a cache.
+    if (write.request.kind === "touch") waiter.reject(kindIsChanging(write.place.bucket.name));
+    else coordinateForwarded(this.#here, write, waiter);
   }
 
   /** The record is merged, so a later write becomes its sibling or supersedes it. The caller has verified it. */

@@ -32,7 +32,8 @@ export class ExactWrites {
 
   /** A causal context acts like an ETag here, and must match exactly. Throws `bad-context` for an invalid one. */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
-    if (savedHlc !== undefined) return current.siblings.every(({ hlc }) => hlc < savedHlc);
+    if (savedHlc !== undefined)
+      return current.siblings.every((held) => isBefore(held, savedHlc, request.expiry));
     const { condition, context } = request;
     if ("etags" in condition && !holds(condition, current)) return false;
     if (context === "" || context === current.context) return true;
@@ -76,6 +77,12 @@ export class ExactWrites {
     refuseOversized(change.value.length, 0, 1);
     return payloadOf(before, contextOf(before), change, { properties, nowMs }, hlc);
   }
+}
+
+/** A restored value follows an earlier one, and itself before a touch. */
+function isBefore({ hlc, expiresAtMs }: Sibling, savedHlc: number, expiry: Expiry): boolean {
+  if (hlc !== savedHlc) return hlc < savedHlc;
+  return expiresAtMs !== 0 && expiry.kind === "at" && expiresAtMs < expiry.wallMs;
 }
 
 const JSON_TYPE = "application/json";

@@ -33,6 +33,7 @@ export class Quota {
   admitted(bucket: Bucket, request: WriteRequest): WriteRequest {
     if (request.kind === "delete" && request.condition.kind !== "command") return request;
     if (!this.#isExceeded(bucket) || request.isQuotaWaived === true) return request;
+    if (request.kind === "touch") return request;
     if (request.condition.kind === "command") return { ...request, contentType: OVER_QUOTA_TYPE };
     if (request.kind === "patch" && onlyTakesAway(decodeChange(request.value))) return request;
     throw quotaExceeded(bucket.properties);

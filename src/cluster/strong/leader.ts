@@ -18,6 +18,7 @@
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Waiter } from "../../base/waiter.ts";
+import { touchedPayload } from "../../causality/touch.ts";
 import { hasExpired } from "../../causality/expired.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../causality/hlc.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
@@ -309,11 +310,17 @@ export class Leader {
     return { key, lead, single, record, shared, durable };
   }
 
-  /** Proposes the value of the key again, or a tombstone if it has expired. */
-  confirm(basis: Basis, held: Dotted): Proposal {
+  /**
+   * Proposes the value of the key again, or a tombstone if it has expired.
+   *
+   * @param ttlMs of a touch; 0 leaves the expiry as it is
+   */
+  confirm(basis: Basis, held: Dotted, ttlMs = 0): Proposal {
     this.counters.confirmations++;
     const { edition, retries } = markOf(held);
-    const payload = copyPayload(unmarked(held.payload));
+    const kept = copyPayload(unmarked(held.payload));
+    const payload =
+      ttlMs === 0 ? kept : touchedPayload(kept, ttlMs, this.node.trusted.nowMsForWrite());
     if (!hasExpired(payload, this.node.nowMs()))
       return this.propose(basis, payload, () => ({ edition, retries }));
     const end = tombstone(this.node.tick());

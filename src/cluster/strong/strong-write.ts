@@ -27,6 +27,7 @@ import {
   type WriteRequest,
   DEFAULT_BUCKET_PROPERTIES,
   DEFAULT_EXPIRY,
+  ttlOfTouch,
 } from "../../quorum/operation.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { preconditionFailed } from "../../quorum/failed-condition.ts";
@@ -58,7 +59,7 @@ export type Decided =
   | { readonly kind: "stored"; readonly proposal: Proposal; readonly result: Uint8Array }
   /** The write is a retry, and its first attempt was stored. */
   | { readonly kind: "repeated"; readonly proposal: Proposal; readonly first: Retry }
-  /** A command has only read. The state that it read is confirmed. */
+  /** A command has only read, or a touch has extended the expiry. The value is confirmed with its edition. */
   | {
       readonly kind: "unchanged";
       readonly proposal: Proposal | undefined;
@@ -126,6 +127,12 @@ export class StrongWrites {
     const { archive, leader } = this;
     const { lead, held } = basis;
     if (this.node.mustYield(write.request)) return { kind: "busy" };
+    if (write.request.kind === "touch")
+      return {
+        kind: "unchanged",
+        proposal: held && leader.confirm(basis, held, ttlOfTouch(write.request)),
+        result: EMPTY_BYTES,
+      };
     const retries = held === undefined ? [] : archive.kept(write.place, held);
     if (held !== undefined && write.request.idempotencyKey !== "") {
       const first = this.firstOf(write, held, recalled?.first);
@@ -193,7 +200,11 @@ export class StrongWrites {
   async madeSure(write: StrongWrite, stored: Stored): Promise<Stored> {
     const { edition } = markOf(stored.single);
     const settled = await this.leader.settle(write).catch(() => undefined);
-    const isOurs = settled !== undefined && markOf(settled.single).edition === edition;
+    // The same edition with an earlier expiry has not got the touch.
+    const isOurs =
+      settled !== undefined &&
+      markOf(settled.single).edition === edition &&
+      settled.single.payload.expiresAtMs >= stored.single.payload.expiresAtMs;
     return isOurs ? settled : stored;
   }
 

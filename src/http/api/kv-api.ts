@@ -14,6 +14,7 @@ import type {
   ExportedKey,
   InventoryBucket,
   ReadRequest,
+  ReadResult,
   WatchEvents,
   WatchRequest,
   WriteRequest,
@@ -43,6 +44,8 @@ export interface KvApi extends CommandStore {
     request: ReadRequest,
     maxStalenessMs: number,
   ): BoundedResult | Promise<BoundedResult>;
+  /** Extends the life of a live key to `ttlMs` unless nine tenths of that are left, and returns its state. */
+  touch(bucket: string, key: Uint8Array, request: ReadRequest, ttlMs: number): Promise<ReadResult>;
   /** A streamed PUT, visible when all of it is stored. A piece is valid only until the next one is requested. */
   writeLarge(
     bucket: string,

@@ -8,7 +8,8 @@ import { HeaderScratch } from "./header-scratch.ts";
 import { timeoutOf } from "./headers.ts";
 
 /** The routes of keys. Those of buckets, of the cluster and of its health are always admitted. */
-const LIMITED = /^\/(?:v1\/(?:kv|kv64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
+const LIMITED =
+  /^\/(?:v1\/(?:kv|kv64|touch|touch64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
 /** The runtime holds the body of a waiting request in memory. Longer bodies have limits of their own. */
 const WAITING_BODY_BYTES_MAX = 1024 * 1024;
 

@@ -114,6 +114,16 @@ export const WRITE_HEADERS = z.object({
 /** The request headers of a PATCH. */
 export const PATCH_HEADERS = WRITE_HEADERS.omit({ "content-type": true, "content-encoding": true });
 
+/** The request headers of a touch. */
+export const TOUCH_HEADERS = WRITE_HEADERS.pick({
+  "x-consistency": true,
+  "x-timeout": true,
+}).extend({
+  "x-session": READ_FIELDS["x-session"],
+  "x-ttl": optionalText("The time to live, such as `30m`. The default is the bucket's `ttl`."),
+  prefer: optionalText("`return=representation` also returns the value, as a GET does."),
+});
+
 /** The headers of an import, which apply to all its writes. */
 export const IMPORT_HEADERS = WRITE_HEADERS.pick({ "x-consistency": true, "x-timeout": true });
 

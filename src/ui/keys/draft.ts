@@ -6,7 +6,7 @@
  * stays as a sibling.
  */
 import { utf8, utf8Text } from "../../base/bytes.ts";
-import { encodeContent } from "../../client/content-encoding.ts";
+import { encodeContent } from "../../client/values/content-encoding.ts";
 import type { NewValue, Sibling } from "./key-client.ts";
 import { mergedJson } from "./json-text.ts";
 import { unionOf } from "./line-diff.ts";

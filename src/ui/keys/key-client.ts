@@ -7,11 +7,11 @@
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import type { WriteOptions } from "../../client/client.ts";
-import { decodeContent } from "../../client/content-encoding.ts";
+import { decodeContent } from "../../client/values/content-encoding.ts";
 import type { SiblingJson } from "../../base/sibling-json.ts";
-import { bytesOf, listIn, readWritten } from "../../client/readings.ts";
-import { webPlatform } from "../../client/web-platform.ts";
-import { keyPath, problemOf, writeHeaders } from "../../client/wire.ts";
+import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
+import { webPlatform } from "../../client/platform/web-platform.ts";
+import { keyPath, problemOf, writeHeaders } from "../../client/wire/wire.ts";
 import { client, getJson } from "../api.ts";
 import type { BucketFacts } from "../buckets/bucket-facts.ts";
 import type { StoredKey } from "./stored-key.ts";

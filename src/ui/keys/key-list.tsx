@@ -2,7 +2,7 @@
 import { useRef } from "preact/hooks";
 import { formatBytes } from "../parts/format.ts";
 import type { ListAnswer } from "../../client/client.ts";
-import type { ListedJson } from "../../client/listing.ts";
+import type { ListedJson } from "../../client/wire/listing.ts";
 import { type StoredKey, identityOf, keyOfJson, keyOfPrefix, labelOf } from "./stored-key.ts";
 import { untilText } from "./words.ts";
 

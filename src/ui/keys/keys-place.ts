@@ -4,7 +4,7 @@
  * UTF-8 are `key64` and `prefix64`.
  */
 import { percentText } from "../../base/percent-text.ts";
-import { toBase64url } from "../../client/base64.ts";
+import { toBase64url } from "../../client/values/base64.ts";
 import { type Place, goTo, placeOf } from "../shell/place.ts";
 import { type StoredKey, keyOfJson, keyOfText } from "./stored-key.ts";
 

@@ -4,9 +4,9 @@
  * stays on the screen, marked as stale. One `Live` for the page; it stops while the page is hidden.
  */
 import { useEffect, useState } from "preact/hooks";
-import { EventParser } from "../../client/event-parser.ts";
-import { sleep } from "../../client/platform.ts";
-import { webPlatform } from "../../client/web-platform.ts";
+import { EventParser } from "../../client/wire/event-parser.ts";
+import { sleep } from "../../client/platform/platform.ts";
+import { webPlatform } from "../../client/platform/web-platform.ts";
 import type { LiveSample, PastSample } from "../../http/api/live-api.ts";
 import { NO_ANSWER, client, getJson, mayAskAgain, wordsOf } from "../api.ts";
 import { whileSeen } from "../parts/seen.ts";

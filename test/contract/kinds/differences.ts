@@ -37,6 +37,18 @@ export const DIFFERENCES: readonly Difference[] = [
     reason: "A `PATCH` refuses a number that a double would round. Send it as a string.",
   },
   {
+    operations: ["touch"],
+    buckets: ["linked", "follower"],
+    outcome: "not-implemented",
+    reason: "The other cluster may run a release that ignores a touch.",
+  },
+  {
+    operations: ["touch"],
+    values: ["large"],
+    outcome: "not-implemented",
+    reason: "The chunks could be freed before a touch has reached a quorum.",
+  },
+  {
     operations: [
       "write",
       "delete",

@@ -23,7 +23,7 @@ export const onKey = (at: Place, method: string, key: string, body?: Body, heade
   call(at, method, `/v1/kv/${at.bucket}/${key}`, body, headers);
 
 export const rest = {
-  covers: ["/v1/kv/", "/v1/kv64/", "/v1/watch/"],
+  covers: ["/v1/kv/", "/v1/kv64/", "/v1/touch/", "/v1/touch64/", "/v1/watch/"],
   write: (at, key, value) => onKey(at, "PUT", key, value),
   async read(at, key) {
     const response = await onKey(at, "GET", key);
@@ -46,6 +46,8 @@ export const rest = {
   writeWithOwner: (at, key, value, owner) =>
     onKey(at, "PUT", key, value, { "X-Meta-Owner": owner }),
   readOwner: async (at, key) => (await onKey(at, "GET", key)).headers.get("X-Meta-Owner"),
+  touch: (at, key, ttl) =>
+    call(at, "POST", `/v1/touch/${at.bucket}/${key}`, undefined, { "X-TTL": ttl }),
   patch: (at, key, change) => onKey(at, "PATCH", key, change),
   incrementOnce: (at, key, name) =>
     onKey(at, "PATCH", key, `{"increment":1}`, { "Idempotency-Key": name }),

@@ -26,6 +26,7 @@ export interface Interface {
   writeWithOwner?(at: Place, key: string, value: string, owner: string): Promise<unknown>;
   /** The metadata `owner`. */
   readOwner?(at: Place, key: string): Promise<unknown>;
+  touch?(at: Place, key: string, ttl: string): Promise<unknown>;
   /** @param change as JSON text */
   patch?(at: Place, key: string, change: string): Promise<unknown>;
   /** Adds 1, under an idempotency key. */

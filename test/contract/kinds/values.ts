@@ -104,6 +104,13 @@ export const CROSSINGS = {
     expect(after).toEqual({ ...before, expiresAt: after.expiresAt });
     expect(Date.parse(after.expiresAt!)).toBe(+expiresAt);
   }),
+  touch: crossing("touch", async (cell, before) => {
+    await cell.via.touch(cell.at, cell.key, "3h");
+    const after = await cell.stored();
+    expect(after).toEqual({ ...before, expiresAt: after.expiresAt });
+    if (before.expiresAt === null) expect(after.expiresAt).toBeNull();
+    else expect(Date.parse(after.expiresAt!) - Date.parse(before.expiresAt)).toBeGreaterThan(7e6);
+  }),
   APPEND: crossing("command", async (cell, before) => {
     await cell.via.command(cell.at, "APPEND", cell.key, " ");
     expect(await cell.stored()).toEqual({ ...before, value: `${before.value} ` });

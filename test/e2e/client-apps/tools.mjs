@@ -77,6 +77,26 @@ export async function serve(given, respond) {
   return { ...given, url };
 }
 
+/** Returns `given` with the address of a TCP proxy that counts its connections. */
+export async function proxyTo(given) {
+  const { hostname, port } = new URL(given.url);
+  let count = 0;
+  const server = net.createServer((socket) => {
+    count++;
+    const upstream = net.connect(port, hostname);
+    const close = () => (socket.destroy(), upstream.destroy());
+    closers.push(close);
+    socket.on("error", close).pipe(upstream).on("error", close).pipe(socket);
+  });
+  closers.push(() => server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return {
+    ...given,
+    url: `http://127.0.0.1:${server.address().port}`,
+    connectionCount: () => count,
+  };
+}
+
 export function closeServers() {
   for (const close of closers.splice(0)) close();
 }

@@ -167,6 +167,10 @@ export class FakeKv implements KvApi {
     };
   }
 
+  touch(): Promise<ReadResult> {
+    throw new HutchError("not-implemented", "Cannot touch the key: a fake keeps no expiry");
+  }
+
   isFresh(): boolean {
     return false;
   }

@@ -1,6 +1,6 @@
 /**
- * A model test of the client. A seeded program of unawaited writes, reused arguments, aborts and leases runs against
- * simulated nodes whose connections hang, are reset and respond late.
+ * A model test of the client. A seeded program of unawaited writes, touches, reused arguments, aborts and leases runs
+ * against simulated nodes whose connections hang, are reset and respond late.
  *
  *   registers   a key holds the result of its acknowledged writes in the order of their calls; a write with an unknown
  *               outcome may take effect at any later point, and a refused one never does
@@ -10,7 +10,7 @@
  */
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { isRefused } from "../../../src/client/errors.ts";
+import { isRefused } from "../../../src/client/values/errors.ts";
 import { HutchClient, type Platform, bytes } from "../../../src/client/index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 
@@ -79,6 +79,8 @@ class ClientRun {
     const keys = Array.from({ length: KEYS }, (_, i) =>
       this.#writeKey(i % 2 ? "plain" : "strong", `k${i}`),
     );
+    for (let i = 0; i < KEYS / 2; i++)
+      keys.push(this.#overwrite(i % 2 ? "plain" : "strong", `o${i}`));
     world.runUntil(Promise.all([...keys, this.#count(), this.#add(), this.#lock(), this.#hang()]));
     this.#hasFaults = false;
     world.run(RUN_MS);
@@ -120,7 +122,7 @@ class ClientRun {
     const [cluster, prng] = [this.#cluster, this.#prng];
     const handle = () => this.#client.bucket(name, { codec: bytes() });
     const [bucket, buffer] = [handle(), new Uint8Array(1)];
-    const options: { signal?: AbortSignal | undefined } = {};
+    const options: { signal?: AbortSignal | undefined; ttl: string } = { ttl: "1h" };
     const calls: Promise<Write>[] = [];
     await cluster.sleep(prng.between(0, RUN_MS));
     for (let id = 1; id <= WRITES_OF_A_KEY; id++) {
@@ -144,9 +146,15 @@ class ClientRun {
       // A write after a read of its handle may be another task's, and conflicts. A calm run allows no conflict.
       const reader = this.#isCalm && id < WRITES_OF_A_KEY ? handle() : bucket;
       if (prng.chance(0.2)) void this.#outcomeOf(reader.getEntry(key));
+      // Each has a longer TTL than the one before, so it writes.
+      if (prng.chance(0.3)) void this.#outcomeOf(bucket.touch(key, { ttl: `${2 * id}h` }));
       if (prng.chance(0.4)) await cluster.sleep(prng.between(0, 80));
     }
-    const writes = await Promise.all(calls);
+    this.#checkKey(name, key, await Promise.all(calls));
+  }
+
+  #checkKey(name: string, key: string, writes: readonly Write[]): void {
+    const handle = () => this.#client.bucket(name, { codec: bytes() });
     this.#checks.push(async () => {
       const entry = await handle().getEntry(key, {
         consistency: name === "plain" ? "ALL" : undefined,
@@ -160,6 +168,21 @@ class ClientRun {
       const program = writes.map(({ name: kind, outcome }) => `${kind} ${outcome}`).join(", ");
       this.#wrong.push(`${name}/${key} holds ${JSON.stringify(found)} after ${program}`);
     });
+  }
+
+  /** Puts that wait for each other after one read continue from each other. */
+  async #overwrite(name: string, key: string): Promise<void> {
+    const bucket = this.#client.bucket(name, { codec: bytes() });
+    await this.#cluster.sleep(this.#prng.between(0, RUN_MS));
+    const put = async (id: number): Promise<Write> => {
+      const outcome = await this.#outcomeOf(
+        bucket.put(key, Uint8Array.of(id), { signal: this.#signal() }),
+      );
+      return { name: "put", apply: () => `${id}`, outcome };
+    };
+    const first = await put(0);
+    await this.#outcomeOf(bucket.getEntry(key));
+    this.#checkKey(name, key, [first, ...(await Promise.all([1, 2, 3, 4, 5, 6].map(put)))]);
   }
 
   async #count(): Promise<void> {

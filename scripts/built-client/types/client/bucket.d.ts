@@ -1,9 +1,9 @@
-import type { Calls } from "./calls.js";
-import { type Codec } from "./codecs.js";
-import { Lease, type LeaseOptions } from "./lease.js";
-import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./prefix-deletion.js";
-import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./types.js";
-import { type UploadSource } from "./upload.js";
+import type { Calls } from "./operations/calls.js";
+import { type Codec } from "./values/codecs.js";
+import { Lease, type LeaseOptions } from "./operations/lease.js";
+import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
+import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
+import { type UploadSource } from "./operations/upload.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
 export interface BucketOptions<
 	Value,
@@ -32,6 +32,18 @@ export declare class Bucket<
 	/** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
 	getEntry(key: string, options?: ReadOptions<Value, Input>): Promise<Entry<Value>>;
 	has(key: string, options?: CallOptions): Promise<boolean>;
+	/**
+	* Extends the life of a key to `ttl`, and returns whether the key is there. It never creates a key, changes its value
+	* or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.
+	*/
+	touch(key: string, options?: TouchOptions): Promise<boolean>;
+	/**
+	* Returns the stored value, or computes and stores one. Simultaneous calls of one client compute it once. If the
+	* store fails, the computed value is returned all the same.
+	*
+	*   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
+	*/
+	getOrSet(key: string, compute: () => Input | Promise<Input>, options?: GetOrSetOptions): Promise<Value>;
 	/** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
 	put(key: string, value: Input, options?: WriteOptions): Promise<Written>;
 	/**

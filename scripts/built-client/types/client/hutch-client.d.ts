@@ -1,8 +1,8 @@
 import { Bucket, type BucketOptions } from "./bucket.js";
-import { Calls } from "./calls.js";
-import type { Platform } from "./platform.js";
-import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./types.js";
-import type { Send } from "./wire.js";
+import { Calls } from "./operations/calls.js";
+import type { Platform } from "./platform/platform.js";
+import type { BucketDeclarations, CallOptions, ConsistencyLevel, EnsureOptions } from "./values/types.js";
+import type { Send } from "./wire/wire.js";
 export interface HutchClientOptions {
 	/** Addresses such as `http://127.0.0.1:7001` or `unix:PATH`, at least one: of nodes, or of a load balancer. */
 	readonly urls: readonly string[];
@@ -20,7 +20,7 @@ export interface HutchClientOptions {
 	* others that get responses.
 	*/
 	readonly timeoutMs?: number | undefined;
-	/** Attempts after the first one; 0: every call is sent once. Default: 3, besides those that get `overloaded`. */
+	/** Attempts after the first one; 0: every call is sent once. Default: 3, and waits for a busy or restarting node. */
 	readonly retries?: number | undefined;
 	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
 	readonly concurrency?: number | undefined;

@@ -1,4 +1,4 @@
-import type { BucketDeclarations } from "../../client/types.js";
+import type { BucketDeclarations } from "../../client/values/types.js";
 export interface DevOptions {
 	/** Where your data is kept. Without it they go away with the node. */
 	readonly dataDir?: string;

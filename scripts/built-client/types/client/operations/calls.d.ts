@@ -1,0 +1,77 @@
+/**
+* How a handle's requests reach the cluster: consistency level, replicas and session are added, the
+* transport does the rest.
+*/
+import type { RecentReads } from "../../base/recent-reads.js";
+import { ComputedValues } from "./computed-values.js";
+import { type Incoming } from "./download.js";
+import { type Platform } from "../platform/platform.js";
+import { type RawEntry } from "../wire/readings.js";
+import type { RingView } from "../transport/ring-view.js";
+import type { CallKind } from "../transport/running-call.js";
+import type { Session } from "../transport/session.js";
+import type { Transport } from "../transport/transport.js";
+import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "../values/types.js";
+import { type WatchLine } from "./watching.js";
+import { type WireRequest } from "../wire/wire.js";
+import { type Turn, WriteOrder } from "../transport/write-order.js";
+export interface CallsOptions {
+	readonly transport: Transport;
+	/** Without it, requests go to any node. */
+	readonly ring?: RingView | undefined;
+	readonly session?: Session | undefined;
+	readonly consistency?: ConsistencyLevel | undefined;
+	/** The results of reads with a staleness bound. Without it, a bound has no effect. */
+	readonly recent?: RecentReads<RawEntry> | undefined;
+	readonly kind?: CallKind | undefined;
+	/** Default: a new one, which `with` passes on. */
+	readonly order?: WriteOrder | undefined;
+	/** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
+	readonly durableBuckets?: Set<string>;
+	/** Default: new ones, which `with` passes on. */
+	readonly computed?: ComputedValues;
+	/** Calls wait for a node until their deadline. */
+	readonly awaitsNode?: boolean;
+}
+export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
+	readonly prefix?: string | Uint8Array | undefined;
+	readonly withValues?: boolean | undefined;
+}
+export type Read<Answer> = (response: Response) => Promise<Answer>;
+export declare class Calls {
+	#private;
+	readonly order: WriteOrder;
+	readonly computed: ComputedValues;
+	constructor(options: CallsOptions);
+	/** Returns a copy with the same nodes, and with these options overridden. */
+	with(others: Partial<CallsOptions>): Calls;
+	get sessionToken(): string;
+	get platform(): Platform;
+	/**
+	* Every write has an idempotency key, even if it is sent once, because runtimes and proxies may
+	* retry PUT and DELETE by themselves.
+	*/
+	idempotencyKey(given?: string): string;
+	/** Returns a streaming download of the key's value, or another kind of response. */
+	download(bucket: string, key: string | Uint8Array, options: DownloadOptions): Promise<Incoming | Response>;
+	/** The lines of a watch, from whatever node has them. */
+	watch(bucket: string, { prefix, since, withValues, signal }: WatchedLines): AsyncGenerator<WatchLine, void, undefined>;
+	/** Only a node can tell whether a result has all that a session has seen, so a session ignores a staleness bound. */
+	get allowsStaleness(): boolean;
+	/** Resolves when the earlier writes of the turn's keys have ended. */
+	reached(turn: Turn, { timeoutMs, signal }: CallOptions): Promise<void>;
+	/**
+	* Extends the life of a key. A second touch changes nothing more, so it is retried and hedged like a read.
+	*
+	* @param ttl `undefined` for that of the bucket
+	*/
+	touch<Answer>(bucket: string, key: string, ttl: number | string | undefined, options: CallOptions, read: Read<Answer>): Promise<Answer>;
+	/** Reads a key. The result may be shared with other reads, and must not be changed. */
+	read(bucket: string, key: string, options: CallOptions, maxStalenessMs: number | undefined, turn?: Turn): RawEntry | Promise<RawEntry>;
+	/** Drops the cached results of a key, or of all keys, after a write has ended. */
+	written(place?: string): void;
+	/** A request for one key. */
+	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
+	/** A request that is not about one key. */
+	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
+}

@@ -1,0 +1,45 @@
+/**
+* The client's interface to its platform: sending, waiting, time and randomness. The real one is in
+* `web-platform.ts`.
+*/
+import type { Send } from "../wire/wire.js";
+export type SendWhole = (url: string, request: RequestInit, onSent: (bytes: number) => void) => Promise<Response>;
+/**
+* Returns `undefined` for a request that has to go through `send`.
+*
+* @param url the node's address
+* @param onBegin receives a function that abandons the request
+*/
+export type SendSmall = (url: string, target: string, request: RequestInit, onBegin: (cancel: () => void) => void) => Promise<Response> | undefined;
+export interface Platform {
+	readonly send: Send;
+	/**
+	* Replaces `send` for bodies with progress reports, where `send` accepts no streams.
+	*
+	* @param onSent receives the number of bytes sent so far; if it is never called, no timeout
+	* applies
+	*/
+	readonly sendWhole?: SendWhole | undefined;
+	/** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
+	readonly sendSmall?: SendSmall | undefined;
+	/** Tells the developer of a problem that fails no call. The default prints each message once. */
+	readonly warn?: (message: string) => void;
+	/** Unix time, which goes on during sleep. Default: `Date.now`. */
+	readonly wallMs?: () => number;
+	/** A monotonic clock. */
+	readonly nowMs: () => number;
+	/** Evenly in [0, 1). */
+	readonly random: () => number;
+	/** Calls `ring` once after `ms`, unless the returned function is called first. */
+	readonly alarm: (ms: number, ring: () => void) => () => void;
+	/** A fresh value for each write: at most 64 characters, never used twice. */
+	readonly newIdempotencyKey: () => string;
+}
+type AbortListener = (reason: unknown) => void;
+/** Returns a function that removes the listener. */
+export declare function whenAborted(signal: AbortSignal | undefined, listener: AbortListener): () => void;
+/** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
+export declare function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal | undefined): Promise<Result>;
+/** Waits; rejects with the reason of `signal` where that aborts first. */
+export declare function sleep(platform: Platform, ms: number, signal: AbortSignal | undefined): Promise<void>;
+export {};

@@ -1,0 +1,54 @@
+/**
+* The nodes that a client knows, and the choice of one for each attempt.
+*
+*   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
+*
+* Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
+* idle client has no timer.
+*/
+import type { CallQueue } from "./call-queue.js";
+import { NodeHealth } from "./node-health.js";
+export interface PoolNode {
+	url: string;
+	/** Whether the caller gave this address. The cluster's reports do not change it. */
+	readonly isGiven: boolean;
+	/** The name from `X-Node`; "" until the node has responded. */
+	id: string;
+	/** Several nodes have responded at this address, so it is a load balancer. */
+	isBalancer: boolean;
+	readonly health: NodeHealth;
+	/** By the kind of call. */
+	readonly queues: Record<string, CallQueue>;
+}
+/** `sticky`: the one that responded last; `spread`: each one in turn. */
+export type PoolOrder = "sticky" | "spread";
+export declare class NodePool {
+	#private;
+	/** @param probe checks a node in the background; without it, a single call tries the node */
+	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number, probe?: (node: PoolNode) => void);
+	get size(): number;
+	/**
+	* The node for the next attempt.
+	*
+	* @param owners the ids of the replicas, best first
+	* @param tried nodes of earlier attempts; where that is all of them, they come again
+	*/
+	pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode;
+	/** Whether a node is up that the call has not tried. */
+	hasFresh(tried: readonly PoolNode[]): boolean;
+	answered(node: PoolNode, id: string | null, nowMs: number): void;
+	/** Marks a node that has not responded to any request for longer than usual. */
+	wasSilent(node: PoolNode, nowMs: number): void;
+	/** Marks a node whose response was truncated. */
+	brokeOff(id: string, nowMs: number): void;
+	/**
+	* True where its address is a given one, or one that responded; false for one that has moved or
+	* is gone.
+	*/
+	knows(id: string): boolean;
+	/**
+	* A node that the cluster names and that has responded. One whose id is known keeps the address
+	* that was given for it.
+	*/
+	learn(id: string, url: string): void;
+}

@@ -1,0 +1,76 @@
+import type { CallClock } from "./call-clock.js";
+import { RequestError } from "../values/errors.js";
+import type { PoolNode, NodePool } from "./node-pool.js";
+import type { Platform } from "../platform/platform.js";
+import type { Failure, FailureCounts, RetryRules } from "./retry-policy.js";
+import type { SessionLane } from "./session.js";
+import type { OutgoingBody, WireRequest } from "../wire/wire.js";
+import type { Turn } from "./write-order.js";
+export type CallKind = "read" | "write" | "lease" | "upload" | "job";
+export interface TransportOptions extends RetryRules {
+	readonly platform: Platform;
+	readonly pool: NodePool;
+	/** The reads, and the writes, in flight to one node. */
+	readonly concurrency?: number | undefined;
+	/** 0: none. */
+	readonly timeoutMs: number;
+	/**
+	* Whether the caller chose `timeoutMs`, so that it is sent to nodes even if it is longer than
+	* their own.
+	*/
+	readonly isTimeoutTold?: boolean;
+	readonly token?: string | (() => string) | undefined;
+}
+export interface TransportCall {
+	readonly isWrite: boolean;
+	/** Node ids, best first. */
+	readonly owners?: readonly string[];
+	readonly timeoutMs?: number | undefined;
+	readonly signal?: AbortSignal | undefined;
+	/** Selects the node's queue. Default: by `isWrite` and the body. */
+	readonly kind?: CallKind | undefined;
+	readonly lane?: SessionLane | undefined;
+	/** The write's place among the writes of its key. */
+	readonly turn?: Turn | undefined;
+	/** The response is about one key, and is read whole. */
+	readonly isSmall?: boolean;
+	/** The write may be retried while a node still works on its first attempt. */
+	readonly mayMove?: boolean;
+	/** It waits for a node until its deadline, however old the outage is. */
+	readonly awaitsNode?: boolean | undefined;
+}
+export interface Running extends FailureCounts {
+	readonly request: WireRequest;
+	readonly call: TransportCall;
+	readonly clock: CallClock;
+	/** The request's body, if it is streamed. */
+	readonly outgoing: OutgoingBody | undefined;
+	/** For the whole call, or for each silence of an outgoing body; `Infinity` for none. */
+	readonly timeoutMs: number;
+	/** Whether the caller chose `timeoutMs`. */
+	readonly isChosen: boolean;
+	/** By `clock`. */
+	deadlineMs: number;
+	/** The time that the current attempt may take. */
+	attemptMs: number;
+	/** The start of the youngest outage that the call has met. */
+	outageSinceMs: number;
+	readonly tried: PoolNode[];
+	readonly failures: string[];
+	/** The call has left its queue early, and has too little time left to divide it. */
+	isHurried: boolean;
+	/** An attempt of a write ended with an unknown outcome. */
+	isUncertain: boolean;
+	/** What to do about a certificate that an attempt could not verify; "" if there was none. */
+	remedy: string;
+}
+export declare function notSentError(running: Running, node: PoolNode | undefined): RequestError;
+export declare function timeoutError({ request, call }: Running, budgetMs: number): RequestError;
+/**
+* Converts a failed attempt to an error. A broken connection is reported with all the addresses
+* that were tried.
+*/
+export declare function asRequestError(thrown: unknown, running: Running, url: string): RequestError;
+/** Describes the error of an attempt for the retry policy. */
+export declare function failureOf(error: RequestError, isWrite: boolean): Failure;
+export declare function finalError({ isUncertain, request }: Running, error: RequestError): RequestError;

@@ -1,0 +1,302 @@
+/**
+ * How a handle's requests reach the cluster: consistency level, replicas and session are added, the
+ * transport does the rest.
+ */
+
+import type { Loaded, Recent, RecentReads } from "../../base/recent-reads.ts";
+import { RequestError } from "../values/errors.ts";
+import { ComputedValues } from "./computed-values.ts";
+import { type Incoming, openDownload } from "./download.ts";
+import { type Platform, unlessAborted } from "../platform/platform.ts";
+import { type RawEntry, readBegun, readRawEntry, readStream } from "../wire/readings.ts";
+import type { RingView } from "../transport/ring-view.ts";
+import type { CallKind, TransportCall } from "../transport/running-call.ts";
+import type { Session } from "../transport/session.ts";
+import type { Transport } from "../transport/transport.ts";
+import type {
+  CallOptions,
+  ConsistencyLevel,
+  DownloadOptions,
+  WatchOptions,
+} from "../values/types.ts";
+import { type WatchLine, watchLines } from "./watching.ts";
+import { IS_WORKERD } from "../platform/web-platform.ts";
+import {
+  type HeaderFields,
+  type WireRequest,
+  bucketPath,
+  isOutgoing,
+  keyPath,
+  touchRequest,
+} from "../wire/wire.ts";
+import { type Turn, WriteOrder } from "../transport/write-order.ts";
+
+/** One more clears `durableBuckets`, which the next writes fill again. */
+const DURABLE_BUCKETS_MAX = 1024;
+/** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
+const MOVED_BYTES_MAX = 64 * 1024;
+
+export interface CallsOptions {
+  readonly transport: Transport;
+  /** Without it, requests go to any node. */
+  readonly ring?: RingView | undefined;
+  readonly session?: Session | undefined;
+  readonly consistency?: ConsistencyLevel | undefined;
+  /** The results of reads with a staleness bound. Without it, a bound has no effect. */
+  readonly recent?: RecentReads<RawEntry> | undefined;
+  readonly kind?: CallKind | undefined;
+  /** Default: a new one, which `with` passes on. */
+  readonly order?: WriteOrder | undefined;
+  /** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
+  readonly durableBuckets?: Set<string>;
+  /** Default: new ones, which `with` passes on. */
+  readonly computed?: ComputedValues;
+  /** Calls wait for a node until their deadline. */
+  readonly awaitsNode?: boolean;
+}
+
+export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
+  readonly prefix?: string | Uint8Array | undefined;
+  readonly withValues?: boolean | undefined;
+}
+
+export type Read<Answer> = (response: Response) => Promise<Answer>;
+
+export class Calls {
+  readonly #options: CallsOptions;
+  readonly #durableBuckets: Set<string>;
+  readonly order: WriteOrder;
+  readonly computed: ComputedValues;
+
+  constructor(options: CallsOptions) {
+    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
+    this.#durableBuckets = options.durableBuckets ?? new Set();
+    this.computed =
+      options.computed ?? new ComputedValues(options.transport.options.platform, !IS_WORKERD);
+    const { order, computed } = this;
+    this.#options = { ...options, order, computed, durableBuckets: this.#durableBuckets };
+  }
+
+  /** Returns a copy with the same nodes, and with these options overridden. */
+  with(others: Partial<CallsOptions>): Calls {
+    return new Calls({ ...this.#options, ...others });
+  }
+
+  get sessionToken(): string {
+    return this.#options.session?.token ?? "";
+  }
+
+  get platform(): Platform {
+    return this.#options.transport.options.platform;
+  }
+
+  /**
+   * Every write has an idempotency key, even if it is sent once, because runtimes and proxies may
+   * retry PUT and DELETE by themselves.
+   */
+  idempotencyKey(given = ""): string {
+    return given === "" ? this.platform.newIdempotencyKey() : given;
+  }
+
+  /** Returns a streaming download of the key's value, or another kind of response. */
+  download(
+    bucket: string,
+    key: string | Uint8Array,
+    options: DownloadOptions,
+  ): Promise<Incoming | Response> {
+    const path = keyPath(bucket, key);
+    const query = { dot: options.dot };
+    const open = (headers: HeaderFields): Promise<Response> => {
+      const request = { method: "GET", path, query, headers } as const;
+      return typeof key === "string"
+        ? this.key(bucket, key, request, options, readBegun)
+        : this.any(request, false, options, readBegun);
+    };
+    return openDownload(open, this.#options.transport, options);
+  }
+
+  /** The lines of a watch, from whatever node has them. */
+  async *watch(
+    bucket: string,
+    { prefix, since = "", withValues = false, signal }: WatchedLines,
+  ): AsyncGenerator<WatchLine, void, undefined> {
+    const path = bucketPath("watch", bucket);
+    const headers = { Accept: "application/x-ndjson" };
+    const open = (from: string): Promise<ReadableStream<Uint8Array>> => {
+      const query = { prefix, since: from, values: withValues ? 1 : undefined };
+      return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
+    };
+    yield* watchLines(open, this.platform, since, signal);
+  }
+
+  /** Only a node can tell whether a result has all that a session has seen, so a session ignores a staleness bound. */
+  get allowsStaleness(): boolean {
+    return this.#options.session === undefined;
+  }
+
+  /** Resolves when the earlier writes of the turn's keys have ended. */
+  reached(turn: Turn, { timeoutMs, signal }: CallOptions): Promise<void> {
+    return turn.reached(
+      (timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity,
+      signal,
+    );
+  }
+
+  /**
+   * Extends the life of a key. A second touch changes nothing more, so it is retried and hedged like a read.
+   *
+   * @param ttl `undefined` for that of the bucket
+   */
+  async touch<Answer>(
+    bucket: string,
+    key: string,
+    ttl: number | string | undefined,
+    options: CallOptions,
+    read: Read<Answer>,
+  ): Promise<Answer> {
+    const request = touchRequest(bucket, key, ttl);
+    const prefer = read === readRawEntry ? "return=representation" : undefined;
+    try {
+      const headers = { ...request.headers, Prefer: prefer };
+      return await this.key(bucket, key, { ...request, headers }, options, read);
+    } catch (cause) {
+      if (!(cause instanceof RequestError && cause.code === "no-such-route")) throw cause;
+      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
+      throw new RequestError("not-implemented", detail, { ...cause, cause });
+    }
+  }
+
+  /** Reads a key. The result may be shared with other reads, and must not be changed. */
+  read(
+    bucket: string,
+    key: string,
+    options: CallOptions,
+    maxStalenessMs: number | undefined,
+    turn?: Turn,
+  ): RawEntry | Promise<RawEntry> {
+    const { recent, transport } = this.#options;
+    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
+      return this.key(
+        bucket,
+        key,
+        { method: "GET", path: keyPath(bucket, key) },
+        options,
+        readRawEntry,
+        turn,
+      );
+    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
+    signal?.throwIfAborted();
+    // The result is cached under this token, so all attempts use it.
+    const { token } = transport.attempts;
+    // Other calls may wait for the same request, so the signal ends only this call's wait.
+    const load = (allowedMs: number): Promise<Loaded<RawEntry>> => {
+      const headers = {
+        Authorization: token && `Bearer ${token}`,
+        "X-Max-Staleness": `${allowedMs}ms`,
+      };
+      const request = { method: "GET", path: keyPath(bucket, key), headers } as const;
+      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
+    };
+    const level = `${token}\n${consistency}`;
+    const found = recent.read(
+      `${bucket}/${key}`,
+      level,
+      maxStalenessMs,
+      IS_WORKERD ? NaN : timeoutMs,
+      load,
+    );
+    if (!("then" in found)) return found.result;
+    return unlessAborted(found, signal).then(({ result }: Recent<RawEntry>) => result);
+  }
+
+  /** Drops the cached results of a key, or of all keys, after a write has ended. */
+  written(place?: string): void {
+    this.#options.recent?.written(place);
+    if (place !== undefined) this.computed.written(place);
+  }
+
+  /** A request for one key. */
+  key<Answer>(
+    bucket: string,
+    key: string,
+    request: WireRequest,
+    options: CallOptions,
+    read: Read<Answer>,
+    turn?: Turn,
+  ): Promise<Answer> {
+    const { ring, session, transport, kind } = this.#options;
+    const isWrite = request.method !== "GET" && request.method !== "POST";
+    const levelled = this.#levelled(request, options);
+    const call: TransportCall = {
+      isWrite,
+      owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn,
+      lane: session?.laneOf(`${bucket}/${key}`),
+      isSmall: read !== readBegun && !isOutgoing(request.body),
+      mayMove: isWrite && this.#mayMove(bucket, levelled),
+    };
+    if (!isWrite) return transport.run(levelled, call, read);
+    const readNoting = (response: Response): Promise<Answer> => {
+      this.#noteDurability(bucket, response.headers.get("X-Acks"));
+      return read(response);
+    };
+    return transport
+      .run(levelled, call, readNoting)
+      .finally(() => this.written(`${bucket}/${key}`));
+  }
+
+  /** Two concurrent attempts are harmless in a strong bucket, and for a plain PUT or DELETE of an ordinary one. */
+  #mayMove(bucket: string, { method, headers = {}, body = "" }: WireRequest): boolean {
+    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
+    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
+    return headers["X-Consistency"] === "STRONG" || (isPlain && this.#durableBuckets.has(bucket));
+  }
+
+  #noteDurability(bucket: string, acks: string | null): void {
+    const buckets = this.#durableBuckets;
+    if (acks === null) return;
+    if (buckets.size >= DURABLE_BUCKETS_MAX) buckets.clear();
+    if (/durable=[1-9]/.test(acks)) buckets.add(bucket);
+    else buckets.delete(bucket);
+  }
+
+  /** A request that is not about one key. */
+  any<Answer>(
+    request: WireRequest,
+    isWrite: boolean,
+    options: CallOptions,
+    read: Read<Answer>,
+    turn?: Turn,
+  ): Promise<Answer> {
+    const { transport, kind, awaitsNode } = this.#options;
+    const call: TransportCall = {
+      isWrite,
+      awaitsNode,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn,
+    };
+    return transport.run(this.#levelled(request, options), call, read);
+  }
+
+  #levelled(
+    request: WireRequest,
+    { consistency = this.#options.consistency }: CallOptions,
+  ): WireRequest {
+    if (consistency === undefined) return request;
+    return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
+  }
+}
+
+/** A node of an older version says nothing of the age and the expiry, so its result is not reused. */
+async function readLoaded(response: Response): Promise<Loaded<RawEntry>> {
+  const result = await readRawEntry(response);
+  const msOf = (name: string): number => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
+  const ageMs = msOf("X-Age");
+  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
+  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
+}

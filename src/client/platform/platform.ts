@@ -1,0 +1,97 @@
+/**
+ * The client's interface to its platform: sending, waiting, time and randomness. The real one is in
+ * `web-platform.ts`.
+ */
+
+import type { Send } from "../wire/wire.ts";
+
+export type SendWhole = (
+  url: string,
+  request: RequestInit,
+  onSent: (bytes: number) => void,
+) => Promise<Response>;
+
+/**
+ * Returns `undefined` for a request that has to go through `send`.
+ *
+ * @param url the node's address
+ * @param onBegin receives a function that abandons the request
+ */
+export type SendSmall = (
+  url: string,
+  target: string,
+  request: RequestInit,
+  onBegin: (cancel: () => void) => void,
+) => Promise<Response> | undefined;
+
+export interface Platform {
+  readonly send: Send;
+  /**
+   * Replaces `send` for bodies with progress reports, where `send` accepts no streams.
+   *
+   * @param onSent receives the number of bytes sent so far; if it is never called, no timeout
+   * applies
+   */
+  readonly sendWhole?: SendWhole | undefined;
+  /** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
+  readonly sendSmall?: SendSmall | undefined;
+  /** Tells the developer of a problem that fails no call. The default prints each message once. */
+  readonly warn?: (message: string) => void;
+  /** Unix time, which goes on during sleep. Default: `Date.now`. */
+  readonly wallMs?: () => number;
+  /** A monotonic clock. */
+  readonly nowMs: () => number;
+  /** Evenly in [0, 1). */
+  readonly random: () => number;
+  /** Calls `ring` once after `ms`, unless the returned function is called first. */
+  readonly alarm: (ms: number, ring: () => void) => () => void;
+  /** A fresh value for each write: at most 64 characters, never used twice. */
+  readonly newIdempotencyKey: () => string;
+}
+
+type AbortListener = (reason: unknown) => void;
+
+/** Node searches all listeners of a signal to add or remove one, so the calls that share a signal share a listener. */
+const abortListeners = new WeakMap<AbortSignal, Set<AbortListener>>();
+
+function tellAborted({ target }: Event): void {
+  const signal = target as AbortSignal; // only signals have this listener
+  for (const listener of abortListeners.get(signal) ?? []) listener(signal.reason);
+}
+
+/** Returns a function that removes the listener. */
+export function whenAborted(signal: AbortSignal | undefined, listener: AbortListener): () => void {
+  if (signal === undefined) return () => undefined;
+  const listeners = abortListeners.get(signal) ?? new Set();
+  if (listeners.size === 0) signal.addEventListener("abort", tellAborted);
+  abortListeners.set(signal, listeners.add(listener));
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0)
+      signal.removeEventListener("abort", tellAborted);
+  };
+}
+
+/** Settles as `work` does, but rejects with the reason of `signal` where that aborts first. */
+export function unlessAborted<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal | undefined,
+): Promise<Result> {
+  if (signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) reject(signal.reason);
+    void work.then(resolve, reject).then(whenAborted(signal, reject));
+  });
+}
+
+/** Waits; rejects with the reason of `signal` where that aborts first. */
+export function sleep(
+  platform: Platform,
+  ms: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  let cancel!: () => void;
+  const rung = new Promise<void>((resolve) => {
+    cancel = platform.alarm(ms, resolve);
+  });
+  return unlessAborted(rung, signal).finally(cancel);
+}

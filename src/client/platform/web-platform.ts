@@ -1,0 +1,104 @@
+/**
+ * The platform APIs that browsers, Workers, Deno, Node and Bun share. The client reaches others
+ * only through `runtime.ts`.
+ */
+
+import { pastProxy } from "../../base/this-machine.ts";
+import type { Platform } from "./platform.ts";
+
+const KEY_BYTES = 16;
+/** Later warnings are dropped. */
+const WARNINGS_MAX = 16;
+
+/**
+ * Workers drop the fetches and timers of a request that has ended. Another request must therefore not wait for such a
+ * call, neither for its result nor for its slot in a queue.
+ */
+export const IS_WORKERD: boolean = "WebSocketPair" in globalThis;
+
+export const webPlatform: Platform & { readonly wallMs: () => number } = {
+  // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  warn,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey,
+};
+
+const warnings = new Set<string>();
+
+function warn(message: string): void {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX) return;
+  warnings.add(message);
+  console.warn(`hutch: ${message}`);
+}
+
+/** All runtimes other than browsers report another name, or none. */
+function isBrowser(): boolean {
+  const { navigator, XMLHttpRequest } = globalThis as unknown as Partial<BrowserWorld>;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+
+/** The browser APIs that this file needs and other runtimes lack. */
+interface BrowserWorld {
+  readonly navigator: { readonly userAgent: string };
+  readonly XMLHttpRequest: new () => BrowserRequest;
+}
+
+interface BrowserRequest {
+  readonly status: number;
+  readonly response: string;
+  readonly upload: { onprogress: (event: { readonly loaded: number }) => void };
+  onload: () => void;
+  onerror: () => void;
+  open(method: string, url: string): void;
+  setRequestHeader(name: string, value: string): void;
+  getAllResponseHeaders(): string;
+  send(body: unknown): void;
+  abort(): void;
+}
+
+/** `fetch` does not report upload progress. */
+function sendAndTell(
+  url: string,
+  { method = "PUT", headers, body, signal }: RequestInit,
+  onSent: (bytes: number) => void,
+): Promise<Response> {
+  const request = new (globalThis as unknown as BrowserWorld).XMLHttpRequest();
+  onSent(0);
+  const answered = new Promise<void>((resolve, reject) => {
+    request.open(method, url);
+    // Made by `requestInit`.
+    for (const [name, value] of Object.entries(headers as Readonly<Record<string, string>>))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+
+function answerOf(request: BrowserRequest): Response {
+  const { status, response } = request;
+  const headers = new Headers();
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name!, value!);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+
+/** `randomUUID` is not there on pages without TLS. */
+function newIdempotencyKey(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,194 @@
+/**
+ * One attempt of a call: a request to a node, and what happens while that node is slow.
+ *
+ *   no response for longer than usual      a read of one key is hedged: it is also sent to another node, or again to
+ *                                          the only address
+ *   the node responds to nothing else      the node is suspect, and new calls avoid it
+ *   that silence goes on                   any other read is hedged, and a write that may move is retried
+ *
+ * ("The Tail at Scale", Dean and Barroso, 2013.) The first success wins, and the other requests are aborted. A failed
+ * hedge does not end the attempt.
+ */
+
+import { HutchError, messageOf } from "../../base/errors.ts";
+import { RequestError } from "../values/errors.ts";
+import type { PoolNode } from "./node-pool.ts";
+import { RetryBudget } from "./retry-budget.ts";
+import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
+import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
+
+/** A request is slow after this many times the usual latency, but not before `SLOW_MS_MIN`. */
+const SLOW_FACTOR = 4;
+export const SLOW_MS_MIN: number = 250;
+/** The weight of one response in the usual latency. */
+const LATENCY_WEIGHT = 1 / 16;
+const HEDGES_MAX = 2;
+/** A node notices a pause of this length, and then looks for retries (docs/decisions/first-attempts.md). */
+const MOVE_MS_MIN = 1000;
+/** The node's default timeout. A shorter one has to be sent with the request. */
+const NODE_TIMEOUT_MS = 2000;
+const NODE_TIMEOUT_MS_MAX = 60_000;
+/** The node times out this much earlier than the client, so that its response can give the reason. */
+const ANSWER_MS_MAX = 100;
+
+export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
+
+/** One request of an attempt. */
+interface Sent {
+  readonly node: PoolNode;
+  readonly controller: AbortController;
+  /** By the call's clock. */
+  readonly sinceMs: number;
+  /** The time for which the node has responded to no request. */
+  readonly silentMs: () => number;
+  response?: Response;
+}
+
+export class Attempts {
+  readonly #options: TransportOptions;
+  /** Limits the hedges beside nodes that are slow but respond. */
+  readonly #hedges: RetryBudget;
+  /** The usual latency of reads and of writes. */
+  readonly #usualMs = [0, 0];
+
+  constructor(options: TransportOptions) {
+    this.#options = options;
+    this.#hedges = new RetryBudget(options.platform.nowMs());
+  }
+
+  /** The token of the next attempt; "" for none. */
+  get token(): string {
+    const { token = "" } = this.#options;
+    try {
+      return (typeof token === "function" ? token() : token) ?? "";
+    } catch (cause) {
+      const detail = `Cannot get a token: ${messageOf(cause)}`;
+      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
+    }
+  }
+
+  run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>): Promise<Answer> {
+    const { clock, call, outgoing, attemptMs: budgetMs } = running;
+    // Each piece of a streamed body restarts the timeout.
+    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
+    const all: Sent[] = [];
+    const cancel = (reason?: unknown, winner?: Sent): void => {
+      for (const sent of all) if (sent !== winner) sent.controller.abort(reason);
+    };
+    this.#hedges.pay();
+    return clock.wait((resolve, reject) => {
+      const send = (node: PoolNode): void => {
+        const silentMs = clock.idleTime(() => node.health.heardMs);
+        const controller = new AbortController();
+        const sent: Sent = { node, controller, sinceMs: clock.spentMs, silentMs };
+        const end = <Value>(settle: (value: Value) => void, value: Value): void => {
+          if (controller.signal.aborted) return;
+          const { lane } = call;
+          if (lane) lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
+          settle(value);
+          cancel(undefined, sent);
+        };
+        const isHedge = all.push(sent) > 1;
+        this.#exchange(running, sent, budgetMs - waitedMs(), read).then(
+          (answer) => end(resolve, answer),
+          (thrown) => (isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown)),
+        );
+      };
+      const check = (): number => {
+        const ms = waitedMs();
+        if (ms >= budgetMs) throw timeoutError(running, budgetMs);
+        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        if (hedge !== undefined) send(hedge);
+        if (outgoing !== undefined) call.turn?.moved(this.#options.platform.nowMs() - ms);
+        if (budgetMs === Infinity && !this.#mayRepeat(running)) return Infinity;
+        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
+      };
+      send(first);
+      return { check, cancel };
+    });
+  }
+
+  /** Whether a second request may go out while the first is slow. A single address may be a load balancer. */
+  #mayRepeat({ call }: Running): boolean {
+    const { pool, isRetryingProblems } = this.#options;
+    return isRetryingProblems && (pool.size > 1 || (call.isSmall === true && !call.isWrite));
+  }
+
+  #slowMs({ call }: Running): number {
+    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]!);
+  }
+
+  /** Returns the node for a hedge, if one is due. Throws if a write should move to another node. */
+  #checkSlowness(running: Running, all: readonly Sent[]): PoolNode | undefined {
+    const { pool, platform, retries } = this.#options;
+    const { call, clock, failedCount, outgoing } = running;
+    const last = all.at(-1)!; // the first request is sent before any check
+    const slowMs = this.#slowMs(running);
+    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
+    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined) return undefined;
+    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
+    if (pool.size === 1)
+      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
+    const wasSuspect = last.node.health.state !== "up";
+    if (silentMs >= slowMs) pool.wasSilent(last.node, nowMs);
+    const used = [...running.tried, ...all.map(({ node }) => node)];
+    if (!mayHedge || !pool.hasFresh(used)) return undefined;
+    // By then a node that only works on a long request has responded to its probe.
+    const isHung = wasSuspect && silentMs >= 2 * slowMs;
+    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
+      throw timeoutError(running, silentMs);
+    if (call.isWrite) return undefined;
+    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
+    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
+  }
+
+  #hedgeFailed({ node, controller }: Sent, thrown: unknown): void {
+    if (!controller.signal.aborted && !(thrown instanceof HutchError))
+      node.health.failed(this.#options.platform.nowMs());
+  }
+
+  async #exchange<Answer>(
+    running: Running,
+    sent: Sent,
+    budgetMs: number,
+    read: Reader<Answer>,
+  ): Promise<Answer> {
+    const { platform, pool } = this.#options;
+    const { request, call, outgoing } = running;
+    const { node, controller } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
+      init.signal = controller.signal;
+    const startMs = platform.nowMs();
+    const onBegin = (abandon: () => void): unknown => (controller.signal.onabort = abandon);
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const response = await (own || (outgoing ?? platform).send(addressOf(node.url, request), init));
+    sent.response = checkedAnswer(response, node.url);
+    const nowMs = platform.nowMs();
+    pool.answered(node, response.headers.get("X-Node"), nowMs);
+    if (call.isSmall) {
+      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
+      this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
+    }
+    return read(response);
+  }
+
+  #headers({ call, request, isChosen, failedCount }: Running, budgetMs: number): HeaderFields {
+    const { token } = this;
+    // A read without options may be served from the node's response cache.
+    const mustTell = isChosen || call.lane !== undefined;
+    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
+    return {
+      Authorization: token && `Bearer ${token}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Session": call.lane?.token,
+    };
+  }
+}
+
+function nodeTimeout(budgetMs: number): string {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
+}

@@ -1,0 +1,147 @@
+/**
+ * The nodes that a client knows, and the choice of one for each attempt.
+ *
+ *   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
+ *
+ * Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
+ * idle client has no timer.
+ */
+
+import type { CallQueue } from "./call-queue.ts";
+import { NodeHealth } from "./node-health.ts";
+
+/** Nodes beyond the given addresses come from the ring; more would be a ring that no cluster has. */
+const NODES_MAX = 1024;
+
+export interface PoolNode {
+  url: string;
+  /** Whether the caller gave this address. The cluster's reports do not change it. */
+  readonly isGiven: boolean;
+  /** The name from `X-Node`; "" until the node has responded. */
+  id: string;
+  /** Several nodes have responded at this address, so it is a load balancer. */
+  isBalancer: boolean;
+  readonly health: NodeHealth;
+  /** By the kind of call. */
+  readonly queues: Record<string, CallQueue>;
+}
+
+/** `sticky`: the one that responded last; `spread`: each one in turn. */
+export type PoolOrder = "sticky" | "spread";
+
+export class NodePool {
+  readonly #nodes: PoolNode[];
+  readonly #order: PoolOrder;
+  readonly #probe: ((node: PoolNode) => void) | undefined;
+  #next = 0;
+
+  /** @param probe checks a node in the background; without it, a single call tries the node */
+  constructor(
+    urls: readonly string[],
+    order: PoolOrder,
+    firstIndex = 0,
+    probe?: (node: PoolNode) => void,
+  ) {
+    this.#nodes = urls.map((url) => newNode(url, true));
+    this.#order = order;
+    this.#next = firstIndex;
+    this.#probe = probe;
+  }
+
+  get size(): number {
+    return this.#nodes.length;
+  }
+
+  /**
+   * The node for the next attempt.
+   *
+   * @param owners the ids of the replicas, best first
+   * @param tried nodes of earlier attempts; where that is all of them, they come again
+   */
+  pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode {
+    const nodes = this.#nodes;
+    if (nodes.length === 1) return nodes[0]!;
+    const isFit = (node: PoolNode): boolean =>
+      !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
+    for (const owner of owners) {
+      const node = nodes.find(({ id }) => id === owner);
+      if (node !== undefined && isFit(node)) return node;
+    }
+    const start = this.#next;
+    const hasTriedAll = tried.length === nodes.length;
+    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
+      this.#next = (start + 1) % nodes.length;
+    if (isFit(nodes[start]!)) return nodes[start]!;
+    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter(
+      (node) => hasTriedAll || !tried.includes(node),
+    );
+    const inState = (state: string): PoolNode | undefined =>
+      left.find(({ health }) => health.state === state);
+    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0]!;
+  }
+
+  /** Begins the trial of a node that is not up, if one is due. Returns true if the call has to make it. */
+  #isTried(node: PoolNode, tried: readonly PoolNode[], nowMs: number): boolean {
+    if (this.#probe === undefined) return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (node.health.takeTrial(nowMs)) this.#probe(node);
+    return false;
+  }
+
+  /** Whether a node is up that the call has not tried. */
+  hasFresh(tried: readonly PoolNode[]): boolean {
+    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
+  }
+
+  answered(node: PoolNode, id: string | null, nowMs: number): void {
+    node.health.responded(nowMs);
+    node.isBalancer ||= id !== null && node.id !== "" && id !== node.id;
+    if (id !== null) node.id = id;
+    if (this.#order === "sticky") this.#next = this.#nodes.indexOf(node);
+  }
+
+  /** Marks a node that has not responded to any request for longer than usual. */
+  wasSilent(node: PoolNode, nowMs: number): void {
+    if (node.health.state !== "up") return;
+    node.health.wasSilent(nowMs);
+    if (node.health.takeTrial(nowMs)) this.#probe?.(node);
+  }
+
+  /** Marks a node whose response was truncated. */
+  brokeOff(id: string, nowMs: number): void {
+    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
+  }
+
+  /**
+   * True where its address is a given one, or one that responded; false for one that has moved or
+   * is gone.
+   */
+  knows(id: string): boolean {
+    const node = this.#nodes.find((each) => each.id === id);
+    return node !== undefined && (node.isGiven || node.health.state === "up");
+  }
+
+  /**
+   * A node that the cluster names and that has responded. One whose id is known keeps the address
+   * that was given for it.
+   */
+  learn(id: string, url: string): void {
+    const known = this.#nodes.find((node) => node.id === id || node.url === url);
+    if (known === undefined) {
+      if (this.#nodes.length < NODES_MAX) this.#nodes.push({ ...newNode(url, false), id });
+      return;
+    }
+    known.id = id;
+    if (!known.isGiven) known.url = url;
+  }
+}
+
+function newNode(url: string, isGiven: boolean): PoolNode {
+  return {
+    url: url.replace(/\/+$/, ""),
+    isGiven,
+    id: "",
+    isBalancer: false,
+    health: new NodeHealth(),
+    queues: {},
+  };
+}

@@ -1,0 +1,26 @@
+/** Requests in the background that only find out whether a node responds. */
+
+import { inTime } from "./call-clock.ts";
+import type { PoolNode } from "./node-pool.ts";
+import type { Platform } from "../platform/platform.ts";
+
+const PROBE_MS = 2000;
+
+/** Returns `undefined` if there is no response in time. It never rejects. */
+export function probe(platform: Platform, url: string): Promise<Response | undefined> {
+  const controller = new AbortController();
+  const ask = async (): Promise<Response> => {
+    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
+    await response.arrayBuffer();
+    return response;
+  };
+  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
+}
+
+/** A gateway may refuse the path, so only a 5xx status counts against the node. */
+export async function probeHealth(platform: Platform, { url, health }: PoolNode): Promise<void> {
+  const { heardMs } = health;
+  const response = await probe(platform, `${url}/readyz`);
+  if (response !== undefined && response.status < 500) health.responded(platform.nowMs());
+  else if (health.heardMs === heardMs) health.failed(platform.nowMs());
+}

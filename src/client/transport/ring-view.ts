@@ -1,0 +1,161 @@
+/**
+ * The replicas of a key, from a recent copy of the ring, so that a request can go to one of them
+ * and save a hop.
+ *
+ *   /v1/cluster        layout version, asked for every `REFRESH_MS` while there are requests; where it has changed:
+ *   /v1/cluster/ring   replicas of each partition and their addresses, in the compact form
+ *
+ * Older nodes ignore the parameter, respond with the long form, and give the addresses at /v1/cluster/nodes.
+ *
+ * It is only ever a hint: no request waits for it, a node that is not a replica forwards, and where
+ * the ring cannot be read (a token without that right) requests go to
+ * the nodes in turn.
+ */
+
+import { utf8 } from "../../base/bytes.ts";
+import { hashKeyJs } from "../../kernels/kernels-js.ts";
+import type { NodePool } from "./node-pool.ts";
+import type { Platform } from "../platform/platform.ts";
+import { probe } from "./probe.ts";
+import { readJson } from "../wire/readings.ts";
+import type { Transport } from "./transport.ts";
+
+const REFRESH_MS = 30_000;
+/**
+ * The delay after a failure. A refresh that never ends (in a worker whose request is over) is
+ * abandoned after it too.
+ */
+const REFRESH_AGAIN_MS = 5000;
+/** Concurrent probes. The other nodes of a large cluster are probed when a key needs them. */
+const PROBES_MAX = 16;
+
+interface Ring {
+  readonly layoutVersion: number;
+  readonly partitionBits: number;
+  /** Node ids, best first. */
+  readonly replicasOf: (partition: number) => readonly string[];
+}
+
+const NO_OWNERS: readonly string[] = [];
+const words = new Uint32Array(4);
+
+/** The partition of a key: the top bits of the hash of bucket, 0x00 and key (`ring/partition.ts`). */
+export function partitionOfKey(bucket: string, key: string, partitionBits: number): number {
+  const place = utf8(`${bucket}\0${key}`);
+  hashKeyJs(place, 0, place.length, words);
+  return words[1]! >>> (32 - partitionBits);
+}
+
+export class RingView {
+  readonly #transport: Transport;
+  readonly #pool: NodePool;
+  readonly #platform: Platform;
+  readonly #protocol: string;
+  #ring: Ring | undefined;
+  #dueMs = -Infinity;
+  #turn = 0;
+  /** The addresses of the nodes that have not been probed since the ring was read. */
+  #unprobed = new Map<string, string>();
+  #probes = 0;
+
+  /** @param protocol of the node addresses, which the cluster reports without one: `http:` or `https:` */
+  constructor(transport: Transport, pool: NodePool, platform: Platform, protocol: string) {
+    this.#transport = transport;
+    this.#pool = pool;
+    this.#platform = platform;
+    this.#protocol = protocol;
+  }
+
+  /** The version that is followed; 0 while none is known. */
+  get layoutVersion(): number {
+    return this.#ring?.layoutVersion ?? 0;
+  }
+
+  /**
+   * The ids of a key's replicas, with the preferred one first; none while the ring is not known.
+   *
+   * The first replica coordinates a write without a context, so such a write goes there. Reads
+   * rotate among the replicas.
+   */
+  ownersOf(bucket: string, key: string, isWrite: boolean): readonly string[] {
+    if (this.#platform.nowMs() >= this.#dueMs) void this.#refresh();
+    if (this.#ring === undefined) return NO_OWNERS;
+    const { replicasOf, partitionBits } = this.#ring;
+    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    for (const id of owners) void this.#meet(id);
+    if (isWrite || owners.length < 2) return owners;
+    const start = this.#turn++ % owners.length;
+    return [...owners.slice(start), ...owners.slice(0, start)];
+  }
+
+  /** Never rejects. */
+  async #refresh(): Promise<void> {
+    this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
+    try {
+      // The shapes are those of docs/rest.md; the responses come from nodes.
+      const cluster = (await this.#read("/v1/cluster")) as { layoutVersion: number };
+      if (cluster.layoutVersion !== this.layoutVersion) await this.#readRing();
+      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    } catch {
+      // The old ring is kept, and a later request tries again.
+    }
+  }
+
+  #read(path: string): Promise<unknown> {
+    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+  }
+
+  async #readRing(): Promise<void> {
+    const ring = (await this.#read("/v1/cluster/ring?compact=1")) as CompactRing | LongRing;
+    const { nodes } =
+      "nodes" in ring
+        ? ring
+        : ((await this.#read("/v1/cluster/nodes")) as Pick<CompactRing, "nodes">);
+    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
+    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
+    for (const { id } of up) void this.#meet(id);
+    const { layoutVersion } = ring;
+    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
+  }
+
+  /** Adds a node once it has confirmed its id, because its address may be one that only nodes reach. Never rejects. */
+  async #meet(id: string): Promise<void> {
+    const url = this.#unprobed.get(id);
+    if (url === undefined || this.#probes >= PROBES_MAX) return;
+    this.#unprobed.delete(id);
+    if (this.#pool.knows(id)) return;
+    this.#probes++;
+    const answer = await probe(this.#platform, `${url}/healthz`);
+    this.#probes--;
+    if (answer?.headers.get("X-Node") === id) this.#pool.learn(id, url);
+  }
+}
+
+function lookupIn(ring: CompactRing | LongRing): Ring["replicasOf"] {
+  if ("partitions" in ring) return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
+  const { n, nodes, replicas } = ring;
+  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at]!.id);
+}
+
+interface CompactRing {
+  readonly layoutVersion: number;
+  readonly q: number;
+  readonly n: number;
+  readonly nodes: readonly NodeAnswer[];
+  readonly replicas: readonly number[];
+}
+
+interface LongRing {
+  readonly layoutVersion: number;
+  readonly q: number;
+  readonly partitions: readonly {
+    readonly partition: number;
+    readonly owners: readonly string[];
+  }[];
+}
+
+interface NodeAnswer {
+  readonly id: string;
+  readonly address: string;
+  readonly state: string;
+}

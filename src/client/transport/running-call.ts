@@ -1,0 +1,180 @@
+/** One call on its way through the transport, and the errors with which it can end. */
+
+import { HutchError, messageOf } from "../../base/errors.ts";
+import type { CallClock } from "./call-clock.ts";
+import { certificateRemedy } from "../platform/certificate-errors.ts";
+import { RequestError } from "../values/errors.ts";
+import type { PoolNode, NodePool } from "./node-pool.ts";
+import { shownUrl } from "../wire/node-url.ts";
+import type { Platform } from "../platform/platform.ts";
+import type { Failure, FailureCounts, RetryRules } from "./retry-policy.ts";
+import type { SessionLane } from "./session.ts";
+import type { OutgoingBody, WireRequest } from "../wire/wire.ts";
+import type { Turn } from "./write-order.ts";
+
+const NO_DESCRIPTOR: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE"]);
+/** A Unix socket is missing while its node restarts. */
+const NOT_LISTENING: ReadonlySet<unknown> = new Set([
+  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"],
+]);
+/** The codes, system calls and messages of errors that occur before a request has left the process. */
+const NEVER_SENT: ReadonlySet<unknown> = new Set([
+  ...NO_DESCRIPTOR,
+  ...NOT_LISTENING,
+  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"],
+]);
+
+export type CallKind = "read" | "write" | "lease" | "upload" | "job";
+
+export interface TransportOptions extends RetryRules {
+  readonly platform: Platform;
+  readonly pool: NodePool;
+  /** The reads, and the writes, in flight to one node. */
+  readonly concurrency?: number | undefined;
+  /** 0: none. */
+  readonly timeoutMs: number;
+  /**
+   * Whether the caller chose `timeoutMs`, so that it is sent to nodes even if it is longer than
+   * their own.
+   */
+  readonly isTimeoutTold?: boolean;
+  readonly token?: string | (() => string) | undefined;
+}
+
+export interface TransportCall {
+  readonly isWrite: boolean;
+  /** Node ids, best first. */
+  readonly owners?: readonly string[];
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Selects the node's queue. Default: by `isWrite` and the body. */
+  readonly kind?: CallKind | undefined;
+  readonly lane?: SessionLane | undefined;
+  /** The write's place among the writes of its key. */
+  readonly turn?: Turn | undefined;
+  /** The response is about one key, and is read whole. */
+  readonly isSmall?: boolean;
+  /** The write may be retried while a node still works on its first attempt. */
+  readonly mayMove?: boolean;
+  /** It waits for a node until its deadline, however old the outage is. */
+  readonly awaitsNode?: boolean | undefined;
+}
+
+export interface Running extends FailureCounts {
+  readonly request: WireRequest;
+  readonly call: TransportCall;
+  readonly clock: CallClock;
+  /** The request's body, if it is streamed. */
+  readonly outgoing: OutgoingBody | undefined;
+  /** For the whole call, or for each silence of an outgoing body; `Infinity` for none. */
+  readonly timeoutMs: number;
+  /** Whether the caller chose `timeoutMs`. */
+  readonly isChosen: boolean;
+  /** By `clock`. */
+  deadlineMs: number;
+  /** The time that the current attempt may take. */
+  attemptMs: number;
+  /** The start of the youngest outage that the call has met. */
+  outageSinceMs: number;
+  readonly tried: PoolNode[];
+  readonly failures: string[];
+  /** The call has left its queue early, and has too little time left to divide it. */
+  isHurried: boolean;
+  /** An attempt of a write ended with an unknown outcome. */
+  isUncertain: boolean;
+  /** What to do about a certificate that an attempt could not verify; "" if there was none. */
+  remedy: string;
+}
+
+export function notSentError(running: Running, node: PoolNode | undefined): RequestError {
+  const { method, path } = running.request;
+  const error = new RequestError(
+    node?.health.state === "down" ? "node-unreachable" : "overloaded",
+    `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`,
+    { retry: "safe" },
+  );
+  return finalError(running, error);
+}
+
+export function timeoutError({ request, call }: Running, budgetMs: number): RequestError {
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
+  return call.isWrite
+    ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" })
+    : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+
+/**
+ * Converts a failed attempt to an error. A broken connection is reported with all the addresses
+ * that were tried.
+ */
+export function asRequestError(thrown: unknown, running: Running, url: string): RequestError {
+  if (thrown instanceof RequestError) return thrown;
+  if (thrown instanceof HutchError)
+    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
+  // A `fetch` that brings its own advice, as the command line's does, knows better.
+  if (!("advice" in Object(thrown))) running.remedy ||= certificateRemedy(thrown);
+  if (!running.failures.includes(failure)) running.failures.push(failure);
+  const isSafe = !running.call.isWrite || (!running.isUncertain && wasNeverSent(thrown));
+  return new RequestError(
+    "node-unreachable",
+    `Cannot reach a node: no response from ${running.failures.join(", ")}` +
+      (running.remedy && `; ${running.remedy}`),
+    { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown },
+  );
+}
+
+/** Node says "fetch failed" and keeps what happened in the cause. */
+function reasonOf(thrown: unknown): string {
+  const { cause, code } = thrown as { cause?: unknown; code?: unknown };
+  return (cause instanceof Error && cause.message) || messageOf(thrown) || String(code);
+}
+
+function wasNeverSent(thrown: unknown): boolean {
+  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
+}
+
+function hasSign(thrown: unknown, signs: ReadonlySet<unknown>): boolean {
+  const { cause } = Object(thrown);
+  // Node reports one error for each address of a name.
+  return [thrown, cause, cause?.errors?.[0]].some(
+    (error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message),
+  );
+}
+
+/** Describes the error of an attempt for the retry policy. */
+export function failureOf(error: RequestError, isWrite: boolean): Failure {
+  const { retry, retryAfterMs, status } = error;
+  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
+}
+
+function kindOf(error: RequestError, isWrite: boolean): Failure["kind"] {
+  const { code, status, retry, cause, requestId } = error;
+  if (status === 0 && cause !== undefined) {
+    if (hasSign(cause, NO_DESCRIPTOR)) return "no-descriptor";
+    if (hasSign(cause, NOT_LISTENING)) return "away";
+    return wasNeverSent(cause) ? "other" : "closed";
+  }
+  if (status === 408) return "closed";
+  if (retry === "safe" && code === "overloaded") return "overloaded";
+  if (retry === "safe" && (code === "shutting-down" || code === "unavailable")) return "away";
+  // A proxy responds for a node that is away. It does not say whether that node has seen a write.
+  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
+}
+
+export function finalError({ isUncertain, request }: Running, error: RequestError): RequestError {
+  if (!isUncertain || error.retry === "safe-with-idempotency-key") return error;
+  return new RequestError(
+    "write-indeterminate",
+    `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` +
+      `no response, and the last one got: ${error.message}`,
+    {
+      status: error.status,
+      requestId: error.requestId,
+      retry: "safe-with-idempotency-key",
+      cause: error,
+    },
+  );
+}

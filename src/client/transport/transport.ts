@@ -1,0 +1,273 @@
+/**
+ * One call: attempts on one node after the other until one responds, or trying again cannot help or
+ * is not safe, or time is up.
+ *
+ *   attempt -> response                  done
+ *           -> problem, or no response   `retry-policy.ts` decides whether another attempt follows, and when
+ *
+ * - Retrying is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all
+ *   attempts are one write.
+ * - Retries have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its
+ *   load.
+ * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
+ *   a node that hangs leaves time for another.
+ * - Time in which the event loop is blocked does not count (`call-clock.ts`).
+ * - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
+ *   call does not run while the node responds to the calls ahead of it.
+ * - A call keeps its slot during a pause, so the slots bound the load of the retries that are free.
+ * - If one attempt of a write has an unknown outcome, the error says so, regardless of later
+ *   attempts.
+ * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
+ */
+
+import { Attempts, type Reader } from "./attempts.ts";
+import { CallClock } from "./call-clock.ts";
+import { CallQueue, WAITING_CALLS_MAX } from "./call-queue.ts";
+import type { RequestError } from "../values/errors.ts";
+import type { PoolNode } from "./node-pool.ts";
+import { sleep } from "../platform/platform.ts";
+import { Outages } from "./outages.ts";
+import { isLastAttempt, nextAttempt } from "./retry-policy.ts";
+import { RetryBudget } from "./retry-budget.ts";
+import {
+  type CallKind,
+  type Running,
+  type TransportCall,
+  asRequestError,
+  finalError,
+  notSentError,
+  failureOf,
+  type TransportOptions,
+} from "./running-call.ts";
+import { type WireRequest, isOutgoing } from "../wire/wire.ts";
+
+/** An attempt is given at least this, as long as the call has it. */
+const ATTEMPT_MS_MIN = 50;
+/** The default limit on the reads, and on the writes, that are in flight to one node ... */
+export const CONCURRENCY_DEFAULT: number = 128;
+/** ... and to all nodes together, which bounds the connections to a large cluster. */
+const CONCURRENCY_TOTAL = 2048;
+/** The share of that limit for each kind of call. A node takes 16 uploads and 4 deletions by prefix at once. */
+const SHARES: Readonly<Record<CallKind, number>> = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  job: 1 / 32,
+};
+/** A waiting call checks its queue this often, and at each quarter of its timeout. */
+const WAIT_STEP_MS_MAX = 2500;
+/** An upload begins with shorter steps, because it may turn out to be short. */
+const UPLOAD_STEP_MS = 50;
+
+export class Transport {
+  readonly options: TransportOptions;
+  readonly attempts: Attempts;
+  readonly #budget: RetryBudget;
+  readonly #outages: Outages;
+  /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */
+  #movedMs = -Infinity;
+
+  constructor(options: TransportOptions) {
+    this.options = options;
+    this.attempts = new Attempts(options);
+    this.#outages = Outages.of(options.platform);
+    this.#budget = new RetryBudget(options.platform.nowMs());
+  }
+
+  /**
+   * Retries until there is a response, and reads it.
+   *
+   * @param read reads the response's body within the attempt, and throws the error of a problem
+   * document
+   */
+  async run<Answer>(
+    request: WireRequest,
+    call: TransportCall,
+    read: Reader<Answer>,
+  ): Promise<Answer> {
+    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
+    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
+    const outgoing = isOutgoing(request.body) ? request.body : undefined;
+    const running: Running = {
+      request,
+      call,
+      clock: new CallClock(platform, call.signal),
+      outgoing,
+      timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      attemptMs: 0,
+      failedCount: 0,
+      overloadCount: 0,
+      waitCount: 0,
+      outageSinceMs: -Infinity,
+      deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
+      tried: [],
+      failures: [],
+      remedy: "",
+      isHurried: false,
+      isUncertain: false,
+    };
+    call.signal?.throwIfAborted();
+    this.#budget.pay();
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false) await this.#wait(running, lane);
+    const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
+    try {
+      for (;;) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = (node.queues[kind] ??= new CallQueue());
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting) await this.#wait(running, queue, node);
+        try {
+          // The node may have failed during the wait.
+          if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried)) continue;
+          if (outgoing) queue.bodies.add(outgoing);
+          running.attemptMs = this.#budgetMs(running);
+          const answer = await this.attempts.run(running, node, read);
+          this.#moved(running, queue);
+          this.#endOutages(running, node);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          if (outgoing) queue.bodies.delete(outgoing);
+          queue.leave();
+        }
+      }
+    } finally {
+      lane?.leave();
+    }
+  }
+
+  #runningMax(kind: CallKind): number {
+    const { pool, concurrency } = this.options;
+    return (
+      SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size))
+    );
+  }
+
+  #moved({ call }: Running, queue: CallQueue): void {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+    call.turn?.moved();
+  }
+
+  /** Resolves when the call has a slot of the queue. If it throws, the call has none. */
+  async #wait(running: Running, queue: CallQueue, node?: PoolNode): Promise<void> {
+    const { platform, pool, concurrency } = this.options;
+    const { call, clock, outgoing, isChosen, timeoutMs } = running;
+    const hasFixedDeadline = isChosen && outgoing === undefined;
+    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const movedMs = (): number => {
+      // The uploads ahead may take any time, so an upload waits for as long as its node has not failed.
+      if (outgoing !== undefined && node?.health.state !== "down") return platform.nowMs();
+      return hasFixedDeadline ? -Infinity : node === undefined ? this.#movedMs : queue.movedMs;
+    };
+    const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
+    const idleMs = clock.idleTime(movedMs);
+    if (queue.waitingCount >= WAITING_CALLS_MAX) throw notSentError(running, node);
+    await clock.wait<void>((resolve) => {
+      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const check = (): number => {
+        const ms = idleMs();
+        if (ms >= limitMs) throw notSentError(running, node);
+        // The default limit must not make a call miss a timeout that its caller has chosen.
+        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const mustPass = running.isHurried || (node && outgoing?.mustPass?.(queue.bodies));
+        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+          cancel();
+          resolve();
+        }
+        call.turn?.moved(movedMs());
+        return Math.min(
+          limitMs - ms,
+          limitMs / 4,
+          WAIT_STEP_MS_MAX,
+          outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity,
+        );
+      };
+      return { check, cancel };
+    });
+    call.turn?.moved(movedMs());
+    if (outgoing !== undefined) return;
+    running.deadlineMs = clock.spentMs + limitMs - idleMs();
+    if (clock.spentMs < running.deadlineMs) return;
+    queue.leave();
+    throw notSentError(running, node);
+  }
+
+  /**
+   * Returns after the backoff if another attempt may follow. Otherwise it throws the error for the
+   * caller.
+   */
+  async #afterFailure(
+    running: Running,
+    node: PoolNode,
+    queue: CallQueue,
+    thrown: unknown,
+  ): Promise<void> {
+    const { platform, pool } = this.options;
+    const { call, clock, tried, outgoing } = running;
+    // The caller's own reason, as it is.
+    if (call.signal?.aborted) throw thrown;
+    const error = asRequestError(thrown, running, node.url);
+    const failure = failureOf(error, call.isWrite);
+    const nowMs = platform.nowMs();
+    if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
+      node.health.failed(nowMs);
+    if (!tried.includes(node)) tried.push(node);
+    if (failure.kind === "away") this.#noteOutage(running, node, error);
+    // A node refuses a job for as long as the jobs ahead run, which is no failure.
+    const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs) running.deadlineMs = clock.spentMs + running.timeoutMs;
+    // A proxy may respond with 5xx for a node that is silent.
+    if (isBehindJobs || (error.status > 0 && error.status < 500)) this.#moved(running, queue);
+    const state = {
+      ...running,
+      leftMs: running.deadlineMs - clock.spentMs,
+      isRepeatable: outgoing?.isRepeatable !== false,
+      hasFreshNode: pool.hasFresh(tried),
+      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
+      random: platform.random(),
+    };
+    const next = nextAttempt(failure, state, this.options);
+    if (next === undefined || (next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs)))
+      throw finalError(running, error);
+    running.failedCount++;
+    if (next.countsAs === "overload") running.overloadCount++;
+    if (next.countsAs === "wait") running.waitCount++;
+    if (error.retry === "safe-with-idempotency-key") running.isUncertain = call.isWrite;
+    if (next.pauseMs > 0) await sleep(platform, next.pauseMs, call.signal);
+    clock.spentMs += next.pauseMs;
+  }
+
+  #noteOutage(running: Running, { url }: PoolNode, { code, requestId }: RequestError): void {
+    const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;
+    const sinceMs = this.#outages.sinceMs(name, this.options.platform.nowMs());
+    running.outageSinceMs = Math.max(running.outageSinceMs, sinceMs);
+  }
+
+  /** A node may serve some keys and lack the replicas of others, so only a call that has waited sees those return. */
+  #endOutages({ waitCount, tried }: Running, node: PoolNode): void {
+    this.#outages.end(node.url);
+    if (waitCount > 0) for (const { url } of tried) this.#outages.end(replicasOf(url));
+  }
+
+  #budgetMs(running: Running): number {
+    if (running.outgoing !== undefined) return running.timeoutMs;
+    const leftMs = running.deadlineMs - running.clock.spentMs;
+    if (isLastAttempt(running, this.options) || running.isHurried) return Math.max(leftMs, 1);
+    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
+  }
+}
+
+/** The name of an outage of the replicas behind a node. */
+function replicasOf(url: string): string {
+  return `${url} replicas`;
+}
+
+/** A call that has spent most of its time in the client's queues has left the node too little to judge it by. */
+function isNodeAtFault({ attemptMs, timeoutMs }: Running, error: RequestError): boolean {
+  if (error.status !== 0) return error.code === "shutting-down";
+  return error.code === "node-unreachable" || (error.retry !== "no" && attemptMs >= timeoutMs / 4);
+}

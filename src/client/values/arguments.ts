@@ -1,0 +1,85 @@
+/**
+ * A call takes its arguments when it is made. Its request may wait in a queue or be retried, while
+ * the caller refills a buffer or changes an object. So a call copies whatever it reads later, and
+ * does that before its first `await`.
+ */
+
+import { ValueError } from "./errors.ts";
+
+/** A spread misses these if they are inherited, as the getters of a class are. */
+const INHERITED_OPTIONS = [
+  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
+  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
+  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"],
+  ...["touch", "onError"],
+];
+
+export function takeOptions<Options extends object>(options: Options): Options {
+  const taken = { ...options } as Record<string, unknown>;
+  // `keys.map(bucket.get, bucket)` passes an index as the options.
+  if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype)
+    for (const name of INHERITED_OPTIONS)
+      if (name in options) taken[name] = Reflect.get(options, name);
+  const { metadata, range } = taken;
+  if (metadata) taken["metadata"] = { ...metadata };
+  if (Array.isArray(range)) taken["range"] = [...range];
+  // Each member has been replaced by a copy at most.
+  return taken as Options;
+}
+
+/** Copies all bytes of a buffer or of any view, also from another realm. Returns `undefined` for other values. */
+export function takeBytes(value: unknown): Uint8Array | undefined {
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  return isBuffer ? new Uint8Array(value as ArrayBuffer).slice() : undefined;
+}
+
+/** Returns the bytes that `fetch` would send for a body, such as a typed array or a `Blob`. */
+export async function takeBody(body: unknown): Promise<Uint8Array> {
+  // `Response` would convert these to a string, and lose their contents.
+  if (
+    Array.isArray(body) ||
+    (body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
+  )
+    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  try {
+    return takeBytes(body) ?? new Uint8Array(await new Response(body as Blob).arrayBuffer());
+  } catch (cause) {
+    throw new ValueError("Cannot read the bytes of the value", [], cause);
+  }
+}
+
+/** JavaScript strings can contain a lone surrogate, for which UTF-8 has no bytes; encoders replace it. */
+export function wellFormed(text: string): string {
+  if (text.isWellFormed()) return text;
+  throw new ValueError(
+    `Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`,
+  );
+}
+
+/** The names that other stores give an expiry. */
+const FOREIGN_TTLS = [
+  "ex",
+  "px",
+  "exat",
+  "pxat",
+  "EX",
+  "PX",
+  "expirationTtl",
+  "expiration",
+  "expiresIn",
+  "expireIn",
+];
+
+/** JavaScript accepts any option, and the value would then be stored for ever. */
+export function warnOfForeignTtl(
+  options: object,
+  platform: { readonly warn?: (message: string) => void },
+): void {
+  for (const name in options)
+    if (FOREIGN_TTLS.includes(name) && !("ttl" in options || "expiresAt" in options))
+      platform.warn?.(
+        `the option "${name}" is unknown and has no effect; use "ttl", in seconds or as "5m"`,
+      );
+}

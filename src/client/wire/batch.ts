@@ -1,0 +1,70 @@
+/** Many operations in one request: the body of `POST /v1/batch`, and its results. */
+
+import { type Codec, encodedBy } from "../values/codecs.ts";
+import { toBase64url } from "../values/base64.ts";
+import { absentEntry, type EntryJson, entryIn, listIn, problemIn, unreadable } from "./readings.ts";
+import type { BatchOperation, BatchResult } from "../values/types.ts";
+import { wellFormed } from "../values/arguments.ts";
+
+export interface BatchResultJson extends EntryJson {
+  readonly status: number;
+  readonly problem?: Readonly<Record<string, unknown>> | null;
+}
+
+/** Returns a function that gives the body, with or without the content type of the codec. */
+export async function batchBodies<Value, Input>(
+  bucket: string,
+  operations: readonly BatchOperation<Input>[],
+  codec: Codec<Value, Input>,
+): Promise<(isTyped: boolean) => string> {
+  const encoding = operations.map(async (operation) => {
+    wellFormed(operation.key);
+    if (operation.op !== "put") return JSON.stringify({ bucket, ...operation });
+    const { value, ...others } = operation;
+    const encoded = await encodedBy(codec, value);
+    return typeof encoded === "string"
+      ? { bucket, ...others, value: encoded }
+      : { bucket, ...others, valueB64: toBase64url(encoded) };
+  });
+  const ops = await Promise.all(encoding);
+  return (isTyped) => {
+    const contentType = isTyped ? codec.contentType : undefined;
+    const texts = ops.map((op) =>
+      typeof op === "string" ? op : JSON.stringify({ contentType, ...op }),
+    );
+    return `{"ops":[${texts.join()}]}`;
+  };
+}
+
+export function batchResults<Value, Input>(
+  answer: unknown,
+  operations: readonly BatchOperation<Input>[],
+  codecOf: (key: string) => Codec<Value, Input>,
+): Promise<BatchResult<Value>[]> {
+  const results = listIn<BatchResultJson>(answer, "results");
+  if (results.length !== operations.length)
+    throw unreadable(`${results.length} results of ${operations.length} operations`);
+  return Promise.all(
+    operations.map((operation, index) =>
+      resultOf(results[index]!, operation, codecOf(operation.key)),
+    ),
+  );
+}
+
+async function resultOf<Value, Input>(
+  result: BatchResultJson,
+  { op, key }: BatchOperation<Input>,
+  codec: Codec<Value, Input>,
+): Promise<BatchResult<Value>> {
+  const { problem, context = "", etag = "", status } = result;
+  if (problem !== undefined && problem !== null) {
+    const error = problemIn(problem, status);
+    return error.code === "key-not-found"
+      ? absentEntry(key, error.context)
+      : { kind: "failed", key, error };
+  }
+  const isShown = op === "get" || (op === "patch" && status === 200);
+  if (!isShown) return { kind: "written", key, context, etag };
+  if (typeof result.siblings === "number") throw unreadable("siblings are no list");
+  return entryIn(result, key, codec);
+}

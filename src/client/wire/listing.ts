@@ -1,0 +1,88 @@
+/** Listings of keys: the request for a page, and the parsing of its response. */
+
+import type { SiblingJson } from "../../base/sibling-json.ts";
+import { RequestError } from "../values/errors.ts";
+import {
+  bytesOfBase64url,
+  type EntryJson,
+  isList,
+  listIn,
+  readJson,
+  unreadable,
+} from "./readings.ts";
+import type { ListedKey, ListedPage, PageOptions } from "../values/types.ts";
+import type { Query } from "./wire.ts";
+
+export interface ListedJson extends EntryJson {
+  readonly key?: string;
+  readonly keyB64?: string;
+  readonly etag: string;
+  readonly size: number;
+  readonly siblings: number | readonly SiblingJson[];
+}
+
+export interface PageJson {
+  readonly keys: readonly ListedJson[];
+  readonly prefixes?: readonly (string | { readonly prefixB64: string })[];
+  readonly cursor?: string;
+  readonly partial: boolean;
+}
+
+export function listQuery(
+  options: Omit<PageOptions, "prefix"> & { readonly prefix?: Query[string] },
+  withValues: boolean,
+): Query {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined,
+  };
+}
+
+export function listedPage({ keys, prefixes = [], cursor = "", partial }: PageJson): ListedPage {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial,
+  };
+}
+
+function groupOf(prefix: string | { readonly prefixB64: string } | null): string {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined) return text;
+  throw unreadable("it names a group that is none");
+}
+
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }: ListedJson): ListedKey {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length,
+  };
+}
+
+/** Reads a page. With `isWhole`, a page that misses part of the bucket is requested again. */
+export async function readPage(response: Response, isWhole: boolean): Promise<PageJson> {
+  // The shape is that of docs/rest.md; the response comes from a node.
+  const page = (await readJson(response)) as PageJson;
+  const keys = listIn<ListedJson>(page, "keys");
+  const isKnown = ({ siblings }: ListedJson): boolean =>
+    typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown)) throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial) return page;
+  throw new RequestError(
+    "unavailable",
+    "Cannot list all keys: a part of the bucket cannot be read just now",
+    { status: response.status, retry: "safe" },
+  );
+}

@@ -1,0 +1,75 @@
+/** `POST /v1/touch/{bucket}/{key}`: extends the life of a key, and responds as a read of it would. */
+import { rfc3339 } from "../../base/dates.ts";
+import { HutchError } from "../../base/errors.ts";
+import { expiryOfLive } from "../../quorum/failed-condition.ts";
+import { emptyAnswer } from "../exchange/answers.ts";
+import type { Exchange } from "../exchange/exchange.ts";
+import { readRequestOf } from "../exchange/headers.ts";
+import { base64KeyOf, bucketOf, textKeyOf } from "../exchange/key-path.ts";
+import { answerRead } from "../exchange/read-answer.ts";
+import { beginOperation, endOperation } from "../exchange/request-times.ts";
+import { READ_RESPONSE_HEADERS } from "../exchange/response-headers.ts";
+import { KEY_PROBLEMS } from "../exchange/route-rows.ts";
+import type { Route } from "../exchange/route.ts";
+import { prefers } from "../exchange/write-answer.ts";
+import { TOUCH_HEADERS } from "../request/header-schema.ts";
+import { parseTtl } from "../request/header-values.ts";
+
+const TOUCH = {
+  method: "POST",
+  role: "write",
+  headers: TOUCH_HEADERS,
+  answers: {
+    200: "the value, with `return=representation`",
+    204: "the key is there, and lives for at least nine tenths of the TTL",
+    300: "several siblings, with `return=representation`",
+  },
+  responseHeaders: READ_RESPONSE_HEADERS,
+  problems: [...KEY_PROBLEMS, "key-not-found", "bad-ttl", "not-implemented", "write-indeterminate"],
+} as const;
+
+export const touchRoutes: readonly Route[] = [
+  {
+    ...TOUCH,
+    path: "/v1/touch/{bucket}/{key}",
+    summary: "Extend the expiry of a key, without a new version",
+    handle: (exchange) => touch(exchange, bucketOf(exchange, "/v1/touch/"), textKeyOf(exchange)),
+  },
+  {
+    ...TOUCH,
+    path: "/v1/touch64/{bucket}/{key}",
+    summary: "Extend the expiry of a key given in base64url",
+    handle: (exchange) =>
+      touch(exchange, bucketOf(exchange, "/v1/touch64/"), base64KeyOf(exchange)),
+  },
+];
+
+async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promise<Response> {
+  const { kv } = exchange.services;
+  const { n, ttl } = kv.bucket(bucket);
+  const ttlMs = ttlOf(exchange, ttl);
+  const isShown = prefers(exchange, "representation");
+  if (isShown) exchange.grant?.requireRole("read");
+  const request = readRequestOf(exchange, bucket);
+  beginOperation(exchange, "read");
+  const state = await kv.touch(bucket, key, request, ttlMs);
+  endOperation(exchange);
+  if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))
+    return answerRead(exchange, n, state, request.consistency);
+  const expiresAtMs = expiryOfLive(state);
+  return emptyAnswer(exchange, 204, {
+    ...(expiresAtMs !== 0 && { "X-Expires-At": rfc3339(expiresAtMs) }),
+    ...(state.session !== "" && { "X-Session": state.session }),
+  });
+}
+
+function ttlOf(exchange: Exchange, bucketSeconds: number): number {
+  const text = exchange.head.ttl ?? exchange.twin("ttl", "bad-ttl");
+  const expiry = text === undefined ? undefined : parseTtl(text);
+  if (expiry?.kind === "after") return expiry.ttlMs;
+  if (expiry === undefined && bucketSeconds > 0) return 1000 * bucketSeconds;
+  throw new HutchError(
+    "bad-ttl",
+    "Cannot touch the key without a time to live; send one as in X-TTL: 30m, or give the bucket a ttl",
+  );
+}

@@ -1,0 +1,37 @@
+/** Scenes for which the test limits the process, or stops a node. */
+import assert from "node:assert/strict";
+import { HutchClient } from "hutch/client";
+import { allSucceed, bucketOf, sleep, times } from "./tools.mjs";
+
+/** Makes 100 calls a second, and fails with the first one that does. */
+const steadily = (seconds, call) =>
+  times(100 * seconds, (index) => sleep(10 * index).then(() => call(index)));
+
+export const scenes = {
+  async descriptors(given) {
+    const bucket = bucketOf(given);
+    await allSucceed(2000, (key) => (key % 2 ? bucket.put(`${key}`, 1) : bucket.get(`${key}`)));
+  },
+
+  async restart({ urls, name, pid }) {
+    const client = new HutchClient({ urls });
+    await client.ensure({ [name]: { conflicts: "siblings" } });
+    const bucket = client.bucket(name);
+    void sleep(300).then(() => process.kill(pid, "SIGTERM"));
+    await steadily(2, (index) =>
+      index % 2 ? bucket.patch("count", { increment: 1 }) : bucket.get("count"),
+    );
+    assert.equal(await bucket.get("count"), 100);
+  },
+
+  async cache({ urls, name, pid }) {
+    const client = new HutchClient({ urls });
+    await client.ensure({ [name]: { cache: { bytesMax: "1MiB" } } });
+    const bucket = client.bucket(name);
+    await times(30, (key) => bucket.put(`${key}`, key));
+    void sleep(300).then(() => process.kill(pid, "SIGKILL"));
+    await steadily(3, async (index) =>
+      assert.equal((await bucket.get(`${index % 30}`)) ?? index % 30, index % 30),
+    );
+  },
+};

@@ -1,0 +1,54 @@
+/** Mistakes in touches. `firstSeed` selects the scenario of `touch-run.ts`. */
+import type { PlantedBug } from "./bugs.ts";
+
+const bug = (
+  name: string,
+  what: string,
+  firstSeed: number,
+  ...edits: PlantedBug["edits"]
+): PlantedBug => ({ name, what, foundBy: "touch", firstSeed, edits });
+
+export const TOUCH: readonly PlantedBug[] = [
+  bug(
+    "touch-gets-a-new-edition",
+    "A touch of a strong key changes its ETag and fencing token.",
+    8,
+    {
+      file: "cluster/strong/leader.ts",
+      find: "payload, () => ({ edition, retries })",
+      replace: "payload, (counter) => ({ edition: ttlMs ? counter : edition, retries })",
+    },
+  ),
+  bug("touch-is-a-write", "A touch makes a new version, which undoes a concurrent delete.", 2, {
+    file: "causality/touch.ts",
+    find: "return isChanged ? touched : record;",
+    replace:
+      "return isChanged ? touched.map((entry) => ({ ...entry, counterMax: entry.counterMax + 1, " +
+      "values: entry.values.map((value) => ({ ...value, counter: entry.counterMax + 1 })) })) : record;",
+  }),
+  bug(
+    "trimmed-value-beats-touch",
+    "The tombstone of a replica that has missed a touch wins the merge.",
+    3,
+    {
+      file: "causality/siblings.ts",
+      find: "xMs !== yMs && ",
+      replace: "rankOf(x.payload) + rankOf(y.payload) === 0 && xMs !== yMs && ",
+    },
+  ),
+  bug(
+    "write-ignores-missed-touch",
+    "A coordinator decides on an expiry without asking the other replicas.",
+    7,
+    {
+      file: "cluster/replicated/read-before-write.ts",
+      find: "if (this.#mayDependOnTouch(write)) return true;",
+      replace: "",
+    },
+  ),
+  bug("touches-do-not-wait", "Each of the simultaneous touches of a key writes.", 5, {
+    file: "cluster/coordinator/touches.ts",
+    find: "this.#writing.set(name, ended);",
+    replace: "",
+  }),
+];

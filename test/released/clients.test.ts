@@ -1,0 +1,52 @@
+/** The client of each release with a current node, and the current client with the node of each release. */
+import { expect, test } from "bun:test";
+import { basename, join } from "node:path";
+import { HutchClient } from "../../src/client/index.ts";
+import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
+import { checkOut, hasHistoryOf } from "./program.ts";
+import { RELEASES } from "./releases.ts";
+
+const times = (count: number, call: (index: number) => Promise<unknown>) =>
+  Promise.all(Array.from({ length: count }, (_, index) => call(index)));
+
+/** The calls that all releases have. */
+async function useIt(client: HutchClient): Promise<void> {
+  const bucket = client.bucket<number>("released");
+  await times(200, (key) => bucket.put(`${key}`, key, { ttl: 600, metadata: { a: "b" } }));
+  expect(await times(200, (key) => bucket.get(`${key}`))).toEqual([...Array(200).keys()]);
+  expect([await bucket.has("7"), await bucket.has("none")]).toEqual([true, false]);
+  expect((await bucket.update("7", (now) => now! + 1)).value).toBe(8);
+  await bucket.delete("7");
+  const results = await bucket.batch([
+    { op: "put", key: "b", value: 1 },
+    { op: "get", key: "7" },
+  ]);
+  expect(results.map(({ kind }) => kind)).toEqual(["written", "absent"]);
+  expect(await Array.fromAsync(bucket.keys())).toHaveLength(200);
+}
+
+for (const release of RELEASES.map((path) => basename(path)))
+  test.skipIf(!hasHistoryOf(release))(
+    `the client and the node of ${release} each work with the current one (needs the repository's history)`,
+    () =>
+      withDirectory(async (directory) => {
+        const checkout = await checkOut(release, join(directory, "released"));
+        const released = await import(join(checkout, "src/client/index.ts"));
+        await withNode(({ url }) => useIt(new released.HutchClient({ urls: [url] })));
+
+        const node = await NodeProcess.start(join(directory, "n1"), { checkout });
+        try {
+          const client = new HutchClient({ urls: [node.url] });
+          await useIt(client);
+          const bucket = client.bucket("released");
+          await times(20, (value) => bucket.put("ordered", value));
+          expect(await bucket.getOrSet("ordered", () => -1)).toBe(19);
+          expect(await bucket.touch("1", { ttl: 900 }).catch((error) => error.code)).toBe(
+            "not-implemented",
+          );
+        } finally {
+          await node.end("SIGKILL");
+        }
+      }),
+    60_000,
+  );

@@ -1,0 +1,8 @@
+import { expect, test } from "bun:test";
+import { freshSeed } from "../support/fresh-seeds.ts";
+import { TOUCH_SCENARIOS } from "../support/scenarios/touch-run.ts";
+
+for (const scenario of TOUCH_SCENARIOS)
+  test(`a touch ${scenario.name} (seed ${freshSeed()})`, () => {
+    expect(() => scenario(freshSeed())).not.toThrow();
+  }, 60_000);
