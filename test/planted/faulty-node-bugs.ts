@@ -63,8 +63,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "replacement-drops-hints",
     what: "A new replica takes the hints for a removed one, and then drops them as leftovers.",
-    foundBy: "shapes",
-    firstSeed: 247553874,
+    foundBy: "rare situations",
     edits: [
       { file: "cluster/node/local-node.ts", find: "this.#wouldLose(place)", replace: "false" },
     ],

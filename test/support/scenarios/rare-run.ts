@@ -133,12 +133,42 @@ function revertComesTooLate(seed: number): void {
     throw new Error("the node that has left is back");
 }
 
+/** Hints have the only copies of keys whose only replica is removed. They reach its successors before those are ready. */
+function hintsBeforeAcknowledgement(seed: number): void {
+  const cluster = formed(`early hints/${seed}`, 4);
+  const [lost, holder] = [seed % 4, (seed + 1) % 4];
+  const headers = { "Content-Type": "application/json" };
+  cluster.request(holder, "/v1/buckets/b", { method: "PUT", headers, body: '{"n":1}' });
+  cluster.quiesce();
+  const { local } = cluster.clusterOf(holder);
+  const { id } = cluster.clusterOf(lost).local;
+  const keys = keysWhere((key) => local.view.holdersOf(placeOf(local, key)).join() === id, 12);
+  if (keys.length === 0) throw new Error("no key has a single replica");
+  cluster.crash(lost);
+  for (const key of keys) {
+    const { internalKey } = placeOf(local, key);
+    const state = encodeState(newValue(local));
+    cluster.world.runUntil(local.hints.add(id, internalKey, state, undefined));
+  }
+  for (const index of [0, 1, 2, 3].filter((one) => one !== lost && one !== holder)) {
+    const { handover } = cluster.clusterOf(index).ring;
+    const drop = handover.dropLeftOver.bind(handover);
+    handover.dropLeftOver = (version) => cluster.sleep(WAIT_MS).then(() => drop(version));
+  }
+  cluster.world.runUntil(new SimOperator(cluster).remove(lost, { force: true }));
+  const isOver = () => !local.view.isChanging && local.hints.heldFor(id).count === 0;
+  cluster.waitFor("the removal is over", isOver, 6 * WAIT_MS);
+  if (keys.some((key) => get(cluster, holder, key).text !== "value"))
+    throw new Error("a hinted write is lost");
+}
+
 export const RARE_SCENARIOS = [
   syncFailsOnFullDisk,
   oneRoundRepairsAll,
   hintForLeavingNode,
   targetCrashesUnderHint,
   revertComesTooLate,
+  hintsBeforeAcknowledgement,
 ];
 
 /** Returns what is wrong, "" for nothing. */
