@@ -6,7 +6,7 @@ import { positive, refuse } from "../support/options.ts";
 /** Memory rises while the first memtables fill, so a workload with fewer writes has a longer warm-up. */
 const WORKLOADS = {
   single: { nodeCount: 1, gigabytes: 10, rate: 4000, warmupSeconds: 180, peer: "Kvrocks" },
-  cluster: { nodeCount: 3, gigabytes: 1, rate: 2000, warmupSeconds: 360, peer: "etcd" },
+  cluster: { nodeCount: 3, gigabytes: 1, rate: 2000, warmupSeconds: 900, peer: "etcd" },
   application: { nodeCount: 3, gigabytes: 1, rate: 600, warmupSeconds: 900, peer: undefined },
 } as const;
 

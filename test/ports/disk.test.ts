@@ -2,6 +2,7 @@ import { afterAll, describe, expect, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
+import { FileMaps } from "../../src/bun/disk/file-maps.ts";
 import { DiskError, type Disk, type DiskFile } from "../../src/ports/disk.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { diskSuite } from "./disk.suite.ts";
@@ -166,6 +167,27 @@ describe("BunDisk alone", () => {
       expect(countHeld()).toBeLessThanOrEqual(sparedMax);
     },
   );
+
+  test.each([
+    { liveMib: 1000, deletedMib: 300, freeGib: 100, isForced: true },
+    { liveMib: 2000, deletedMib: 300, freeGib: 100, isForced: false },
+    { liveMib: 10, deletedMib: 200, freeGib: 100, isForced: false },
+    { liveMib: 2000, deletedMib: 200, freeGib: 1, isForced: true },
+  ])("deleted files force a collection when their space matters: %j", async (sizes) => {
+    const { root } = fresh();
+    const maps = new FileMaps();
+    const mapped = (name: string, mib: number) => {
+      fs.writeFileSync(`${root}/${name}`, "");
+      fs.truncateSync(`${root}/${name}`, mib * 2 ** 20);
+      return maps.map(`${root}/${name}`);
+    };
+    const views = [mapped("live", sizes.liveMib), mapped("deleted", sizes.deletedMib)];
+    maps.noteFree(sizes.freeGib * 2 ** 30);
+    using collect = spyOn(Bun, "gc");
+    maps.expectUnlink(`${root}/deleted`);
+    await new Promise(setImmediate);
+    expect([collect.mock.calls.length > 0, views.length]).toEqual([sizes.isForced, 2]);
+  });
 
   test.each([
     ["virtiofs", { bsize: 1 << 20, frsize: 4096 }],

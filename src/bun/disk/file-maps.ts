@@ -5,15 +5,18 @@
  * returns: some 10 ms for an SSTable, while the garbage collector blocks the process. So a deleted
  * file keeps a descriptor until its map has ended, and that is closed off the loop.
  *
- * Until then the file also keeps its disk space. A node that refuses writes makes little garbage, so
- * a collection is forced when that space matters.
+ * Until then the file also keeps its disk space, and the next full collection may be many minutes
+ * away. So one is forced when that space matters, beside the free space or beside the store.
  */
 import * as fs from "node:fs";
 import { attempt } from "../../base/errors.ts";
 import { collectFully } from "../memory/full-collection.ts";
 
 /** Deleted files may hold this share of the free space. */
-const HELD_SHARE_MAX = 1 / 32;
+const FREE_SHARE_MAX = 1 / 32;
+/** They may also hold no more than this share of the other mapped files, unless that is too little to pause for. */
+const STORE_SHARE_MAX = 1 / 4;
+const NEGLIGIBLE_BYTES = 256 * 2 ** 20;
 /** A reader may still have a view of a map. After so many forced collections, the runtime's own ones end it. */
 const COLLECTIONS_MAX = 3;
 
@@ -38,6 +41,8 @@ export class FileMaps {
   readonly #files = new Map<string, MappedFile>();
   /** The size of the deleted files that are still mapped. */
   readonly #held = { bytes: 0 };
+  /** The size of `#files`. */
+  #namedBytes = 0;
   #freeBytes = Infinity;
   #collectionsLeft = 0;
   #isCollectionDue = false;
@@ -50,6 +55,7 @@ export class FileMaps {
       hasEnded: false,
       descriptor: -1,
     };
+    this.#namedBytes += file.bytes - (this.#files.get(path)?.bytes ?? 0);
     this.#files.set(path, file);
     ended.register(bytes, file);
     return bytes;
@@ -60,6 +66,7 @@ export class FileMaps {
     const file = this.#files.get(path);
     if (file === undefined) return;
     this.#files.delete(path);
+    this.#namedBytes -= file.bytes;
     if (file.hasEnded) return;
     // Without it the collector waits for the kernel, and nothing else is different.
     file.descriptor = attempt(Error, () => fs.openSync(path, fs.constants.O_RDONLY)) ?? -1;
@@ -73,7 +80,8 @@ export class FileMaps {
   noteFree(freeBytes: number): void {
     this.#freeBytes = freeBytes;
     if (this.#isCollectionDue || this.#collectionsLeft === 0) return;
-    if (this.#held.bytes <= freeBytes * HELD_SHARE_MAX) return;
+    const besideStore = Math.max(NEGLIGIBLE_BYTES, this.#namedBytes * STORE_SHARE_MAX);
+    if (this.#held.bytes <= Math.min(freeBytes * FREE_SHARE_MAX, besideStore)) return;
     this.#isCollectionDue = true;
     // The caller's stack may still refer to the map.
     setImmediate(() => {
