@@ -9,7 +9,7 @@
  */
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
-import { partitionOfKey } from "../src/client/transport/ring-view.ts";
+import { partitionOfKey } from "../src/client/transport/key-partition.ts";
 import { KEY_BYTES, KEY_TEXT } from "../src/load/protocol.ts";
 import { Tally } from "../src/load/tally.ts";
 import { type Workload, eachKeyOnce } from "../src/load/workload.ts";

@@ -1,8 +1,8 @@
 /**
- * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,bursts,hung,restart,logouts] [--other CHECKOUT]
+ * hutch beside an application: bun bench/sidecar.ts [--rounds 5 --seconds 5] [--only hot,calls,clients,bursts,hung,restart,logouts] [--other CHECKOUT]
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
- * `restart` and `logouts` fail if a session does.
+ * `clients` compares this client with that of `--client VERSION`. `restart` and `logouts` fail if a session does.
  * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial, and
  * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
@@ -13,6 +13,8 @@ import { parseArgs } from "node:util";
 import { HutchClient } from "../src/client/index.ts";
 import type { ExplainAnswer } from "../src/quorum/administration.ts";
 import { logoutsBesideTouches, restartUnderShop } from "./sidecar/sessions.ts";
+import { compareClients } from "./sidecar/two-clients.ts";
+import { RUNTIMES, bundle, printedBy, start } from "./support/applications.ts";
 import { removeDirectory, spawnServer, temporaryDirectory } from "./support/cleanup.ts";
 import { type ClientCluster, startClientCluster } from "./support/client-cluster.ts";
 import { type Cluster, startHutchCluster } from "./support/clusters.ts";
@@ -36,7 +38,8 @@ import { compareVersions } from "./support/two-versions.ts";
 const { values: options } = parseArgs({
   options: {
     ...ROUND_OPTIONS,
-    only: { type: "string", default: "hot,calls,bursts,hung,restart,logouts" },
+    only: { type: "string", default: "hot,calls,clients,bursts,hung,restart,logouts" },
+    client: { type: "string", default: "63d81f5" },
     other: { type: "string" },
     hang: { type: "string", default: "120" },
     protocols: { type: "string", default: "http,https" },
@@ -52,7 +55,6 @@ const FLAGS = {
   limits: { items: 50, bytes: 1048576 },
   regions: ["eu", "us", "ap"],
 };
-const RUNTIMES = { Bun: process.execPath, Node: "node" } as const;
 const BATCH = 1000;
 const directory = temporaryDirectory("sidecar");
 
@@ -157,28 +159,8 @@ async function hotKeys(): Promise<void> {
   await cluster.stop();
 }
 
-/** Bundles a program of `support/` for both runtimes, and returns its path. */
-async function bundled(name: string): Promise<string> {
-  const path = join(directory, `${name}.mjs`);
-  const { outputs } = await Bun.build({
-    entrypoints: [join(import.meta.dir, "support", `${name}.ts`)],
-    target: "node",
-  });
-  await Bun.write(path, outputs[0]!);
-  return path;
-}
-
-type Application = Bun.Subprocess<"pipe", "pipe", "inherit">;
-
-const start = (...words: unknown[]): Application =>
-  Bun.spawn(words.map(String), { stdin: "pipe", stdout: "pipe", stderr: "inherit" });
-
-/** The JSON that an application prints until it ends. */
-async function printedBy<Printed>({ stdout, exited }: Application): Promise<Printed> {
-  const pieces = await Array.fromAsync(stdout);
-  if ((await exited) !== 0) throw new Error(`The application ended with ${await exited}`);
-  return JSON.parse(Buffer.concat(pieces).toString());
-}
+const bundled = (name: string): Promise<string> =>
+  bundle(join(import.meta.dir, "support", `${name}.ts`), directory);
 
 async function calls(): Promise<void> {
   const [redisPort, socket] = [freePort(), join(directory, "node.sock")];
@@ -342,12 +324,16 @@ async function unboundedReads(other: string): Promise<void> {
   );
 }
 
+const scale = Number(options.scale);
 let failedCount = 0;
-const logoutCount = Math.ceil(1000 * Number(options.scale));
 const PARTS: Readonly<Record<string, () => Promise<unknown>>> = {
-  ...{ hot: hotKeys, calls, bursts, hung },
+  hot: hotKeys,
+  calls,
+  clients: () => compareClients({ version: options.client, rounds: ROUNDS, scale, directory }),
+  bursts,
+  hung,
   restart: async () => (failedCount += await restartUnderShop()),
-  logouts: async () => (failedCount += await logoutsBesideTouches(logoutCount)),
+  logouts: async () => (failedCount += await logoutsBesideTouches(Math.ceil(1000 * scale))),
 };
 for (const [name, measure] of Object.entries(PARTS))
   if (options.only.split(",").includes(name)) await measure();

@@ -155,7 +155,12 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
       fs.writeFileSync(
         config,
         JSON.stringify({
-          globals: { AbortController: "readonly", Blob: "readonly", Response: "readonly" },
+          globals: {
+            AbortController: "readonly",
+            Blob: "readonly",
+            Request: "readonly",
+            Response: "readonly",
+          },
         }),
       );
       const lint = [

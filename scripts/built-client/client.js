@@ -1,65 +1,31 @@
+// src/base/bytes.ts
+var utf8Encoder = new TextEncoder;
+var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+var EMPTY_BYTES = new Uint8Array(0);
+function utf8(text) {
+  return utf8Encoder.encode(text);
+}
+function utf8Text(bytes) {
+  try {
+    return utf8DecoderStrict.decode(bytes);
+  } catch {
+    return;
+  }
+}
+function joinBytes(parts) {
+  let length = 0;
+  for (const part of parts)
+    length += part.length;
+  const joined = new Uint8Array(length);
+  let offset = 0;
+  for (const part of parts) {
+    joined.set(part, offset);
+    offset += part.length;
+  }
+  return joined;
+}
+
 // src/base/errors.ts
-var REST_CODES = [
-  "bad-key",
-  "bad-key-encoding",
-  "bad-bucket",
-  "bad-consistency",
-  "bad-ttl",
-  "bad-timeout",
-  "bad-context",
-  "context-mismatch",
-  "bad-json",
-  "unknown-field",
-  "bad-cursor",
-  "bad-session",
-  "bad-property",
-  "bad-request",
-  "unauthenticated",
-  "forbidden",
-  "key-not-found",
-  "no-such-route",
-  "no-such-job",
-  "no-such-snapshot",
-  "method-not-allowed",
-  "not-acceptable",
-  "body-timeout",
-  "too-many-siblings",
-  "wrong-type",
-  "too-old",
-  "layout-conflict",
-  "would-underreplicate",
-  "duplicate-node-id",
-  "node-alive",
-  "bucket-not-empty",
-  "too-many-buckets",
-  "link-conflict",
-  "read-only",
-  "snapshot-conflict",
-  "precondition-failed",
-  "value-too-large",
-  "key-too-long",
-  "unsupported-encoding",
-  "unsupported-media-type",
-  "range-not-satisfiable",
-  "wrong-cluster",
-  "idempotency-mismatch",
-  "rate-limited",
-  "metadata-too-large",
-  "internal",
-  "data-corrupt",
-  "not-implemented",
-  "unavailable",
-  "absence-unproven",
-  "session-unsatisfied",
-  "overloaded",
-  "shutting-down",
-  "clock-skew",
-  "write-indeterminate",
-  "read-timeout",
-  "disk-full",
-  "cache-full",
-  "quota-exceeded"
-];
 var RETRIES = {
   "body-timeout": "safe",
   "rate-limited": "safe",
@@ -74,18 +40,6 @@ var RETRIES = {
   "disk-full": "safe",
   "cache-full": "safe"
 };
-var PROCESS_CODES = [
-  "usage",
-  "bad-config",
-  "node-unreachable",
-  "port-in-use",
-  "data-dir-in-use",
-  "data-dir-unusable",
-  "permission-denied",
-  "data-refused",
-  "io-error",
-  "disk-stuck"
-];
 function retryOf(code) {
   return RETRIES[code] ?? "no";
 }
@@ -114,29 +68,10 @@ function attempt(kind, work) {
 function messageOf(thrown) {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
-// src/base/bytes.ts
-var utf8Encoder = new TextEncoder;
-var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-var EMPTY_BYTES = new Uint8Array(0);
-function utf8(text) {
-  return utf8Encoder.encode(text);
-}
-function utf8Text(bytes) {
-  try {
-    return utf8DecoderStrict.decode(bytes);
-  } catch {
-    return;
-  }
-}
 
 // src/client/values/errors.ts
 class RequestError extends HutchError {
   name = "RequestError";
-  status;
-  requestId;
-  retryAfterMs;
-  context;
-  etag;
   constructor(code, detail, options = {}) {
     const { status = 0, retry = "no", data = {}, cause } = options;
     super(code, detail, { retry, data: { status, ...data }, cause });
@@ -156,9 +91,6 @@ function isRefused(thrown) {
 
 class SiblingsError extends HutchError {
   name = "SiblingsError";
-  key;
-  siblings;
-  context;
   constructor(key, siblings, context) {
     super("siblings", `Cannot read "${key}" as one value: it has ${siblings.length} concurrent values; pass ` + `"resolve", write one with their context, or give the bucket conflicts: "lww"`);
     this.key = key;
@@ -169,7 +101,6 @@ class SiblingsError extends HutchError {
 
 class ValueError extends HutchError {
   name = "ValueError";
-  issues;
   constructor(message, issues = [], cause) {
     super("bad-value", message, { cause });
     this.issues = issues;
@@ -217,22 +148,85 @@ function wellFormed(text) {
     return text;
   throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
 }
-var FOREIGN_TTLS = [
-  "ex",
-  "px",
-  "exat",
-  "pxat",
-  "EX",
-  "PX",
-  "expirationTtl",
-  "expiration",
-  "expiresIn",
-  "expireIn"
-];
+var FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
 function warnOfForeignTtl(options, platform) {
   for (const name in options)
-    if (FOREIGN_TTLS.includes(name) && !(("ttl" in options) || ("expiresAt" in options)))
-      platform.warn?.(`the option "${name}" is unknown and has no effect; use "ttl", in seconds or as "5m"`);
+    if (FOREIGN_TTL.test(name) && !(("ttl" in options) || ("expiresAt" in options)))
+      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
+}
+
+// src/client/values/content-encoding.ts
+var FORMATS = {
+  gzip: "gzip",
+  "x-gzip": "gzip",
+  deflate: "deflate",
+  br: "brotli",
+  zstd: "zstd"
+};
+var DECODED_BYTES_MAX = 256 * 1024 * 1024;
+function canEncode(contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  return format === undefined || streamOf(CompressionStream, format) !== undefined;
+}
+async function encodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(CompressionStream, format);
+  if (stream !== undefined)
+    return collected(streamed(value).pipeThrough(stream));
+  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`);
+}
+async function decodeContent(value, contentEncoding = "") {
+  const format = formatOf(contentEncoding);
+  if (format === undefined)
+    return value;
+  const stream = streamOf(DecompressionStream, format);
+  if (stream === undefined)
+    throw new ValueError(`Cannot read the value among others: it is stored as "${contentEncoding}", which this ` + "runtime does not decode; use get()");
+  try {
+    return await collected(streamed(value).pipeThrough(stream).pipeThrough(bounded()));
+  } catch (cause) {
+    if (cause instanceof ValueError)
+      throw cause;
+    throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", and its bytes are not that`, [], cause);
+  }
+}
+function expectDecoded(start, contentEncoding) {
+  if (contentEncoding === null || formatOf(contentEncoding) !== "zstd")
+    return;
+  const magic = start.subarray(0, 4).reduceRight((sum, byte) => 256 * sum + byte, 0);
+  const isFrame = magic === 4247762216 || magic >>> 4 === 25481893;
+  if (isFrame && !canEncode("zstd"))
+    throw new ValueError('Cannot read the value: it is stored as "zstd", which this runtime does not decode; store it as gzip, or use ' + "Node 24 or Bun");
+}
+function formatOf(contentEncoding) {
+  const name = contentEncoding.toLowerCase();
+  return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
+}
+function streamOf(Stream, format) {
+  try {
+    return new Stream(format);
+  } catch {
+    return;
+  }
+}
+function bounded() {
+  let length = 0;
+  return new TransformStream({
+    transform(part, controller) {
+      length += part.length;
+      if (length > DECODED_BYTES_MAX)
+        throw new ValueError(`Cannot read the value: it has more than ${DECODED_BYTES_MAX} bytes without its content encoding`);
+      controller.enqueue(part);
+    }
+  });
+}
+function streamed(value) {
+  return new Blob([value]).stream();
+}
+async function collected(stream) {
+  return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
 // src/client/values/codecs.ts
@@ -336,80 +330,6 @@ function fromBase64url(text) {
   return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
 }
 
-// src/client/values/content-encoding.ts
-var FORMATS = {
-  gzip: "gzip",
-  "x-gzip": "gzip",
-  deflate: "deflate",
-  br: "brotli",
-  zstd: "zstd"
-};
-var DECODED_BYTES_MAX = 256 * 1024 * 1024;
-function canEncode(contentEncoding = "") {
-  const format = formatOf(contentEncoding);
-  return format === undefined || streamOf(CompressionStream, format) !== undefined;
-}
-async function encodeContent(value, contentEncoding = "") {
-  const format = formatOf(contentEncoding);
-  if (format === undefined)
-    return value;
-  const stream = streamOf(CompressionStream, format);
-  if (stream !== undefined)
-    return collected(streamed(value).pipeThrough(stream));
-  throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`);
-}
-async function decodeContent(value, contentEncoding = "") {
-  const format = formatOf(contentEncoding);
-  if (format === undefined)
-    return value;
-  const stream = streamOf(DecompressionStream, format);
-  if (stream === undefined)
-    throw new ValueError(`Cannot read the value among others: it is stored as "${contentEncoding}", which this ` + "runtime undoes only where the value comes alone");
-  try {
-    return await collected(streamed(value).pipeThrough(stream).pipeThrough(bounded()));
-  } catch (cause) {
-    if (cause instanceof ValueError)
-      throw cause;
-    throw new ValueError(`Cannot read the value: it is stored as "${contentEncoding}", and its bytes are not that`, [], cause);
-  }
-}
-function expectDecoded(start, contentEncoding) {
-  if (contentEncoding === null || formatOf(contentEncoding) !== "zstd")
-    return;
-  const magic = start.subarray(0, 4).reduceRight((sum, byte) => 256 * sum + byte, 0);
-  const isFrame = magic === 4247762216 || magic >>> 4 === 25481893;
-  if (isFrame && !canEncode("zstd"))
-    throw new ValueError('Cannot read the value: it is stored as "zstd", which this runtime does not decode; store it as gzip, or use ' + "Node 24 or Bun");
-}
-function formatOf(contentEncoding) {
-  const name = contentEncoding.toLowerCase();
-  return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
-}
-function streamOf(Stream, format) {
-  try {
-    return new Stream(format);
-  } catch {
-    return;
-  }
-}
-function bounded() {
-  let length = 0;
-  return new TransformStream({
-    transform(part, controller) {
-      length += part.length;
-      if (length > DECODED_BYTES_MAX)
-        throw new ValueError(`Cannot read the value: it has more than ${DECODED_BYTES_MAX} bytes without its content encoding`);
-      controller.enqueue(part);
-    }
-  });
-}
-function streamed(value) {
-  return new Blob([value]).stream();
-}
-async function collected(stream) {
-  return new Uint8Array(await new Response(stream).arrayBuffer());
-}
-
 // src/base/bucket-name.ts
 var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
 function bucketNameMistake(name) {
@@ -450,10 +370,7 @@ function socketUrl(path) {
 }
 
 // src/client/wire/wire.ts
-var KNOWN_CODES = new Set([...REST_CODES, ...PROCESS_CODES]);
-var RETRIES2 = new Set(["safe", "safe-with-idempotency-key", "no"]);
 var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
-var PLAIN_KEY = /^[\w-]+$/;
 var CODE_OF_STATUS = {
   401: ["unauthenticated", "no"],
   403: ["forbidden", "no"],
@@ -475,8 +392,6 @@ function bucketPath(route, bucket) {
 function keyPath(bucket, key) {
   if (typeof key !== "string")
     return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
-  if (PLAIN_KEY.test(key))
-    return `${bucketPath("kv", bucket)}/${key}`;
   const segments = wellFormed(key).split("/");
   if (segments.some((segment) => segment === "." || segment === ".."))
     return keyPath(bucket, utf8(key));
@@ -516,7 +431,7 @@ function addressOf(url, { path, query }) {
   if (query === undefined)
     return url + path;
   const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
-  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
+  return url + path + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
 }
 function escaped(value) {
   if (!(value instanceof Uint8Array))
@@ -552,7 +467,7 @@ function checkedHeader(name, value) {
 }
 var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
 function checkedAnswer(response, url) {
-  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
+  if (response.headers.has("X-Node") || FOREIGN_STATUSES.includes(response.status))
     return response;
   throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
 }
@@ -560,18 +475,18 @@ async function problemOf(response) {
   const text = await response.text();
   const problem = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
-  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
+  const { code, retry, detail } = problem;
   const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
-  const isNode = headers.get("X-Node") !== null;
-  const code = isKnown ? problem["code"] : isBodiless(text, isNode, status) ? assumed : "internal";
-  const retry = RETRIES2.has(problem["retry"]) ? problem["retry"] : assumedRetry;
+  const isNode = headers.has("X-Node");
+  const isProblem = typeof code === "string" && (isNode || isRetry(retry));
+  const isAssumed = isNode ? text === "" : status === 503 || status === 429 || status === 408;
   const isOfProxy = !isNode && status >= 502;
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
   const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
-  const detail = typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
-  return new RequestError(code, detail, {
+  const message = typeof detail === "string" ? detail : `${silence}status ${status}`;
+  return new RequestError(isProblem ? code : isAssumed ? assumed : "internal", message, {
     status,
-    retry,
+    retry: isRetry(retry) ? retry : assumedRetry,
     requestId: headers.get("X-Request-Id") ?? "",
     retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
     context: headers.get("X-Causal-Context") ?? "",
@@ -579,8 +494,8 @@ async function problemOf(response) {
     data: problem
   });
 }
-function isBodiless(text, isNode, status) {
-  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
+function isRetry(value) {
+  return value === "safe" || value === "safe-with-idempotency-key" || value === "no";
 }
 function headerOfText(text) {
   if (!/[^\x00-\x7f]/.test(wellFormed(text)) || hasTextHeaders())
@@ -710,12 +625,6 @@ async function entryIn(json, key, codec) {
 
 class UnreadableEntry {
   kind = "failed";
-  key;
-  context;
-  etag;
-  metadata;
-  expiresAt;
-  error;
   constructor(key, json, thrown) {
     this.key = key;
     this.context = json.context ?? "";
@@ -806,7 +715,7 @@ function problemIn(problem, status) {
   const isText = typeof code === "string" && typeof detail === "string";
   return new RequestError(isText ? code : "internal", String(detail), {
     status,
-    retry: retry === "safe" || retry === "safe-with-idempotency-key" ? retry : "no",
+    retry: isRetry(retry) ? retry : "no",
     requestId: String(requestId ?? ""),
     context: String(problem["context"] ?? ""),
     data: problem
@@ -850,14 +759,39 @@ async function resultOf(result, { op, key }, codec) {
   return entryIn(result, key, codec);
 }
 
+// src/client/values/recent-map.ts
+var RECENT_COUNT_MAX = 1024;
+
+class RecentMap {
+  #entries = new Map;
+  #freeSize;
+  constructor(sizeMax = RECENT_COUNT_MAX) {
+    this.#freeSize = sizeMax;
+  }
+  get(key) {
+    return this.#entries.get(key)?.[0];
+  }
+  set(key, value, size = 1) {
+    this.delete(key);
+    this.#entries.set(key, [value, size]);
+    this.#freeSize -= size;
+    while (this.#freeSize < 0)
+      this.delete(this.#entries.keys().next().value);
+  }
+  delete(key) {
+    this.#freeSize += this.#entries.get(key)?.[1] ?? 0;
+    this.#entries.delete(key);
+  }
+}
+
 // src/client/operations/context-memory.ts
-var CONTEXTS_MAX = 1024;
+var CONTEXTS_MAX = RECENT_COUNT_MAX;
 var UNREAD = { readCount: 0, isShared: false };
 
 class ContextMemory {
   writeCount = 0;
-  #contexts = new Map;
-  #writes = new Map;
+  #contexts = new RecentMap;
+  #writes = new RecentMap;
   get(key) {
     return this.#contexts.get(key)?.[0] ?? "";
   }
@@ -868,7 +802,7 @@ class ContextMemory {
     if (context === "")
       this.#contexts.delete(key);
     else
-      keep(this.#contexts, key, [context, chain]);
+      this.#contexts.set(key, [context, chain]);
   }
   read(key, context) {
     const readCount = this.chainOf(key).readCount + 1;
@@ -884,25 +818,22 @@ class ContextMemory {
       chain.readCount--;
     return chain;
   }
+  isContinuing(context, chain) {
+    return context !== "" && !chain.isShared;
+  }
   continued(key, context, since, chain) {
     const last = this.#writes.get(key);
-    const isContinued = context !== "" && !chain.isShared && last?.[2] === chain && last[0] > since;
+    const isContinued = this.isContinuing(context, chain) && last?.[2] === chain && last[0] > since;
     return isContinued ? last[1] : context;
   }
   written(key, context, isKept, chain, since = Infinity) {
     const last = this.#writes.get(key);
     if (last !== undefined && last[0] > since && last[1] !== context)
       context = "";
-    keep(this.#writes, key, [++this.writeCount, context, chain]);
+    this.#writes.set(key, [++this.writeCount, context, chain]);
     chain.readCount = 0;
     this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
   }
-}
-function keep(recent, key, value) {
-  recent.delete(key);
-  recent.set(key, value);
-  if (recent.size > CONTEXTS_MAX)
-    recent.delete(recent.keys().next().value);
 }
 
 // src/client/platform/platform.ts
@@ -943,14 +874,109 @@ function sleep(platform, ms, signal) {
   return unlessAborted(rung, signal).finally(cancel);
 }
 
+// src/base/this-machine.ts
+function isLoopback(host) {
+  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
+}
+function isEverywhere(host) {
+  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
+}
+function pastProxy(url) {
+  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
+  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
+}
+var HERE = { proxy: false };
+var ELSEWHERE = {};
+
+// src/client/platform/web-platform.ts
+var KEY_WORDS = 4;
+var WARNINGS_MAX = 16;
+var IS_WORKERD = "WebSocketPair" in globalThis;
+var webPlatform = {
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  sendWhole: isBrowser() ? sendAndTell : undefined,
+  fetchLimit: fetchLimitOf(),
+  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
+  warn,
+  nowMs: () => performance.now(),
+  wallMs: () => Date.now(),
+  random: () => Math.random(),
+  alarm: (ms, ring) => {
+    const timer = setTimeout(ring, ms);
+    return () => clearTimeout(timer);
+  },
+  newIdempotencyKey
+};
+function fetchLimitOf() {
+  if (isBrowser())
+    return { count: 6, name: "HTTP/1.1", isPerNode: true };
+  const { process: runtime } = globalThis;
+  if (runtime?.versions?.bun === undefined)
+    return;
+  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
+  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
+}
+function endOfTurn() {
+  const { setImmediate: schedule = queueMicrotask } = globalThis;
+  return (run) => void schedule(run);
+}
+var warnings = new Set;
+function warn(message) {
+  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
+    return;
+  warnings.add(message);
+  console.warn(`hutch: ${message}`);
+}
+function isBrowser() {
+  const { navigator, XMLHttpRequest } = globalThis;
+  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
+  const request = new globalThis.XMLHttpRequest;
+  onSent(0);
+  const answered = new Promise((resolve, reject) => {
+    request.open(method, url);
+    for (const [name, value] of Object.entries(headers))
+      request.setRequestHeader(name, value);
+    request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = resolve;
+    request.onerror = () => reject(new TypeError("the connection failed"));
+    signal?.addEventListener("abort", () => {
+      request.abort();
+      reject(signal.reason);
+    });
+    request.send(body);
+  });
+  return answered.then(() => answerOf(request));
+}
+function answerOf(request) {
+  const { status, response } = request;
+  const headers = new Headers;
+  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
+    headers.append(name, value);
+  return new Response(status === 204 ? null : response, { status, headers });
+}
+function newIdempotencyKey() {
+  return crypto.getRandomValues(new Uint32Array(KEY_WORDS)).join("_");
+}
+
 // src/client/operations/get-or-set.ts
-function getOrSet(handle, calls, codec, key, compute, options) {
+var ROUND_MS_MAX = 1e4;
+async function getOrSet(handle, calls, codec, key, compute, options) {
   const { signal, onError = warn } = options;
   function warn(error) {
     const reason = error instanceof RequestError ? error.code : messageOf(error);
     calls.platform.warn?.(`getOrSet in bucket "${handle.name}" went on without the store: ${reason}`);
   }
-  return calls.computed.join(`${handle.name}/${key}`, async (round) => {
+  const [{ rounds, platform }, place] = [calls, `${handle.name}/${key}`];
+  const open = rounds.get(place);
+  const isOpen = open && !open.isOutdated && platform.nowMs() - open.sinceMs < ROUND_MS_MAX;
+  const round = isOpen ? open : { sinceMs: platform.nowMs(), callCount: 0 };
+  const close = () => rounds.get(place) === round && rounds.delete(place);
+  if (!IS_WORKERD)
+    rounds.set(place, round);
+  round.callCount++;
+  try {
     let mayStore = true;
     try {
       const entry = await handle.getEntry(key, options);
@@ -969,76 +995,12 @@ function getOrSet(handle, calls, codec, key, compute, options) {
         await handle.put(key, value, write).catch(onError);
       return encoded;
     };
-    round.computed ??= computeAndStore().finally(round.close);
+    round.computed ??= computeAndStore().finally(close);
     const encoded = await unlessAborted(round.computed, signal);
     return codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
-  });
-}
-
-// src/client/operations/key-writes.ts
-class KeyWrites {
-  isStrong = false;
-  #bucket;
-  #calls;
-  #contexts;
-  #contentType;
-  constructor(bucket, calls, contexts, contentType) {
-    this.#bucket = bucket;
-    this.#calls = calls;
-    this.#contexts = contexts;
-    this.#contentType = contentType;
-  }
-  async send(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
-    const [calls, contexts] = [this.#calls, this.#contexts];
-    const [remembered, since] = [contexts.get(key), contexts.writeCount];
-    const body = await value;
-    if (turn !== undefined)
-      await calls.reached(turn, options);
-    const isOwn = options.context === undefined && chain !== undefined;
-    const context = isOwn ? contexts.continued(key, remembered, since, chain) : options.context ?? remembered;
-    const request = this.#requestOf(key, options, context, body);
-    const send = (more) => {
-      const sent = { ...request, headers: { ...request.headers, ...more } };
-      const read = (response) => readWritten(response, key);
-      return calls.key(this.#bucket, key, sent, options, read, turn);
-    };
-    let written;
-    try {
-      written = await send({});
-    } catch (thrown) {
-      const isOwnCondition = isOwn && context !== "" && !options.ifMatch && !options.ifNoneMatch;
-      if (!isOwnCondition || !isRefused(thrown))
-        throw thrown;
-      written = await send(this.#insteadOfContext(thrown, key, body));
-    }
-    if (chain)
-      contexts.written(key, written.context, context !== "", chain);
-    else if (context !== "")
-      contexts.set(key, written.context);
-    return written;
-  }
-  #insteadOfContext(refusal, key, body) {
-    const isCache = !this.isStrong && !refusal.data["fencingToken"];
-    const isRepeatable = !isOutgoing(body) || body.isRepeatable;
-    if (isCache && body === undefined)
-      return { "X-Causal-Context": "" };
-    if (isCache && isRepeatable && refusal.context === "")
-      return { "X-Causal-Context": "", "If-None-Match": "*" };
-    throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
-  }
-  #requestOf(key, options, context, body) {
-    const path = keyPath(this.#bucket, key);
-    const headers = this.headersOf(options, context, body !== undefined);
-    const hasNewKey = !options.idempotencyKey;
-    return body === undefined ? { method: "DELETE", path, headers, hasNewKey } : { method: "PUT", path, headers, hasNewKey, body };
-  }
-  headersOf(options, context, hasValue = true) {
-    const { ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    if (!hasValue)
-      return writeHeaders({ context, ifMatch, ifNoneMatch, idempotencyKey });
-    warnOfForeignTtl(options, this.#calls.platform);
-    return writeHeaders({ ...options, context, contentType, idempotencyKey });
+  } finally {
+    if (--round.callCount === 0)
+      close();
   }
 }
 
@@ -1075,211 +1037,365 @@ function keptOf(siblings) {
   };
 }
 
-// src/base/assert.ts
-class AssertionError extends Error {
-  name = "AssertionError";
+// src/client/platform/certificate-errors.ts
+var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
+var REMEDIES = {
+  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
+  CERT_NOT_YET_VALID: "compare the clocks of both machines",
+  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
+};
+var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
+function codeOf(thrown) {
+  const { code, cause } = thrown;
+  return String(code ?? cause?.code);
 }
-function assert(condition, fact) {
-  if (!condition)
-    throw new AssertionError(`Invariant broken: ${fact}`);
-}
-
-// src/base/slots.ts
-var PLACES_KEPT = 256;
-
-class Places {
-  values = [];
-  #free = [];
-  get count() {
-    return this.values.length - this.#free.length;
-  }
-  take(value) {
-    const place = this.#free.pop();
-    if (place === undefined)
-      return this.values.push(value) - 1;
-    this.values[place] = value;
-    return place;
-  }
-  release(place) {
-    this.values[place] = undefined;
-    this.#free.push(place);
-    if (this.#free.length > PLACES_KEPT && this.count === 0)
-      this.clear();
-  }
-  clear() {
-    this.values.length = 0;
-    this.#free.length = 0;
-  }
+function certificateRemedy(thrown) {
+  const code = codeOf(thrown);
+  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
 }
 
-// src/base/second-chance.ts
-class SecondChanceCache {
-  usedBytes = 0;
-  #bytesMax;
-  #countMax;
-  #placeOf = new Map;
-  #places = new Places;
-  #hand = 0;
-  constructor(bytesMax, countMax = Infinity) {
-    this.#bytesMax = bytesMax;
-    this.#countMax = countMax;
+// src/client/transport/running-call.ts
+var NO_DESCRIPTOR = new Set(["EMFILE", "ENFILE"]);
+var NOT_LISTENING = new Set([
+  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"]
+]);
+var NEVER_SENT = new Set([
+  ...NO_DESCRIPTOR,
+  ...NOT_LISTENING,
+  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
+  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
+  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
+]);
+function notSentError(running, node) {
+  const { method, path } = running.request;
+  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
+  return finalError(running, error);
+}
+function timeoutError({ request, call }, budgetMs) {
+  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
+  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
+}
+function asRequestError(thrown, running, url) {
+  if (thrown instanceof RequestError)
+    return thrown;
+  if (thrown instanceof HutchError)
+    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
+  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
+  if (!("advice" in Object(thrown)))
+    running.remedy ||= certificateRemedy(thrown);
+  if (!running.failures.includes(failure))
+    running.failures.push(failure);
+  const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
+  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
+}
+function reasonOf(thrown) {
+  const { cause, code } = thrown;
+  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
+}
+function wasNeverSent(thrown) {
+  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
+}
+function hasSign(thrown, signs) {
+  const { cause } = Object(thrown);
+  return [thrown, cause, cause?.errors?.[0]].some((error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message));
+}
+function failureOf(error, isWrite) {
+  const { retry, retryAfterMs, status } = error;
+  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
+}
+function kindOf(error, isWrite) {
+  const { code, status, retry, cause, requestId } = error;
+  if (status === 0 && cause !== undefined) {
+    if (hasSign(cause, NO_DESCRIPTOR))
+      return "no-descriptor";
+    if (hasSign(cause, NOT_LISTENING))
+      return "away";
+    return wasNeverSent(cause) ? "other" : "closed";
   }
-  get count() {
-    return this.#placeOf.size;
-  }
-  has(key) {
-    return this.#placeOf.has(key);
-  }
-  hasSpaceFor(bytes) {
-    return this.usedBytes + bytes <= this.#bytesMax && this.count < this.#countMax;
-  }
-  get(key) {
-    const place = this.#placeOf.get(key);
-    if (place === undefined)
+  if (status === 408)
+    return "closed";
+  if (retry === "safe" && code === "overloaded")
+    return "overloaded";
+  if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
+    return "away";
+  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
+}
+function finalError({ isUncertain, request }, error) {
+  if (!isUncertain || error.retry === "safe-with-idempotency-key")
+    return error;
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
+    status: error.status,
+    requestId: error.requestId,
+    retry: "safe-with-idempotency-key",
+    cause: error
+  });
+}
+
+// src/base/batch-groups.ts
+var BATCH_TYPE = "application/vnd.hutch.batch";
+var BATCH_HEADER = "X-Batch";
+var BATCH_VERSION = "1";
+var BATCH_ITEMS_MAX = 64;
+var BATCH_BYTES_MAX = 256 * 1024;
+var SEND_ALONE = 0;
+var LINE_FEED = 10;
+function decodeGroup(bytes) {
+  let at = bytes.indexOf(LINE_FEED) + 1;
+  if (at === 0)
+    return;
+  const heads = JSON.parse(utf8Text(bytes.subarray(0, at)) ?? "");
+  const bodies = heads.map((head) => bytes.subarray(at, at += head.bytes >>> 0));
+  return at > bytes.length ? undefined : { heads, bodies, rest: bytes.subarray(at) };
+}
+
+// src/client/wire/request-batch.ts
+var BODY_BYTES_MAX = 32 * 1024;
+var HEAD_CHARACTERS_MAX = 4096;
+function batchItem({ method, path, body = EMPTY_BYTES }, headers, after) {
+  if (isOutgoing(body) || body.length > BODY_BYTES_MAX)
+    return;
+  if (typeof body === "string" && !headers["Content-Type"])
+    return;
+  const bytes = typeof body === "string" ? utf8(body) : body;
+  const head = JSON.stringify({ method, path, headers, after, bytes: bytes.length });
+  return head.length > HEAD_CHARACTERS_MAX ? undefined : { head, body: bytes };
+}
+function batchSpace() {
+  let [count, bytes] = [0, 0];
+  return ({ head, body }) => ++count <= BATCH_ITEMS_MAX && (bytes += body.length + 2 * head.length) <= BATCH_BYTES_MAX;
+}
+function batchRequest(items) {
+  const heads = utf8(`[${items.map(({ head }) => head).join()}]
+`);
+  const body = joinBytes([heads, ...items.map((item) => item.body)]);
+  return { method: "POST", path: "/v1/batch", headers: { "Content-Type": BATCH_TYPE }, body };
+}
+async function readResults({ body, url }, onResult) {
+  const reader = body.getReader();
+  for (let rest = EMPTY_BYTES;; ) {
+    const { done, value } = await reader.read();
+    if (done)
       return;
-    const kept = this.#places.values[place];
-    kept.wasUsed = true;
-    return kept.value;
+    rest = joinBytes([rest, value]);
+    for (let group;group = decodeGroup(rest); rest = group.rest)
+      for (const [at, { index, status, headers }] of group.heads.entries()) {
+        const fields = new ItemHeaders(Object.entries(headers));
+        const response = itemResponse({ url, status, headers: fields }, group.bodies[at]);
+        onResult(index, status === SEND_ALONE ? undefined : response);
+      }
   }
-  set(key, value, bytes) {
-    assert(bytes <= this.#bytesMax, "what is kept fits into the cache");
-    this.delete(key);
-    while (!this.hasSpaceFor(bytes))
-      this.#dropOne();
-    this.#placeOf.set(key, this.#places.take({ key, value, bytes, wasUsed: false }));
-    this.usedBytes += bytes;
+}
+function itemResponse({ url, status, headers }, body) {
+  return {
+    url,
+    status,
+    headers,
+    ok: status < 300,
+    arrayBuffer: async () => new Uint8Array(body).buffer,
+    text: async () => utf8Text(body) ?? ""
+  };
+}
+
+class ItemHeaders extends Map {
+  get(name) {
+    return super.get(name.toLowerCase()) ?? null;
   }
-  delete(key) {
-    const place = this.#placeOf.get(key);
-    if (place === undefined)
-      return;
-    this.usedBytes -= this.#places.values[place].bytes;
-    this.#placeOf.delete(key);
-    this.#places.release(place);
-  }
-  clear() {
-    for (const key of this.#placeOf.keys())
-      this.delete(key);
-  }
-  #dropOne() {
-    for (;; ) {
-      if (this.#hand >= this.#places.values.length)
-        this.#hand = 0;
-      const kept = this.#places.values[this.#hand++];
-      if (kept === undefined)
-        continue;
-      if (!kept.wasUsed)
-        return this.delete(kept.key);
-      kept.wasUsed = false;
-    }
+  has(name) {
+    return super.has(name.toLowerCase());
   }
 }
 
-// src/base/recent-reads.ts
-var RECENT_ENTRIES_MAX = 16384;
-var RECENT_BYTES_MAX = 16 * 1024 * 1024;
-var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
-var REFRESH_SHARE = 0.75;
-var ENTRY_BYTES = 1024;
-var LEVELS_MAX = 16;
-
-class Age {
-  #clock;
-  #monoMs;
-  #wallMs;
-  constructor(clock) {
-    this.#clock = clock;
-    this.#monoMs = clock.monoMs();
-    this.#wallMs = clock.wallMs();
-  }
-  get ms() {
-    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
-  }
-  add(ms) {
-    this.#monoMs -= ms;
-    this.#wallMs -= ms;
+// src/client/operations/write-chain.ts
+var waitingWrites = new WeakMap;
+async function sendChain(calls, bucket, key, turn) {
+  const [writes, items] = chainFrom(turn, calls.chainLengthMax(bucket));
+  if (writes.length < 2)
+    return;
+  const results = [];
+  const read = async (response) => {
+    if (!response.ok)
+      throw await problemOf(response);
+    await readResults(response, (index, result) => results[index] = result);
+  };
+  for (const write of writes)
+    write.mayHaveRun = true;
+  const request = { ...batchRequest(items), isOnce: true };
+  const failure = await calls.with({ kind: "write" }).key(bucket, key, request, {}, read, turn).catch((thrown) => thrown);
+  if (failure?.retry === "no" && !failure.requestId)
+    calls.transport.options.isCoalescing = false;
+  for (const [at, write] of writes.entries()) {
+    const result = results[at];
+    if (result?.ok)
+      write.response = result;
+    else if (at in results)
+      write.mayHaveRun = !!result && isUnknown(await problemOf(result));
+    else if (failure)
+      write.mayHaveRun = isUnknown(failure);
   }
 }
+function isUnknown({ retry }) {
+  return retry === "safe-with-idempotency-key";
+}
+function chainFrom(first, lengthMax) {
+  const writes = [];
+  const items = [];
+  const fits = batchSpace();
+  for (const turn of first.line()) {
+    const [write, last] = [waitingWrites.get(turn), writes.at(-1)];
+    if (!write || write.mayHaveRun || writes.length >= lengthMax)
+      break;
+    const { request, token, contexts, chain, isContinuing } = write;
+    const isApart = isContinuing && (contexts !== last?.contexts || chain !== last.chain);
+    if (last && (token !== last.token || isApart))
+      break;
+    const after = last && (isContinuing ? "context" : "success");
+    const item = batchItem(request, requestInit(request, {}).headers, after);
+    if (!item || !fits(item))
+      break;
+    writes.push(write);
+    items.push(item);
+  }
+  return [writes, items];
+}
 
-class RecentReads {
-  #clock;
-  #sourceShare;
-  #bytesMax;
-  #entries;
-  #levels;
-  #writtenMs = -Infinity;
-  constructor(clock, sourceShare = 0, bytesMax = RECENT_BYTES_MAX) {
-    this.#bytesMax = Math.max(bytesMax, ENTRY_BYTES + RECENT_RESULT_BYTES_MAX);
-    this.#clock = clock;
-    this.#sourceShare = sourceShare;
-    this.#reset();
+// src/client/operations/key-writes.ts
+class KeyWrites {
+  isStrong = false;
+  #bucket;
+  #calls;
+  #contexts;
+  #contentType;
+  constructor(bucket, calls, contexts, contentType) {
+    this.#bucket = bucket;
+    this.#calls = calls;
+    this.#contexts = contexts;
+    this.#contentType = contentType;
   }
-  get isUsed() {
-    return this.#levels.length > 0;
-  }
-  read(key, level, boundMs, timeoutMs, load) {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
-    const { recent, loading } = entry;
-    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
-    const ageMs = recent?.age.ms ?? Infinity;
-    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
-      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
-        recent.isRefreshed = true;
-        loadAnew();
-      }
-      return recent;
+  async send(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
+    const [calls, contexts] = [this.#calls, this.#contexts];
+    const [remembered, since] = [contexts.get(key), contexts.writeCount];
+    const body = await value;
+    const isPlain = !options.ifMatch && !options.ifNoneMatch;
+    const isOwn = options.context === undefined && chain !== undefined;
+    let context = options.context ?? remembered;
+    const request = this.#requestOf(key, options, context, body);
+    const mayChain = turn?.isBehind && chain && isPlain && !options.signal && !options.timeoutMs;
+    const waiting = mayChain ? this.#offer(turn, request, chain, isOwn && contexts.isContinuing(remembered, chain)) : undefined;
+    try {
+      if (turn)
+        await calls.reached(turn, options);
+    } catch (thrown) {
+      throw finalError({ isUncertain: !!waiting?.mayHaveRun, request }, thrown);
     }
-    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
-      return loadAnew();
-    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
-  }
-  written(key) {
-    this.#writtenMs = this.#clock.monoMs();
-    if (key === undefined)
-      this.#reset();
-    for (const level of this.#levels)
-      this.#entries.delete(`${level} ${key}`);
-  }
-  #reset() {
-    this.#entries = new SecondChanceCache(this.#bytesMax, RECENT_ENTRIES_MAX);
-    this.#levels = [];
-  }
-  #add(name, level) {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX)
-        this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
-    return entry;
-  }
-  #load(name, entry, boundMs, timeoutMs, load) {
-    const clock = this.#clock;
-    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
-    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-    const age = new Age(clock);
-    age.add(allowedMs);
-    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
-      const addedMs = Math.min(ageMs, allowedMs);
-      age.add(addedMs - allowedMs);
-      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
-      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
-        entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
-      }
-      return loaded;
+    if (isOwn)
+      context = contexts.continued(key, remembered, since, chain);
+    const requestWith = (more) => ({
+      ...request,
+      headers: { ...request.headers, ...more },
+      mayHaveRun: waiting?.mayHaveRun
     });
-    const loading = entry.loading = { age, timeoutMs, recent };
-    const end = () => {
-      if (entry.loading === loading)
-        entry.loading = undefined;
-    };
-    recent.then(end, end);
-    return recent;
+    const read = (response) => readWritten(response, key);
+    const send = (more) => calls.key(this.#bucket, key, requestWith(more), options, read, turn);
+    const own = { "X-Causal-Context": context };
+    if (waiting && !waiting.response) {
+      waiting.request = requestWith(own);
+      await sendChain(calls, this.#bucket, key, turn);
+    }
+    let written;
+    try {
+      written = await (waiting?.response ? read(waiting.response) : send(own));
+    } catch (thrown) {
+      if (!isOwn || context === "" || !isPlain || !isRefused(thrown))
+        throw thrown;
+      written = await send(this.#insteadOfContext(thrown, key, body));
+    }
+    if (chain)
+      contexts.written(key, written.context, context !== "", chain);
+    else if (context !== "")
+      contexts.set(key, written.context);
+    return written;
   }
+  #offer(turn, request, chain, isContinuing) {
+    return attempt(RequestError, () => {
+      requestInit(request, {});
+      const { token } = this.#calls.transport.attempts;
+      const write = { request, token, contexts: this.#contexts, chain, isContinuing };
+      waitingWrites.set(turn, write);
+      return write;
+    });
+  }
+  #insteadOfContext(refusal, key, body) {
+    const isCache = !this.isStrong && !refusal.data["fencingToken"];
+    const isRepeatable = !isOutgoing(body) || body.isRepeatable;
+    if (isCache && body === undefined)
+      return { "X-Causal-Context": "" };
+    if (isCache && isRepeatable && refusal.context === "")
+      return { "X-Causal-Context": "", "If-None-Match": "*" };
+    throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
+  }
+  #requestOf(key, options, context, body) {
+    const path = keyPath(this.#bucket, key);
+    const headers = this.headersOf(options, context, body !== undefined);
+    const hasNewKey = !options.idempotencyKey;
+    return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
+  }
+  headersOf(options, context, hasValue = true) {
+    const { consistency, ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    if (!hasValue)
+      return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
+    warnOfForeignTtl(options, this.#calls.platform);
+    return writeHeaders({ ...options, context, contentType, idempotencyKey });
+  }
+}
+
+// src/client/wire/listing.ts
+function listQuery(options, withValues) {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined
+  };
+}
+function listedPage({ keys, prefixes = [], cursor = "", partial }) {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial
+  };
+}
+function groupOf(prefix) {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined)
+    return text;
+  throw unreadable("it names a group that is none");
+}
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+  };
+}
+async function readPage(response, isWhole) {
+  const page = await readJson(response);
+  const keys = listIn(page, "keys");
+  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown))
+    throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial)
+    return page;
+  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
 }
 
 // src/base/spellings.ts
@@ -1334,6 +1450,113 @@ function parseSwitch(text) {
   return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
 }
 
+// src/base/recent-reads.ts
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #newMap;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare, newMap) {
+    this.#newMap = newMap;
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = this.#newMap();
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const clock = this.#clock;
+    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
+    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+    const age = new Age(clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
 // src/client/operations/lease.ts
 var STRONG = { consistency: "STRONG", context: "" };
 var TTL_DEFAULT = "30s";
@@ -1347,8 +1570,6 @@ var SHORT_TTL_MS = 15000;
 var CHECK_MS = 500;
 
 class Lease {
-  key;
-  fencingToken;
   #target;
   #platform;
   #ttlMs;
@@ -1478,179 +1699,6 @@ function msOf(ttl) {
   if (ms !== undefined && ms >= TTL_MS_MIN)
     return ms;
   throw new RequestError("bad-ttl", `Cannot take a lease for "${ttl}": want 5s or more, such as 30s or 5m`);
-}
-
-// src/client/wire/listing.ts
-function listQuery(options, withValues) {
-  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
-  return {
-    prefix,
-    start,
-    end,
-    limit,
-    cursor,
-    delimiter,
-    reverse: isReverse ? 1 : undefined,
-    values: withValues ? 1 : undefined
-  };
-}
-function listedPage({ keys, prefixes = [], cursor = "", partial }) {
-  return {
-    keys: keys.map(listedKey),
-    prefixes: prefixes.map(groupOf),
-    cursor,
-    isPartial: partial
-  };
-}
-function groupOf(prefix) {
-  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
-  if (text !== undefined)
-    return text;
-  throw unreadable("it names a group that is none");
-}
-function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
-  return {
-    key: key ?? keyB64 ?? "",
-    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
-    etag,
-    sizeBytes: size,
-    expiresAt: expiresAt ?? undefined,
-    siblingCount: typeof siblings === "number" ? siblings : siblings.length
-  };
-}
-async function readPage(response, isWhole) {
-  const page = await readJson(response);
-  const keys = listIn(page, "keys");
-  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
-  if (!keys.every(isKnown))
-    throw unreadable("it does not say how many siblings a key has");
-  if (!isWhole || !page.partial)
-    return page;
-  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
-}
-
-// src/client/operations/prefix-deletion.ts
-var POLL_MS_MIN = 20;
-var POLL_MS_MAX = 1000;
-
-class PrefixDeletion {
-  id;
-  #calls;
-  #path;
-  constructor(calls, bucket, id) {
-    this.id = id;
-    this.#calls = calls;
-    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
-  }
-  status(options = {}) {
-    return this.#ask("GET", options);
-  }
-  cancel(options = {}) {
-    return this.#ask("DELETE", options);
-  }
-  async done(options = {}) {
-    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
-      const status = await this.status(options);
-      if (status.state === "done")
-        return status;
-      if (status.state !== "running")
-        throw unfinished(status);
-      await sleep(this.#calls.platform, pauseMs, options.signal);
-    }
-  }
-  async #ask(method, options) {
-    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
-    if (status.state !== "running")
-      this.#calls.written();
-    return status;
-  }
-}
-async function deleteByPrefix(calls, bucket, prefix, options) {
-  const isDryRun = options.dryRun === true;
-  const all = options.all === true ? 1 : undefined;
-  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
-  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
-  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
-  if (isDryRun)
-    return answer;
-  return new PrefixDeletion(calls, bucket, answer.id);
-}
-function unfinished(status) {
-  const { id, state, deleted, failed, problem } = status;
-  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
-  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
-}
-
-// src/base/this-machine.ts
-function isLoopback(host) {
-  return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
-}
-function isEverywhere(host) {
-  return /^(?:0\.0\.0\.0|::|\[::\])$/.test(host);
-}
-function pastProxy(url) {
-  const host = /^https?:\/\/(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? "";
-  return isLoopback(host) || isEverywhere(host) ? HERE : ELSEWHERE;
-}
-var HERE = { proxy: false };
-var ELSEWHERE = {};
-
-// src/client/platform/web-platform.ts
-var KEY_BYTES = 16;
-var WARNINGS_MAX = 16;
-var IS_WORKERD = "WebSocketPair" in globalThis;
-var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
-  sendWhole: isBrowser() ? sendAndTell : undefined,
-  warn,
-  nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
-  alarm: (ms, ring) => {
-    const timer = setTimeout(ring, ms);
-    return () => clearTimeout(timer);
-  },
-  newIdempotencyKey
-};
-var warnings = new Set;
-function warn(message) {
-  if (warnings.has(message) || warnings.size >= WARNINGS_MAX)
-    return;
-  warnings.add(message);
-  console.warn(`hutch: ${message}`);
-}
-function isBrowser() {
-  const { navigator, XMLHttpRequest } = globalThis;
-  return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
-}
-function sendAndTell(url, { method = "PUT", headers, body, signal }, onSent) {
-  const request = new globalThis.XMLHttpRequest;
-  onSent(0);
-  const answered = new Promise((resolve, reject) => {
-    request.open(method, url);
-    for (const [name, value] of Object.entries(headers))
-      request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded }) => onSent(loaded);
-    request.onload = resolve;
-    request.onerror = () => reject(new TypeError("the connection failed"));
-    signal?.addEventListener("abort", () => {
-      request.abort();
-      reject(signal.reason);
-    });
-    request.send(body);
-  });
-  return answered.then(() => answerOf(request));
-}
-function answerOf(request) {
-  const { status, response } = request;
-  const headers = new Headers;
-  for (const [, name, value] of request.getAllResponseHeaders().matchAll(/^([\w-]+): *(.*)$/gm))
-    headers.append(name, value);
-  return new Response(status === 204 ? null : response, { status, headers });
-}
-function newIdempotencyKey() {
-  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 // src/client/operations/upload.ts
@@ -1808,13 +1856,63 @@ async function* piecesOf(bytes) {
     yield bytes.subarray(start, start + PIECE_BYTES);
 }
 
+// src/client/operations/prefix-deletion.ts
+var POLL_MS_MIN = 20;
+var POLL_MS_MAX = 1000;
+
+class PrefixDeletion {
+  #calls;
+  #path;
+  constructor(calls, bucket, id) {
+    this.id = id;
+    this.#calls = calls;
+    this.#path = `${bucketPath("deletions", bucket)}/${encodeURIComponent(id)}`;
+  }
+  status(options = {}) {
+    return this.#ask("GET", options);
+  }
+  cancel(options = {}) {
+    return this.#ask("DELETE", options);
+  }
+  async done(options = {}) {
+    for (let pauseMs = POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      const status = await this.status(options);
+      if (status.state === "done")
+        return status;
+      if (status.state !== "running")
+        throw unfinished(status);
+      await sleep(this.#calls.platform, pauseMs, options.signal);
+    }
+  }
+  async #ask(method, options) {
+    const status = await this.#calls.any({ method, path: this.#path }, false, options, readJson);
+    if (status.state !== "running")
+      this.#calls.written();
+    return status;
+  }
+}
+async function deleteByPrefix(calls, bucket, prefix, options) {
+  const isDryRun = options.dryRun === true;
+  const all = options.all === true ? 1 : undefined;
+  const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
+  const request = { method: "POST", path: bucketPath("deletions", bucket), query };
+  const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
+  if (isDryRun)
+    return answer;
+  return new PrefixDeletion(calls, bucket, answer.id);
+}
+function unfinished(status) {
+  const { id, state, deleted, failed, problem } = status;
+  const how = state === "failed" ? `${failed} keys failed (${problem})` : "it was cancelled";
+  return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
+}
+
 // src/client/bucket.ts
 var UPDATE_ATTEMPTS_MAX = 10;
 var UPDATE_PAUSE_MS_MIN = 10;
 var UPDATE_PAUSE_MS_MAX = 500;
 
 class Bucket {
-  name;
   #calls;
   #options;
   #contexts = new ContextMemory;
@@ -2133,47 +2231,6 @@ async function changedOf(line, codecOf) {
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry };
 }
-// src/client/operations/computed-values.ts
-var ROUND_MS_MAX = 1e4;
-
-class ComputedValues {
-  #rounds = new Map;
-  #platform;
-  #isShared;
-  constructor(platform, isShared) {
-    this.#platform = platform;
-    this.#isShared = isShared;
-  }
-  async join(place, call) {
-    const round = this.#roundOf(place);
-    round.callCount++;
-    try {
-      return await call(round);
-    } finally {
-      if (--round.callCount === 0)
-        round.close();
-    }
-  }
-  #roundOf(place) {
-    const [rounds, nowMs] = [this.#rounds, this.#platform.nowMs()];
-    const open = rounds.get(place);
-    if (open !== undefined && nowMs - open.sinceMs < ROUND_MS_MAX)
-      return open;
-    const close = () => void (rounds.get(place) === round && rounds.delete(place));
-    const round = { sinceMs: nowMs, callCount: 0, isOutdated: false, close };
-    if (this.#isShared)
-      rounds.set(place, round);
-    return round;
-  }
-  written(place) {
-    const round = this.#rounds.get(place);
-    if (round === undefined)
-      return;
-    round.isOutdated = true;
-    round.close();
-  }
-}
-
 // src/client/transport/call-clock.ts
 var LATE_MS_MAX = 25;
 var STEP_MS_MAX = 2 ** 30;
@@ -2256,770 +2313,29 @@ function inTime(platform, work, timeoutMs) {
   });
 }
 
-// src/client/transport/retry.ts
-var BUSY = new Set([
-  "overloaded",
-  "rate-limited",
-  "shutting-down",
-  "unavailable",
-  "write-indeterminate",
-  "read-timeout",
-  "body-timeout"
-]);
-function isPassing(code) {
-  return BUSY.has(code) || code === "node-unreachable";
+// src/client/transport/probe.ts
+var PROBE_MS = 2000;
+function probe(platform, url) {
+  const controller = new AbortController;
+  const ask = async () => {
+    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
+    await response.arrayBuffer();
+    return response;
+  };
+  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
 }
-function isAwayOrBusy(thrown) {
-  return !(thrown instanceof HutchError) || isPassing(thrown.code);
-}
-
-// src/client/operations/download.ts
-var SILENT_MS = 1e4;
-var PAUSE_MS_MIN = 100;
-var PAUSE_MS_MAX = 5000;
-var FAILURES_MAX = 8;
-async function openDownload(open, transport, options) {
-  const [first, last] = options.range ?? [0];
-  if (!(isPlace(first) && (last === undefined || isPlace(last) && last >= first)))
-    throw new ValueError(`Cannot read bytes ${first} to ${last ?? "the end"}: want whole numbers from 0, the last not before the first`);
-  const answer = await open({ Range: `bytes=${first}-${last ?? ""}` });
-  if (isValue(answer))
-    return new Incoming(open, transport, options, answer);
-  const isEmpty = answer.headers.get("Content-Range") === "bytes */0";
-  if (!isEmpty || options.range !== undefined)
-    return answer;
-  await answer.body?.cancel();
-  const whole = await open({});
-  return isValue(whole) ? new Incoming(open, transport, options, whole) : whole;
-}
-function isPlace(place) {
-  return Number.isSafeInteger(place) && place >= 0;
-}
-function isValue({ status }) {
-  return status === 200 || status === 206;
-}
-function placeOf({ status, headers }, wanted) {
-  if (status !== 206) {
-    const length = headers.get("Content-Length") ?? "";
-    const sizeBytes = /^\d+$/.test(length) ? Number(length) : Infinity;
-    return { start: 0, end: sizeBytes, sizeBytes };
-  }
-  const [, first, last, size] = /^bytes (\d+)-(\d+)\/(\d+)$/.exec(headers.get("Content-Range") ?? "") ?? [];
-  const place = { start: Number(first), end: Number(last) + 1, sizeBytes: Number(size) };
-  if (place.start === wanted && place.end > wanted && place.end <= place.sizeBytes)
-    return place;
-  throw unreadable("it is not the part that was asked for", status);
+async function probeHealth(platform, { url, health }) {
+  const { heardMs } = health;
+  const response = await probe(platform, `${url}/readyz`);
+  if (response !== undefined && response.status < 500)
+    health.responded(platform.nowMs());
+  else if (health.heardMs === heardMs)
+    health.failed(platform.nowMs());
 }
 
-class Incoming {
-  headers;
-  stream;
-  sizeBytes;
-  #open;
-  #transport;
-  #options;
-  #start;
-  #end;
-  #place;
-  #answer;
-  #failures = 0;
-  #isOpen = true;
-  constructor(open, transport, options, response) {
-    const { headers } = response;
-    const [first, last = Infinity] = options.range ?? [0];
-    const { start, end, sizeBytes } = placeOf(response, first);
-    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
-    if (isEncoded && options.range !== undefined)
-      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`);
-    this.headers = headers;
-    this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
-    this.#open = open;
-    this.#transport = transport;
-    this.#options = options;
-    this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
-    this.#start = this.#place = Math.min(first, this.#end);
-    this.#answer = new OpenAnswer(response, this.#place - start);
-    this.stream = this.#asStream();
-  }
-  #asStream() {
-    const { signal } = this.#options;
-    let stopListening = () => {
-      return;
-    };
-    const end = () => {
-      this.#isOpen = false;
-      this.#answer?.cancel();
-      stopListening();
-    };
-    return new ReadableStream({
-      start(controller) {
-        stopListening = whenAborted(signal, (reason) => {
-          end();
-          controller.error(reason);
-        });
-      },
-      pull: async (controller) => {
-        try {
-          const piece = await this.#next();
-          if (!this.#isOpen)
-            return;
-          if (piece !== undefined)
-            return controller.enqueue(piece);
-          end();
-          controller.close();
-        } catch (thrown) {
-          if (!this.#isOpen)
-            return;
-          end();
-          controller.error(thrown);
-        }
-      },
-      cancel: end
-    }, { highWaterMark: 0 });
-  }
-  async #next() {
-    const piece = await this.#read();
-    if (piece === undefined)
-      return;
-    if (this.#place === 0)
-      expectDecoded(piece, this.headers.get("Content-Encoding"));
-    const wanted = piece.subarray(0, this.#end - this.#place);
-    this.#place += wanted.length;
-    const totalBytes = this.#end === Infinity ? undefined : this.#end - this.#start;
-    this.#options.onProgress?.(this.#place - this.#start, totalBytes);
-    return wanted;
-  }
-  async #read() {
-    const { timeoutMs = SILENT_MS } = this.#options;
-    while (this.#isOpen && this.#place < this.#end) {
-      try {
-        this.#answer ??= await this.#rest();
-        const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
-        if (piece === undefined && this.#end !== Infinity)
-          throw new Error("the response ended too early");
-        if (piece?.length === 0)
-          continue;
-        this.#failures = 0;
-        return piece;
-      } catch (thrown) {
-        if (this.#isOpen)
-          await this.#afterFailure(thrown);
-      }
-    }
-    return;
-  }
-  async #afterFailure(thrown) {
-    const { platform, pool } = this.#transport.options;
-    if (this.#answer !== undefined) {
-      this.#answer.cancel();
-      pool.brokeOff(this.#answer.node, platform.nowMs());
-      this.#answer = undefined;
-    }
-    const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
-    if (!isAwayOrBusy(thrown))
-      throw thrown;
-    if (isHopeless)
-      throw new RequestError("node-unreachable", `Cannot read the value beyond byte ${this.#place}: ${messageOf(thrown)}`, { retry: "safe", cause: thrown });
-    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN * 2 ** (this.#failures - 2);
-    if (pauseMs > 0)
-      await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX), this.#options.signal);
-  }
-  async #rest() {
-    const etag = this.headers.get("ETag") ?? "";
-    const range = `bytes=${this.#place}-${this.#end - 1}`;
-    const response = await this.#open({ Range: range, "If-Range": etag });
-    const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
-    if (isValue(response) && response.headers.get("ETag") === etag)
-      return answer;
-    answer.cancel();
-    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; download it again`, { status: response.status, retry: "safe" });
-  }
-}
-
-class OpenAnswer {
-  node;
-  #reader;
-  #surplusBytes;
-  constructor({ headers, body }, surplusBytes) {
-    this.node = headers.get("X-Node") ?? "";
-    this.#reader = body?.getReader();
-    this.#surplusBytes = surplusBytes;
-  }
-  async read(platform, timeoutMs) {
-    const reading = Promise.resolve(this.#reader?.read());
-    const read = await inTime(platform, reading, timeoutMs || Infinity);
-    const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
-    this.#surplusBytes -= dropped;
-    return read?.value?.subarray(dropped);
-  }
-  cancel() {
-    this.#reader?.cancel().catch(() => {
-      return;
-    });
-  }
-}
-
-// src/client/operations/watching.ts
-var SILENT_MS2 = 1e4;
-var PAUSE_MS_MIN2 = 100;
-var PAUSE_MS_MAX2 = 5000;
-async function* watchLines(open, platform, since, signal) {
-  const beginning = new Beginning;
-  let marker = since;
-  let hasHeard = false;
-  for (let pauseMs = PAUSE_MS_MIN2;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX2)) {
-    try {
-      for await (const line of linesIn(await open(marker), platform, signal)) {
-        hasHeard = true;
-        pauseMs = PAUSE_MS_MIN2;
-        if (marker === "0")
-          yield* beginning.hear(line);
-        marker = line.id ?? marker;
-        yield line;
-      }
-    } catch (thrown) {
-      signal?.throwIfAborted();
-      if (!hasHeard || !isAwayOrBusy(thrown))
-        throw thrown;
-    }
-    beginning.again();
-    await sleep(platform, pauseMs, signal);
-  }
-}
-
-class Beginning {
-  #told = new Set;
-  #earlier = new Set;
-  again() {
-    for (const name of this.#told)
-      this.#earlier.add(name);
-    this.#told = new Set;
-  }
-  *hear({ key, keyB64, id }) {
-    if (id === undefined) {
-      this.#told.add(JSON.stringify(keyB64 === undefined ? { key } : { keyB64 }));
-      return;
-    }
-    for (const name of this.#earlier)
-      if (!this.#told.has(name))
-        yield { ...JSON.parse(name), deleted: true };
-    this.#told = new Set;
-    this.#earlier = new Set;
-  }
-}
-async function* linesIn(body, platform, signal) {
-  const reader = body.getReader();
-  const decoder = new TextDecoder;
-  const cancel = () => void reader.cancel().catch(() => {
-    return;
-  });
-  const stopListening = whenAborted(signal, cancel);
-  let rest = "";
-  try {
-    for (;; ) {
-      const stopAlarm = platform.alarm(SILENT_MS2, cancel);
-      const { done, value } = await reader.read().finally(stopAlarm);
-      signal?.throwIfAborted();
-      if (done)
-        return;
-      const text = decoder.decode(value, { stream: true });
-      if (!text.includes(`
-`)) {
-        rest += text;
-        continue;
-      }
-      const lines = (rest + text).split(`
-`);
-      rest = lines.pop();
-      for (const line of lines)
-        if (line !== "")
-          yield lineOf(line);
-    }
-  } finally {
-    stopListening();
-    cancel();
-  }
-}
-function lineOf(text) {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
-      cause
-    });
-  }
-}
-
-// src/client/transport/call-queue.ts
-var WAITING_CALLS_MAX = 1e6;
-
-class CallQueue {
-  movedMs = -Infinity;
-  waitingCount = 0;
-  bodies = new Set;
-  #runningCount = 0;
-  #first;
-  #last;
-  enter(runningMax) {
-    if (this.#runningCount >= runningMax)
-      return false;
-    this.#runningCount++;
-    return true;
-  }
-  wait(begin, isFirst) {
-    const waiter = { begin, next: isFirst ? this.#first : undefined };
-    if (this.#first === undefined)
-      this.#first = this.#last = waiter;
-    else if (isFirst)
-      this.#first = waiter;
-    else
-      this.#last = this.#last.next = waiter;
-    this.waitingCount++;
-    return () => void (waiter.begin = undefined);
-  }
-  leave() {
-    while (this.#first !== undefined) {
-      const { begin, next } = this.#first;
-      this.#first = next;
-      this.waitingCount--;
-      if (begin !== undefined)
-        return begin();
-    }
-    this.#runningCount--;
-  }
-}
-
-// src/client/transport/write-order.ts
-var CALLBACK_MS_MAX = 1000;
-var CALLBACK_ALONE_MS_MAX = 1e4;
-var BEAT_MS = 20;
-var DROPPED_MS = 1000;
-
-class WriteOrder {
-  platform;
-  mayDrop;
-  lines = new Map;
-  constructor(platform, mayDrop) {
-    this.platform = platform;
-    this.mayDrop = mayDrop;
-  }
-  async run(places, commutes, write) {
-    if (this.mayDrop)
-      this.removeDropped(this.lines.values().next().value);
-    const turn = new Turn(this, places, commutes);
-    try {
-      return await write(turn);
-    } finally {
-      turn.leave();
-    }
-  }
-  removeDropped(line) {
-    for (const turn of line?.first.turns ?? [])
-      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS)
-        turn.leave(true);
-  }
-}
-
-class Turn {
-  spentMs = 0;
-  beatMs = 0;
-  #order;
-  #seats = [];
-  #behindCount = 0;
-  #begin;
-  #stopBeat;
-  constructor(order, places, commutes) {
-    this.#order = order;
-    this.#join(places, commutes);
-    if (order.mayDrop)
-      this.#beat();
-  }
-  #join(places, commutes) {
-    const { lines } = this.#order;
-    for (const place of places) {
-      const own = { commutes, turns: new Set };
-      let line = lines.get(place);
-      if (line === undefined) {
-        line = { first: own, last: own, joinedCount: 0, leftCount: 0, movedMs: -Infinity };
-        lines.set(place, line);
-      } else if (!commutes || !line.last.commutes)
-        line.last = line.last.next = own;
-      line.last.turns.add(this);
-      line.joinedCount++;
-      if (line.last !== line.first)
-        this.#behindCount++;
-      this.#seats.push([line, line.last, place]);
-    }
-  }
-  #beat() {
-    const { platform } = this.#order;
-    this.beatMs = platform.nowMs();
-    this.#stopBeat = platform.alarm(DROPPED_MS / 4, () => this.#beat());
-  }
-  moved(atMs = this.#order.platform.nowMs()) {
-    for (const [line] of this.#seats)
-      line.movedMs = Math.max(line.movedMs, atMs);
-  }
-  async reached(timeoutMs, signal) {
-    this.spentMs = 0;
-    if (this.#behindCount === 0)
-      return;
-    const order = this.#order;
-    const lines = this.#seats.map(([line]) => line);
-    const clock = new CallClock(order.platform, signal);
-    const movedMs = () => lines.reduce((ms, line) => Math.max(ms, line.movedMs), -Infinity);
-    const idleMs = clock.idleTime(movedMs);
-    const isFull = lines.some((line) => line.joinedCount - line.leftCount > WAITING_CALLS_MAX);
-    const leftMs = () => {
-      this.spentMs = idleMs();
-      if (this.spentMs < timeoutMs && !isFull)
-        return timeoutMs - this.spentMs;
-      throw new RequestError("overloaded", `Cannot write "${this.#seats[0]?.[2]}": it was not sent, because earlier writes of the key did not end in time`, { retry: "safe" });
-    };
-    await clock.wait((resolve) => {
-      if (!order.mayDrop)
-        this.#begin = resolve;
-      const check = () => {
-        if (order.mayDrop)
-          for (const line of lines)
-            order.removeDropped(line);
-        if (this.#behindCount === 0)
-          resolve();
-        this.moved(movedMs());
-        return Math.min(leftMs(), order.mayDrop ? BEAT_MS / 4 : timeoutMs / 4);
-      };
-      return { check };
-    });
-    leftMs();
-  }
-  async calling(callback) {
-    const seats = this.#seats;
-    const joinedCount = () => seats.reduce((sum, [line]) => sum + line.joinedCount, 0);
-    const joinedBefore = joinedCount();
-    const result = Promise.resolve(callback());
-    const limitMs = joinedCount() > joinedBefore ? BEAT_MS : CALLBACK_MS_MAX;
-    const clock = new CallClock(this.#order.platform, undefined);
-    const check = () => {
-      this.moved();
-      if (clock.spentMs < (joinedCount() > joinedBefore ? limitMs : CALLBACK_ALONE_MS_MAX))
-        return BEAT_MS;
-      this.#leaveLines();
-      return Infinity;
-    };
-    const value = await clock.wait((resolve, reject) => {
-      result.then(resolve, reject);
-      return { check };
-    });
-    const places = seats.map(([, , place]) => place);
-    if (this.#seats !== seats)
-      this.#join(places, false);
-    return value;
-  }
-  leave(isDropped = false) {
-    if (isDropped)
-      this.moved();
-    else
-      this.#stopBeat?.();
-    this.#leaveLines();
-  }
-  #leaveLines() {
-    for (const [line, group, place] of this.#seats) {
-      group.turns.delete(this);
-      if (++line.leftCount === line.joinedCount)
-        this.#order.lines.delete(place);
-      else if (line.first.turns.size === 0) {
-        while (line.first.turns.size === 0)
-          line.first = line.first.next;
-        for (const turn of line.first.turns)
-          if (--turn.#behindCount === 0)
-            turn.#begin?.();
-      }
-    }
-    this.#seats = [];
-    this.#behindCount = 0;
-  }
-}
-
-// src/client/operations/calls.ts
-var DURABLE_BUCKETS_MAX = 1024;
-var MOVED_BYTES_MAX = 64 * 1024;
-
-class Calls {
-  #options;
-  #durableBuckets;
-  order;
-  computed;
-  constructor(options) {
-    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
-    this.#durableBuckets = options.durableBuckets ?? new Set;
-    this.computed = options.computed ?? new ComputedValues(options.transport.options.platform, !IS_WORKERD);
-    const { order, computed } = this;
-    this.#options = { ...options, order, computed, durableBuckets: this.#durableBuckets };
-  }
-  with(others) {
-    return new Calls({ ...this.#options, ...others });
-  }
-  get sessionToken() {
-    return this.#options.session?.token ?? "";
-  }
-  get platform() {
-    return this.#options.transport.options.platform;
-  }
-  idempotencyKey(given = "") {
-    return given === "" ? this.platform.newIdempotencyKey() : given;
-  }
-  download(bucket, key, options) {
-    const path = keyPath(bucket, key);
-    const query = { dot: options.dot };
-    const open = (headers) => {
-      const request = { method: "GET", path, query, headers };
-      return typeof key === "string" ? this.key(bucket, key, request, options, readBegun) : this.any(request, false, options, readBegun);
-    };
-    return openDownload(open, this.#options.transport, options);
-  }
-  async* watch(bucket, { prefix, since = "", withValues = false, signal }) {
-    const path = bucketPath("watch", bucket);
-    const headers = { Accept: "application/x-ndjson" };
-    const open = (from) => {
-      const query = { prefix, since: from, values: withValues ? 1 : undefined };
-      return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
-    };
-    yield* watchLines(open, this.platform, since, signal);
-  }
-  get allowsStaleness() {
-    return this.#options.session === undefined;
-  }
-  reached(turn, { timeoutMs, signal }) {
-    return turn.reached((timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity, signal);
-  }
-  async touch(bucket, key, ttl, options, read) {
-    const request = touchRequest(bucket, key, ttl);
-    const prefer = read === readRawEntry ? "return=representation" : undefined;
-    try {
-      const headers = { ...request.headers, Prefer: prefer };
-      return await this.key(bucket, key, { ...request, headers }, options, read);
-    } catch (cause) {
-      if (!(cause instanceof RequestError && cause.code === "no-such-route"))
-        throw cause;
-      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
-      throw new RequestError("not-implemented", detail, { ...cause, cause });
-    }
-  }
-  read(bucket, key, options, maxStalenessMs, turn) {
-    const { recent, transport } = this.#options;
-    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
-      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry, turn);
-    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
-    signal?.throwIfAborted();
-    const { token } = transport.attempts;
-    const load = (allowedMs) => {
-      const headers = {
-        Authorization: token && `Bearer ${token}`,
-        "X-Max-Staleness": `${allowedMs}ms`
-      };
-      const request = { method: "GET", path: keyPath(bucket, key), headers };
-      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
-    };
-    const level = `${token}
-${consistency}`;
-    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, IS_WORKERD ? NaN : timeoutMs, load);
-    if (!("then" in found))
-      return found.result;
-    return unlessAborted(found, signal).then(({ result }) => result);
-  }
-  written(place) {
-    this.#options.recent?.written(place);
-    if (place !== undefined)
-      this.computed.written(place);
-  }
-  key(bucket, key, request, options, read, turn) {
-    const { ring, session, transport, kind } = this.#options;
-    const isWrite = request.method !== "GET" && request.method !== "POST";
-    const levelled = this.#levelled(request, options);
-    const call = {
-      isWrite,
-      owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
-      timeoutMs: options.timeoutMs,
-      signal: options.signal,
-      kind,
-      turn,
-      lane: session?.laneOf(`${bucket}/${key}`),
-      isSmall: read !== readBegun && !isOutgoing(request.body),
-      mayMove: isWrite && this.#mayMove(bucket, levelled)
-    };
-    if (!isWrite)
-      return transport.run(levelled, call, read);
-    const readNoting = (response) => {
-      this.#noteDurability(bucket, response.headers.get("X-Acks"));
-      return read(response);
-    };
-    return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
-  }
-  #mayMove(bucket, { method, headers = {}, body = "" }) {
-    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
-      return false;
-    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return headers["X-Consistency"] === "STRONG" || isPlain && this.#durableBuckets.has(bucket);
-  }
-  #noteDurability(bucket, acks) {
-    const buckets = this.#durableBuckets;
-    if (acks === null)
-      return;
-    if (buckets.size >= DURABLE_BUCKETS_MAX)
-      buckets.clear();
-    if (/durable=[1-9]/.test(acks))
-      buckets.add(bucket);
-    else
-      buckets.delete(bucket);
-  }
-  any(request, isWrite, options, read, turn) {
-    const { transport, kind, awaitsNode } = this.#options;
-    const call = {
-      isWrite,
-      awaitsNode,
-      timeoutMs: options.timeoutMs,
-      signal: options.signal,
-      kind,
-      turn
-    };
-    return transport.run(this.#levelled(request, options), call, read);
-  }
-  #levelled(request, { consistency = this.#options.consistency }) {
-    if (consistency === undefined)
-      return request;
-    return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
-  }
-}
-async function readLoaded(response) {
-  const result = await readRawEntry(response);
-  const msOf = (name) => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
-  const ageMs = msOf("X-Age");
-  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
-  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
-}
-
-// src/client/operations/ensure.ts
-var ENSURE_ATTEMPTS_MAX = 6;
-var PAUSE_MS_MIN3 = 100;
-var EMPTIES = "another size or policy empties the cache";
-async function ensureBuckets(calls, buckets, options) {
-  calls = calls.with({ awaitsNode: true });
-  const differing = [];
-  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
-  for (const bucket of all)
-    if (await bucket.settle(false))
-      differing.push(bucket);
-  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
-  for (const bucket of unsettled) {
-    unsettled.delete(bucket);
-    await bucket.settle(true).catch((error) => {
-      if (error instanceof RequestError)
-        for (const other of unsettled) {
-          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
-          error.message += `
-Bucket "${other.name}" differs too${warning}: ${other.command()}`;
-        }
-      throw error;
-    });
-  }
-  return differing.map(({ name }) => name);
-}
-
-class DeclaredBucket {
-  name;
-  isResizeRefused = false;
-  #declared;
-  #calls;
-  #options;
-  constructor(name, declared, calls, options) {
-    this.name = name;
-    this.#calls = calls;
-    this.#options = takeOptions(options);
-    if (!isObject(declared))
-      throw this.#refusal("want an object of properties");
-    this.#declared = JSON.parse(JSON.stringify(declared));
-  }
-  async settle(isSetting) {
-    const { platform } = this.#calls;
-    let refusal;
-    for (let attempt = 1;; attempt++) {
-      try {
-        const differs = this.#differsFrom(await this.#send("GET"));
-        if (!differs || !isSetting)
-          return differs;
-        if (this.isResizeRefused)
-          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
-        if (refusal !== undefined)
-          throw refusal;
-        await this.#send("PATCH", JSON.stringify(this.#declared));
-        return true;
-      } catch (thrown) {
-        if (!(thrown instanceof RequestError) || thrown.status === 0)
-          throw thrown;
-        const isFinal = thrown.retry === "no";
-        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
-          throw this.#withCommand(thrown);
-        if (isFinal)
-          refusal = thrown;
-      }
-      await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
-    }
-  }
-  async #send(method, body) {
-    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
-    const request = { method, path: bucketPath("buckets", this.name), ...json };
-    return await this.#calls.any(request, false, this.#options, readJson);
-  }
-  #differsFrom(actual) {
-    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
-    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
-    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
-    return names.length > 0;
-  }
-  #differences(declared, actual) {
-    return Object.keys(declared).filter((name) => {
-      const [wanted, found] = [declared[name], actual[name]];
-      if (isObject(wanted) && isObject(found))
-        return this.#differences(wanted, found).length > 0;
-      return wanted !== undefined && !isSame(name, wanted, found);
-    });
-  }
-  #refusal(why) {
-    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
-  }
-  #withCommand(cause) {
-    const { code, status, retry, requestId, message } = cause;
-    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
-    const hasRemedy = code === "bucket-not-empty" || status === 403;
-    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
-    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
-    return new RequestError(code, detail, { status, retry, requestId, cause });
-  }
-  command() {
-    const { cache, links, ...rest } = this.#declared;
-    const cacheFlags = isObject(cache) ? {
-      cache: cache["bytesMax"],
-      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
-    } : { cache: cache === null ? "none" : cache };
-    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
-    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
-  }
-}
-function isObject(value) {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-function isSame(name, wanted, found) {
-  if (typeof wanted === "string" && typeof found === "boolean")
-    return parseSwitch(wanted) === found;
-  if (typeof wanted === "string" && typeof found === "number")
-    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
-  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
-}
-function flagOf([name, value]) {
-  if (value === undefined)
-    return "";
-  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
-  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+// src/base/home.ts
+function atHome(path, home) {
+  return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
 }
 
 // src/client/platform/runtime.ts
@@ -3147,914 +2463,6 @@ function streamOf2(chunks, source) {
   });
 }
 
-// src/client/transport/node-health.ts
-var BACKOFF_MS_MIN = 1000;
-var BACKOFF_MS_MAX = 8000;
-
-class NodeHealth {
-  state = "up";
-  heardMs = -Infinity;
-  #trialDueMs = Infinity;
-  #backoffMs = BACKOFF_MS_MIN;
-  responded(nowMs) {
-    this.state = "up";
-    this.heardMs = nowMs;
-    this.#trialDueMs = Infinity;
-    this.#backoffMs = BACKOFF_MS_MIN;
-  }
-  wasSilent(nowMs) {
-    if (this.state !== "up")
-      return;
-    this.state = "suspect";
-    this.#trialDueMs = nowMs;
-  }
-  failed(nowMs) {
-    if (this.state === "up")
-      this.#trialDueMs = nowMs + this.#backoffMs;
-    this.state = "down";
-  }
-  takeTrial(nowMs) {
-    if (nowMs < this.#trialDueMs)
-      return false;
-    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
-    this.#trialDueMs = nowMs + this.#backoffMs;
-    return true;
-  }
-}
-
-// src/client/transport/node-pool.ts
-var NODES_MAX = 1024;
-
-class NodePool {
-  #nodes;
-  #order;
-  #probe;
-  #next = 0;
-  constructor(urls, order, firstIndex = 0, probe) {
-    this.#nodes = urls.map((url) => newNode(url, true));
-    this.#order = order;
-    this.#next = firstIndex;
-    this.#probe = probe;
-  }
-  get size() {
-    return this.#nodes.length;
-  }
-  pick(owners, tried, nowMs) {
-    const nodes = this.#nodes;
-    if (nodes.length === 1)
-      return nodes[0];
-    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
-    for (const owner of owners) {
-      const node = nodes.find(({ id }) => id === owner);
-      if (node !== undefined && isFit(node))
-        return node;
-    }
-    const start = this.#next;
-    const hasTriedAll = tried.length === nodes.length;
-    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
-      this.#next = (start + 1) % nodes.length;
-    if (isFit(nodes[start]))
-      return nodes[start];
-    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter((node) => hasTriedAll || !tried.includes(node));
-    const inState = (state) => left.find(({ health }) => health.state === state);
-    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0];
-  }
-  #isTried(node, tried, nowMs) {
-    if (this.#probe === undefined)
-      return tried.length === 0 && node.health.takeTrial(nowMs);
-    if (node.health.takeTrial(nowMs))
-      this.#probe(node);
-    return false;
-  }
-  hasFresh(tried) {
-    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
-  }
-  answered(node, id, nowMs) {
-    node.health.responded(nowMs);
-    node.isBalancer ||= id !== null && node.id !== "" && id !== node.id;
-    if (id !== null)
-      node.id = id;
-    if (this.#order === "sticky")
-      this.#next = this.#nodes.indexOf(node);
-  }
-  wasSilent(node, nowMs) {
-    if (node.health.state !== "up")
-      return;
-    node.health.wasSilent(nowMs);
-    if (node.health.takeTrial(nowMs))
-      this.#probe?.(node);
-  }
-  brokeOff(id, nowMs) {
-    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
-  }
-  knows(id) {
-    const node = this.#nodes.find((each) => each.id === id);
-    return node !== undefined && (node.isGiven || node.health.state === "up");
-  }
-  learn(id, url) {
-    const known = this.#nodes.find((node) => node.id === id || node.url === url);
-    if (known === undefined) {
-      if (this.#nodes.length < NODES_MAX)
-        this.#nodes.push({ ...newNode(url, false), id });
-      return;
-    }
-    known.id = id;
-    if (!known.isGiven)
-      known.url = url;
-  }
-}
-function newNode(url, isGiven) {
-  return {
-    url: url.replace(/\/+$/, ""),
-    isGiven,
-    id: "",
-    isBalancer: false,
-    health: new NodeHealth,
-    queues: {}
-  };
-}
-
-// src/client/transport/probe.ts
-var PROBE_MS = 2000;
-function probe(platform, url) {
-  const controller = new AbortController;
-  const ask = async () => {
-    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
-    await response.arrayBuffer();
-    return response;
-  };
-  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
-}
-async function probeHealth(platform, { url, health }) {
-  const { heardMs } = health;
-  const response = await probe(platform, `${url}/readyz`);
-  if (response !== undefined && response.status < 500)
-    health.responded(platform.nowMs());
-  else if (health.heardMs === heardMs)
-    health.failed(platform.nowMs());
-}
-
-// src/base/byte-reader.ts
-function readU32(bytes, offset) {
-  return (bytes[offset] | bytes[offset + 1] << 8 | bytes[offset + 2] << 16 | bytes[offset + 3] << 24) >>> 0;
-}
-
-// src/kernels/kernels-js.ts
-var high = 0;
-var low = 0;
-function multiplyHigh(a, b) {
-  const aLow = a & 65535;
-  const aHigh = a >>> 16;
-  const bLow = b & 65535;
-  const bHigh = b >>> 16;
-  const middle = aHigh * bLow + (aLow * bLow >>> 16);
-  const carry = aLow * bHigh + (middle & 65535);
-  return aHigh * bHigh + (middle >>> 16) + (carry >>> 16) | 0;
-}
-function multiply64(aHigh, aLow, bHigh, bLow) {
-  high = multiplyHigh(aLow, bLow) + Math.imul(aHigh, bLow) + Math.imul(aLow, bHigh) | 0;
-  low = Math.imul(aLow, bLow);
-}
-function add64(aHigh, aLow, bHigh, bLow) {
-  const sum = (aLow >>> 0) + (bLow >>> 0);
-  low = sum | 0;
-  high = aHigh + bHigh + (sum > 4294967295 ? 1 : 0) | 0;
-}
-function rotate64(aHigh, aLow, count) {
-  high = aHigh << count | aLow >>> 32 - count;
-  low = aLow << count | aHigh >>> 32 - count;
-}
-function scramble1(kHigh, kLow) {
-  multiply64(kHigh, kLow, 2277735313, 289559509);
-  rotate64(high, low, 31);
-  multiply64(high, low, 1291169091, 658871167);
-}
-function scramble2(kHigh, kLow) {
-  multiply64(kHigh, kLow, 1291169091, 658871167);
-  rotate64(low, high, 1);
-  multiply64(high, low, 2277735313, 289559509);
-}
-function finalMix(kHigh, kLow) {
-  multiply64(kHigh, kLow ^ kHigh >>> 1, 4283543511, 3981806797);
-  multiply64(high, low ^ high >>> 1, 3301882366, 444984403);
-  low ^= high >>> 1;
-}
-function readTail(bytes, offset, end) {
-  let word = 0;
-  for (let i = 0;i < 4 && offset + i < end; i++)
-    word |= bytes[offset + i] << i * 8;
-  return word;
-}
-function hashKeyJs(bytes, start, end, target) {
-  let h1High = 0;
-  let h1Low = 0;
-  let h2High = 0;
-  let h2Low = 0;
-  const length = end - start;
-  let at = start;
-  for (const blocksEnd = start + (length & ~15);at < blocksEnd; at += 16) {
-    scramble1(readU32(bytes, at + 4), readU32(bytes, at));
-    rotate64(h1High ^ high, h1Low ^ low, 27);
-    add64(high, low, h2High, h2Low);
-    multiply64(high, low, 0, 5);
-    add64(high, low, 0, 1390208809);
-    h1High = high;
-    h1Low = low;
-    scramble2(readU32(bytes, at + 12), readU32(bytes, at + 8));
-    rotate64(h2High ^ high, h2Low ^ low, 31);
-    add64(high, low, h1High, h1Low);
-    multiply64(high, low, 0, 5);
-    add64(high, low, 0, 944331445);
-    h2High = high;
-    h2Low = low;
-  }
-  if (end - at > 8) {
-    scramble2(readTail(bytes, at + 12, end), readTail(bytes, at + 8, end));
-    h2High ^= high;
-    h2Low ^= low;
-  }
-  if (end > at) {
-    scramble1(readTail(bytes, at + 4, end), readTail(bytes, at, end));
-    h1High ^= high;
-    h1Low ^= low;
-  }
-  finishKeyHash(h1High, h1Low ^ length, h2High, h2Low ^ length, target);
-}
-function finishKeyHash(h1High, h1Low, h2High, h2Low, target) {
-  add64(h1High, h1Low, h2High, h2Low);
-  const sumHigh = high;
-  const sumLow = low;
-  add64(h2High, h2Low, sumHigh, sumLow);
-  finalMix(high, low);
-  const mixed2High = high;
-  const mixed2Low = low;
-  finalMix(sumHigh, sumLow);
-  add64(high, low, mixed2High, mixed2Low);
-  target[0] = low;
-  target[1] = high;
-  add64(high, low, mixed2High, mixed2Low);
-  target[2] = low;
-  target[3] = high;
-}
-
-// src/client/transport/ring-view.ts
-var REFRESH_MS = 30000;
-var REFRESH_AGAIN_MS = 5000;
-var PROBES_MAX = 16;
-var NO_OWNERS = [];
-var words = new Uint32Array(4);
-function partitionOfKey(bucket, key, partitionBits) {
-  const place = utf8(`${bucket}\x00${key}`);
-  hashKeyJs(place, 0, place.length, words);
-  return words[1] >>> 32 - partitionBits;
-}
-
-class RingView {
-  #transport;
-  #pool;
-  #platform;
-  #protocol;
-  #ring;
-  #dueMs = -Infinity;
-  #turn = 0;
-  #unprobed = new Map;
-  #probes = 0;
-  constructor(transport, pool, platform, protocol) {
-    this.#transport = transport;
-    this.#pool = pool;
-    this.#platform = platform;
-    this.#protocol = protocol;
-  }
-  get layoutVersion() {
-    return this.#ring?.layoutVersion ?? 0;
-  }
-  ownersOf(bucket, key, isWrite) {
-    if (this.#platform.nowMs() >= this.#dueMs)
-      this.#refresh();
-    if (this.#ring === undefined)
-      return NO_OWNERS;
-    const { replicasOf, partitionBits } = this.#ring;
-    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
-    for (const id of owners)
-      this.#meet(id);
-    if (isWrite || owners.length < 2)
-      return owners;
-    const start = this.#turn++ % owners.length;
-    return [...owners.slice(start), ...owners.slice(0, start)];
-  }
-  async #refresh() {
-    this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
-    try {
-      const cluster = await this.#read("/v1/cluster");
-      if (cluster.layoutVersion !== this.layoutVersion)
-        await this.#readRing();
-      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
-    } catch {}
-  }
-  #read(path) {
-    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
-  }
-  async #readRing() {
-    const ring = await this.#read("/v1/cluster/ring?compact=1");
-    const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
-    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
-    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
-    for (const { id } of up)
-      this.#meet(id);
-    const { layoutVersion } = ring;
-    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
-  }
-  async #meet(id) {
-    const url = this.#unprobed.get(id);
-    if (url === undefined || this.#probes >= PROBES_MAX)
-      return;
-    this.#unprobed.delete(id);
-    if (this.#pool.knows(id))
-      return;
-    this.#probes++;
-    const answer = await probe(this.#platform, `${url}/healthz`);
-    this.#probes--;
-    if (answer?.headers.get("X-Node") === id)
-      this.#pool.learn(id, url);
-  }
-}
-function lookupIn(ring) {
-  if ("partitions" in ring)
-    return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
-  const { n, nodes, replicas } = ring;
-  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
-}
-
-// src/client/transport/session.ts
-var SESSION_LANES = 256;
-var NEW_SESSION = "new";
-
-class Session {
-  #lanes;
-  constructor(token, laneCount) {
-    this.#lanes = Array.from({ length: laneCount }, () => ({
-      token: token || NEW_SESSION,
-      queue: new CallQueue
-    }));
-  }
-  get token() {
-    return this.#lanes.length === 1 ? this.#lanes[0].token : "";
-  }
-  laneOf(place) {
-    return this.#lanes[hashOf(place) & this.#lanes.length - 1];
-  }
-}
-function hashOf(place) {
-  let hash = 2166136261;
-  for (let i = 0;i < place.length; i++)
-    hash = Math.imul(hash ^ place.charCodeAt(i), 16777619);
-  return hash ^ hash >>> 16;
-}
-
-// src/client/transport/retry-budget.ts
-var SHARE = 0.2;
-var PER_SECOND = 10;
-var BALANCE_MAX = 2000;
-
-class RetryBudget {
-  #balance = PER_SECOND;
-  #paidMs;
-  constructor(nowMs) {
-    this.#paidMs = nowMs;
-  }
-  pay() {
-    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
-  }
-  take(nowMs) {
-    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
-    if (this.#balance < PER_SECOND)
-      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
-    this.#paidMs = nowMs;
-    if (this.#balance < 1)
-      return false;
-    this.#balance--;
-    return true;
-  }
-}
-
-// src/client/platform/certificate-errors.ts
-var UNTRUSTED = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_(?:SIGNATURE|UNTRUSTED)/;
-var REMEDIES = {
-  CERT_HAS_EXPIRED: "renew the node's certificate or its authority",
-  CERT_NOT_YET_VALID: "compare the clocks of both machines",
-  ERR_TLS_CERT_ALTNAME_INVALID: "use a name that is in the node's certificate"
-};
-var TRUST_REMEDY = "name the file of the authority that signed the node's certificate in HUTCH_CA or in the option " + "ca; with a fetch of your own or before Node 20.16, start the process with NODE_EXTRA_CA_CERTS";
-function codeOf(thrown) {
-  const { code, cause } = thrown;
-  return String(code ?? cause?.code);
-}
-function certificateRemedy(thrown) {
-  const code = codeOf(thrown);
-  return UNTRUSTED.test(code) ? TRUST_REMEDY : REMEDIES[code] ?? "";
-}
-
-// src/client/transport/running-call.ts
-var NO_DESCRIPTOR = new Set(["EMFILE", "ENFILE"]);
-var NOT_LISTENING = new Set([
-  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"]
-]);
-var NEVER_SENT = new Set([
-  ...NO_DESCRIPTOR,
-  ...NOT_LISTENING,
-  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
-  ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
-  ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
-]);
-function notSentError(running, node) {
-  const { method, path } = running.request;
-  const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
-  return finalError(running, error);
-}
-function timeoutError({ request, call }, budgetMs) {
-  const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
-  return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
-}
-function asRequestError(thrown, running, url) {
-  if (thrown instanceof RequestError)
-    return thrown;
-  if (thrown instanceof HutchError)
-    return new RequestError(thrown.code, thrown.message, { status: -1, cause: thrown });
-  const failure = `${shownUrl(url)} (${reasonOf(thrown)})`;
-  if (!("advice" in Object(thrown)))
-    running.remedy ||= certificateRemedy(thrown);
-  if (!running.failures.includes(failure))
-    running.failures.push(failure);
-  const isSafe = !running.call.isWrite || !running.isUncertain && wasNeverSent(thrown);
-  return new RequestError("node-unreachable", `Cannot reach a node: no response from ${running.failures.join(", ")}` + (running.remedy && `; ${running.remedy}`), { retry: isSafe ? "safe" : "safe-with-idempotency-key", cause: thrown });
-}
-function reasonOf(thrown) {
-  const { cause, code } = thrown;
-  return cause instanceof Error && cause.message || messageOf(thrown) || String(code);
-}
-function wasNeverSent(thrown) {
-  return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
-}
-function hasSign(thrown, signs) {
-  const { cause } = Object(thrown);
-  return [thrown, cause, cause?.errors?.[0]].some((error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message));
-}
-function failureOf(error, isWrite) {
-  const { retry, retryAfterMs, status } = error;
-  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
-}
-function kindOf(error, isWrite) {
-  const { code, status, retry, cause, requestId } = error;
-  if (status === 0 && cause !== undefined) {
-    if (hasSign(cause, NO_DESCRIPTOR))
-      return "no-descriptor";
-    if (hasSign(cause, NOT_LISTENING))
-      return "away";
-    return wasNeverSent(cause) ? "other" : "closed";
-  }
-  if (status === 408)
-    return "closed";
-  if (retry === "safe" && code === "overloaded")
-    return "overloaded";
-  if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
-    return "away";
-  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
-}
-function finalError({ isUncertain, request }, error) {
-  if (!isUncertain || error.retry === "safe-with-idempotency-key")
-    return error;
-  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an earlier attempt got ` + `no response, and the last one got: ${error.message}`, {
-    status: error.status,
-    requestId: error.requestId,
-    retry: "safe-with-idempotency-key",
-    cause: error
-  });
-}
-
-// src/client/transport/attempts.ts
-var SLOW_FACTOR = 4;
-var SLOW_MS_MIN = 250;
-var LATENCY_WEIGHT = 1 / 16;
-var HEDGES_MAX = 2;
-var MOVE_MS_MIN = 1000;
-var NODE_TIMEOUT_MS = 2000;
-var NODE_TIMEOUT_MS_MAX = 60000;
-var ANSWER_MS_MAX = 100;
-
-class Attempts {
-  #options;
-  #hedges;
-  #usualMs = [0, 0];
-  constructor(options) {
-    this.#options = options;
-    this.#hedges = new RetryBudget(options.platform.nowMs());
-  }
-  get token() {
-    const { token = "" } = this.#options;
-    try {
-      return (typeof token === "function" ? token() : token) ?? "";
-    } catch (cause) {
-      const detail = `Cannot get a token: ${messageOf(cause)}`;
-      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
-    }
-  }
-  run(running, first, read) {
-    const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
-    const all = [];
-    const cancel = (reason, winner) => {
-      for (const sent of all)
-        if (sent !== winner)
-          sent.controller.abort(reason);
-    };
-    this.#hedges.pay();
-    return clock.wait((resolve, reject) => {
-      const send = (node) => {
-        const silentMs = clock.idleTime(() => node.health.heardMs);
-        const controller = new AbortController;
-        const sent = { node, controller, sinceMs: clock.spentMs, silentMs };
-        const end = (settle, value) => {
-          if (controller.signal.aborted)
-            return;
-          const { lane } = call;
-          if (lane)
-            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
-          settle(value);
-          cancel(undefined, sent);
-        };
-        const isHedge = all.push(sent) > 1;
-        this.#exchange(running, sent, budgetMs - waitedMs(), read).then((answer) => end(resolve, answer), (thrown) => isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown));
-      };
-      const check = () => {
-        const ms = waitedMs();
-        if (ms >= budgetMs)
-          throw timeoutError(running, budgetMs);
-        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
-        if (hedge !== undefined)
-          send(hedge);
-        if (outgoing !== undefined)
-          call.turn?.moved(this.#options.platform.nowMs() - ms);
-        if (budgetMs === Infinity && !this.#mayRepeat(running))
-          return Infinity;
-        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
-      };
-      send(first);
-      return { check, cancel };
-    });
-  }
-  #mayRepeat({ call }) {
-    const { pool, isRetryingProblems } = this.#options;
-    return isRetryingProblems && (pool.size > 1 || call.isSmall === true && !call.isWrite);
-  }
-  #slowMs({ call }) {
-    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
-  }
-  #checkSlowness(running, all) {
-    const { pool, platform, retries } = this.#options;
-    const { call, clock, failedCount, outgoing } = running;
-    const last = all.at(-1);
-    const slowMs = this.#slowMs(running);
-    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
-    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
-      return;
-    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
-    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
-    if (pool.size === 1)
-      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
-    const wasSuspect = last.node.health.state !== "up";
-    if (silentMs >= slowMs)
-      pool.wasSilent(last.node, nowMs);
-    const used = [...running.tried, ...all.map(({ node }) => node)];
-    if (!mayHedge || !pool.hasFresh(used))
-      return;
-    const isHung = wasSuspect && silentMs >= 2 * slowMs;
-    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
-      throw timeoutError(running, silentMs);
-    if (call.isWrite)
-      return;
-    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
-    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
-  }
-  #hedgeFailed({ node, controller }, thrown) {
-    if (!controller.signal.aborted && !(thrown instanceof HutchError))
-      node.health.failed(this.#options.platform.nowMs());
-  }
-  async #exchange(running, sent, budgetMs, read) {
-    const { platform, pool } = this.#options;
-    const { request, call, outgoing } = running;
-    const { node, controller } = sent;
-    const init = requestInit(request, this.#headers(running, budgetMs));
-    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
-      init.signal = controller.signal;
-    const startMs = platform.nowMs();
-    const onBegin = (abandon) => controller.signal.onabort = abandon;
-    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
-    const response = await (own || (outgoing ?? platform).send(addressOf(node.url, request), init));
-    sent.response = checkedAnswer(response, node.url);
-    const nowMs = platform.nowMs();
-    pool.answered(node, response.headers.get("X-Node"), nowMs);
-    if (call.isSmall) {
-      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
-      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
-    }
-    return read(response);
-  }
-  #headers({ call, request, isChosen, failedCount }, budgetMs) {
-    const { token } = this;
-    const mustTell = isChosen || call.lane !== undefined;
-    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
-    return {
-      Authorization: token && `Bearer ${token}`,
-      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
-      "X-Session": call.lane?.token
-    };
-  }
-}
-function nodeTimeout(budgetMs) {
-  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
-  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
-}
-
-// src/client/transport/outages.ts
-var UNSEEN_MS_MAX = 60000;
-var OUTAGES_MAX = 4096;
-var BY_CLOCK = new WeakMap;
-
-class Outages {
-  #times = new Map;
-  static of({ nowMs }) {
-    if (!BY_CLOCK.has(nowMs))
-      BY_CLOCK.set(nowMs, new Outages);
-    return BY_CLOCK.get(nowMs);
-  }
-  sinceMs(name, nowMs) {
-    let times = this.#times.get(name);
-    if (times === undefined || nowMs - times.seenMs > UNSEEN_MS_MAX) {
-      if (this.#times.size >= OUTAGES_MAX)
-        this.#times.clear();
-      this.#times.set(name, times = { sinceMs: nowMs, seenMs: nowMs });
-    }
-    times.seenMs = nowMs;
-    return times.sinceMs;
-  }
-  end(name) {
-    this.#times.delete(name);
-  }
-}
-
-// src/client/transport/retry-policy.ts
-var OUTAGE_MS_MAX = 4000;
-var OVERLOADS_MAX = 60;
-var WAITS_MAX = 1000;
-var PAUSE_MS_MIN4 = 50;
-var PAUSE_MS_MAX3 = 2000;
-function nextAttempt(failure, call, rules) {
-  if (failure.retry === "no" || !call.isRepeatable)
-    return;
-  if (!rules.isRetryingProblems)
-    return failure.hasResponse || isLastAttempt(call, rules) || call.leftMs <= 0 ? undefined : { pauseMs: 0, countsAs: "retry" };
-  const countsAs = countOf(failure, call, rules);
-  if (countsAs === undefined)
-    return;
-  const pauseMs = pauseOf(failure, call, countsAs === "wait");
-  return pauseMs < call.leftMs ? { pauseMs, countsAs } : undefined;
-}
-function isLastAttempt(counts, { retries }) {
-  return counts.failedCount - counts.overloadCount - counts.waitCount >= retries;
-}
-function countOf({ kind, hasResponse }, call, rules) {
-  const mayWait = call.waitCount < WAITS_MAX;
-  if (kind === "no-descriptor" && mayWait)
-    return "wait";
-  if (kind === "away" && rules.isPatient === true) {
-    if (call.outageMs < OUTAGE_MS_MAX && mayWait)
-      return "wait";
-    if (call.waitCount > 0 && !call.hasFreshNode)
-      return;
-  }
-  if (kind === "overloaded" && rules.isPatient === true && call.overloadCount < OVERLOADS_MAX)
-    return "overload";
-  if (isLastAttempt(call, rules))
-    return;
-  const isFree = kind === "closed" && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
-  return isFree ? "retry" : "budgeted-retry";
-}
-function pauseOf(failure, call, isWait) {
-  const { hasFreshNode, random } = call;
-  if (hasFreshNode && !failure.hasResponse && failure.kind !== "no-descriptor")
-    return 0;
-  const jitterMs = isWait ? PAUSE_MS_MIN4 * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
-  return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
-}
-
-// src/client/transport/transport.ts
-var ATTEMPT_MS_MIN = 50;
-var CONCURRENCY_DEFAULT = 128;
-var CONCURRENCY_TOTAL = 2048;
-var SHARES = {
-  read: 1,
-  write: 1,
-  lease: 1,
-  upload: 1 / 8,
-  job: 1 / 32
-};
-var WAIT_STEP_MS_MAX = 2500;
-var UPLOAD_STEP_MS = 50;
-
-class Transport {
-  options;
-  attempts;
-  #budget;
-  #outages;
-  #movedMs = -Infinity;
-  constructor(options) {
-    this.options = options;
-    this.attempts = new Attempts(options);
-    this.#outages = Outages.of(options.platform);
-    this.#budget = new RetryBudget(options.platform.nowMs());
-  }
-  async run(request, call, read) {
-    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
-    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
-    const outgoing = isOutgoing(request.body) ? request.body : undefined;
-    const running = {
-      request,
-      call,
-      clock: new CallClock(platform, call.signal),
-      outgoing,
-      timeoutMs,
-      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
-      attemptMs: 0,
-      failedCount: 0,
-      overloadCount: 0,
-      waitCount: 0,
-      outageSinceMs: -Infinity,
-      deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
-      tried: [],
-      failures: [],
-      remedy: "",
-      isHurried: false,
-      isUncertain: false
-    };
-    call.signal?.throwIfAborted();
-    this.#budget.pay();
-    const lane = call.lane?.queue;
-    if (lane?.enter(1) === false)
-      await this.#wait(running, lane);
-    const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
-    try {
-      for (;; ) {
-        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
-        const queue = node.queues[kind] ??= new CallQueue;
-        const isWaiting = !queue.enter(this.#runningMax(kind));
-        if (isWaiting)
-          await this.#wait(running, queue, node);
-        try {
-          if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
-            continue;
-          if (outgoing)
-            queue.bodies.add(outgoing);
-          running.attemptMs = this.#budgetMs(running);
-          const answer = await this.attempts.run(running, node, read);
-          this.#moved(running, queue);
-          this.#endOutages(running, node);
-          return answer;
-        } catch (thrown) {
-          await this.#afterFailure(running, node, queue, thrown);
-        } finally {
-          if (outgoing)
-            queue.bodies.delete(outgoing);
-          queue.leave();
-        }
-      }
-    } finally {
-      lane?.leave();
-    }
-  }
-  #runningMax(kind) {
-    const { pool, concurrency } = this.options;
-    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
-  }
-  #moved({ call }, queue) {
-    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
-    call.turn?.moved();
-  }
-  async #wait(running, queue, node) {
-    const { platform, pool, concurrency } = this.options;
-    const { call, clock, outgoing, isChosen, timeoutMs } = running;
-    const hasFixedDeadline = isChosen && outgoing === undefined;
-    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
-    const movedMs = () => {
-      if (outgoing !== undefined && node?.health.state !== "down")
-        return platform.nowMs();
-      return hasFixedDeadline ? -Infinity : node === undefined ? this.#movedMs : queue.movedMs;
-    };
-    const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
-    const idleMs = clock.idleTime(movedMs);
-    if (queue.waitingCount >= WAITING_CALLS_MAX)
-      throw notSentError(running, node);
-    await clock.wait((resolve) => {
-      const cancel = queue.wait(resolve, running.failedCount > 0);
-      const check = () => {
-        const ms = idleMs();
-        if (ms >= limitMs)
-          throw notSentError(running, node);
-        running.isHurried = mayExceed === true && ms >= limitMs / 4;
-        const mustPass = running.isHurried || node && outgoing?.mustPass?.(queue.bodies);
-        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
-          cancel();
-          resolve();
-        }
-        call.turn?.moved(movedMs());
-        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX, outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity);
-      };
-      return { check, cancel };
-    });
-    call.turn?.moved(movedMs());
-    if (outgoing !== undefined)
-      return;
-    running.deadlineMs = clock.spentMs + limitMs - idleMs();
-    if (clock.spentMs < running.deadlineMs)
-      return;
-    queue.leave();
-    throw notSentError(running, node);
-  }
-  async #afterFailure(running, node, queue, thrown) {
-    const { platform, pool } = this.options;
-    const { call, clock, tried, outgoing } = running;
-    if (call.signal?.aborted)
-      throw thrown;
-    const error = asRequestError(thrown, running, node.url);
-    const failure = failureOf(error, call.isWrite);
-    const nowMs = platform.nowMs();
-    if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
-      node.health.failed(nowMs);
-    if (!tried.includes(node))
-      tried.push(node);
-    if (failure.kind === "away")
-      this.#noteOutage(running, node, error);
-    const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
-    if (isBehindJobs)
-      running.deadlineMs = clock.spentMs + running.timeoutMs;
-    if (isBehindJobs || error.status > 0 && error.status < 500)
-      this.#moved(running, queue);
-    const state = {
-      ...running,
-      leftMs: running.deadlineMs - clock.spentMs,
-      isRepeatable: outgoing?.isRepeatable !== false,
-      hasFreshNode: pool.hasFresh(tried),
-      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
-      random: platform.random()
-    };
-    const next = nextAttempt(failure, state, this.options);
-    if (next === undefined || next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs))
-      throw finalError(running, error);
-    running.failedCount++;
-    if (next.countsAs === "overload")
-      running.overloadCount++;
-    if (next.countsAs === "wait")
-      running.waitCount++;
-    if (error.retry === "safe-with-idempotency-key")
-      running.isUncertain = call.isWrite;
-    if (next.pauseMs > 0)
-      await sleep(platform, next.pauseMs, call.signal);
-    clock.spentMs += next.pauseMs;
-  }
-  #noteOutage(running, { url }, { code, requestId }) {
-    const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;
-    const sinceMs = this.#outages.sinceMs(name, this.options.platform.nowMs());
-    running.outageSinceMs = Math.max(running.outageSinceMs, sinceMs);
-  }
-  #endOutages({ waitCount, tried }, node) {
-    this.#outages.end(node.url);
-    if (waitCount > 0)
-      for (const { url } of tried)
-        this.#outages.end(replicasOf(url));
-  }
-  #budgetMs(running) {
-    if (running.outgoing !== undefined)
-      return running.timeoutMs;
-    const leftMs = running.deadlineMs - running.clock.spentMs;
-    if (isLastAttempt(running, this.options) || running.isHurried)
-      return Math.max(leftMs, 1);
-    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
-  }
-}
-function replicasOf(url) {
-  return `${url} replicas`;
-}
-function isNodeAtFault({ attemptMs, timeoutMs }, error) {
-  if (error.status !== 0)
-    return error.code === "shutting-down";
-  return error.code === "node-unreachable" || error.retry !== "no" && attemptMs >= timeoutMs / 4;
-}
-
-// src/base/home.ts
-function atHome(path, home) {
-  return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
-}
-
 // src/client/platform/trust.ts
 var PEM = "-----BEGIN CERTIFICATE-----";
 function trustingSend(ca) {
@@ -4151,6 +2559,1621 @@ function sendWith(runtime, ca) {
   return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
 }
 
+// src/client/operations/ensure.ts
+var ENSURE_ATTEMPTS_MAX = 6;
+var PAUSE_MS_MIN = 100;
+var EMPTIES = "another size or policy empties the cache";
+async function ensureBuckets(calls, buckets, options) {
+  calls = calls.with({ awaitsNode: true });
+  const differing = [];
+  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
+  for (const bucket of all)
+    if (await bucket.settle(false))
+      differing.push(bucket);
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `
+Bucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  isResizeRefused = false;
+  #declared;
+  #calls;
+  #options;
+  constructor(name, declared, calls, options) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = takeOptions(options);
+    if (!isObject(declared))
+      throw this.#refusal("want an object of properties");
+    this.#declared = JSON.parse(JSON.stringify(declared));
+  }
+  async settle(isSetting) {
+    const { platform } = this.#calls;
+    let refusal;
+    for (let attempt = 1;; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting)
+          return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
+        if (refusal !== undefined)
+          throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0)
+          throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
+          throw this.#withCommand(thrown);
+        if (isFinal)
+          refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN * 2 ** attempt, this.#options.signal);
+    }
+  }
+  async #send(method, body) {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    return await this.#calls.any(request, false, this.#options, readJson);
+  }
+  #differsFrom(actual) {
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
+    return names.length > 0;
+  }
+  #differences(declared, actual) {
+    return Object.keys(declared).filter((name) => {
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found))
+        return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+  #refusal(why) {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+  #withCommand(cause) {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+  command() {
+    const { cache, links, ...rest } = this.#declared;
+    const cacheFlags = isObject(cache) ? {
+      cache: cache["bytesMax"],
+      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
+    } : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
+}
+function flagOf([name, value]) {
+  if (value === undefined)
+    return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}
+
+// src/client/transport/retry.ts
+var BUSY = new Set([
+  "overloaded",
+  "rate-limited",
+  "shutting-down",
+  "unavailable",
+  "write-indeterminate",
+  "read-timeout",
+  "body-timeout"
+]);
+function isPassing(code) {
+  return BUSY.has(code) || code === "node-unreachable";
+}
+function isAwayOrBusy(thrown) {
+  return !(thrown instanceof HutchError) || isPassing(thrown.code);
+}
+
+// src/client/operations/watching.ts
+var SILENT_MS = 1e4;
+var PAUSE_MS_MIN2 = 100;
+var PAUSE_MS_MAX = 5000;
+async function* watchLines(open, platform, since, signal) {
+  const beginning = new Beginning;
+  let marker = since;
+  let hasHeard = false;
+  for (let pauseMs = PAUSE_MS_MIN2;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    try {
+      for await (const line of linesIn(await open(marker), platform, signal)) {
+        hasHeard = true;
+        pauseMs = PAUSE_MS_MIN2;
+        if (marker === "0")
+          yield* beginning.hear(line);
+        marker = line.id ?? marker;
+        yield line;
+      }
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      if (!hasHeard || !isAwayOrBusy(thrown))
+        throw thrown;
+    }
+    beginning.again();
+    await sleep(platform, pauseMs, signal);
+  }
+}
+
+class Beginning {
+  #told = new Set;
+  #earlier = new Set;
+  again() {
+    for (const name of this.#told)
+      this.#earlier.add(name);
+    this.#told = new Set;
+  }
+  *hear({ key, keyB64, id }) {
+    if (id === undefined) {
+      this.#told.add(JSON.stringify(keyB64 === undefined ? { key } : { keyB64 }));
+      return;
+    }
+    for (const name of this.#earlier)
+      if (!this.#told.has(name))
+        yield { ...JSON.parse(name), deleted: true };
+    this.#told = new Set;
+    this.#earlier = new Set;
+  }
+}
+async function* linesIn(body, platform, signal) {
+  const reader = body.getReader();
+  const decoder = new TextDecoder;
+  const cancel = () => void reader.cancel().catch(() => {
+    return;
+  });
+  const stopListening = whenAborted(signal, cancel);
+  let rest = "";
+  try {
+    for (;; ) {
+      const stopAlarm = platform.alarm(SILENT_MS, cancel);
+      const { done, value } = await reader.read().finally(stopAlarm);
+      signal?.throwIfAborted();
+      if (done)
+        return;
+      const text = decoder.decode(value, { stream: true });
+      if (!text.includes(`
+`)) {
+        rest += text;
+        continue;
+      }
+      const lines = (rest + text).split(`
+`);
+      rest = lines.pop();
+      for (const line of lines)
+        if (line !== "")
+          yield lineOf(line);
+    }
+  } finally {
+    stopListening();
+    cancel();
+  }
+}
+function lineOf(text) {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
+      cause
+    });
+  }
+}
+
+// src/client/transport/call-queue.ts
+var WAITING_CALLS_MAX = 1e6;
+
+class CallQueue {
+  movedMs = -Infinity;
+  waitingCount = 0;
+  runningCount = 0;
+  bodies = new Set;
+  #first;
+  #last;
+  enter(runningMax) {
+    if (this.runningCount >= runningMax)
+      return false;
+    this.runningCount++;
+    return true;
+  }
+  wait(begin, isFirst) {
+    const waiter = { begin, next: isFirst ? this.#first : undefined };
+    if (!this.#first)
+      this.#first = this.#last = waiter;
+    else if (isFirst)
+      this.#first = waiter;
+    else
+      this.#last = this.#last.next = waiter;
+    this.waitingCount++;
+    return () => void (waiter.begin = undefined);
+  }
+  leave() {
+    while (this.#first) {
+      const { begin, next } = this.#first;
+      this.#first = next;
+      this.waitingCount--;
+      if (begin)
+        return begin();
+    }
+    this.runningCount--;
+  }
+}
+
+// src/client/transport/fetch-room.ts
+var CALLS_SHARE = 3 / 4;
+var calls = new CallQueue;
+var watchCounts = new Map;
+async function inRoom({ fetchLimit }, request) {
+  if (!fetchLimit || fetchLimit.isPerNode)
+    return request();
+  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
+    await new Promise((resolve) => calls.wait(resolve, false));
+  try {
+    return await request();
+  } finally {
+    calls.leave();
+  }
+}
+function countWatch({ platform, pool }) {
+  const { fetchLimit } = platform;
+  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
+  if (!fetchLimit || place.startsWith("https:"))
+    return;
+  const count = watchCounts.get(place) ?? 0;
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
+    throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`);
+  watchCounts.set(place, count + 1);
+  return () => void watchCounts.set(place, watchCounts.get(place) - 1);
+}
+
+// src/client/transport/write-order.ts
+var CALLBACK_MS_MAX = 1000;
+var CALLBACK_ALONE_MS_MAX = 1e4;
+var BEAT_MS = 20;
+var DROPPED_MS = 1000;
+
+class WriteOrder {
+  lines = new Map;
+  constructor(platform, mayDrop) {
+    this.platform = platform;
+    this.mayDrop = mayDrop;
+  }
+  async run(places, commutes, write) {
+    if (this.mayDrop)
+      this.removeDropped(this.lines.values().next().value);
+    const turn = new Turn(this, places, commutes);
+    try {
+      return await write(turn);
+    } finally {
+      turn.leave();
+    }
+  }
+  removeDropped(line) {
+    for (const turn of line?.first.turns ?? [])
+      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS)
+        turn.leave(true);
+  }
+}
+
+class Turn {
+  spentMs = 0;
+  beatMs = 0;
+  #order;
+  #seats = [];
+  #behindCount = 0;
+  #begin;
+  #stopBeat;
+  constructor(order, places, commutes) {
+    this.#order = order;
+    this.#join(places, commutes);
+    if (order.mayDrop)
+      this.#beat();
+  }
+  #join(places, commutes) {
+    const { lines } = this.#order;
+    for (const place of places) {
+      const own = { commutes, turns: new Set };
+      let line = lines.get(place);
+      if (!line) {
+        line = { first: own, last: own, joinedCount: 0, leftCount: 0, movedMs: -Infinity };
+        lines.set(place, line);
+      } else if (!commutes || !line.last.commutes)
+        line.last = line.last.next = own;
+      line.last.turns.add(this);
+      line.joinedCount++;
+      if (line.last !== line.first)
+        this.#behindCount++;
+      this.#seats.push([line, line.last, place]);
+    }
+  }
+  #beat() {
+    const { platform } = this.#order;
+    this.beatMs = platform.nowMs();
+    this.#stopBeat = platform.alarm(DROPPED_MS / 4, () => this.#beat());
+  }
+  get isBehind() {
+    return this.#behindCount > 0;
+  }
+  *line() {
+    for (let group = this.#seats[0]?.[1];group !== undefined; group = group.next)
+      yield* group.turns;
+  }
+  moved(atMs = this.#order.platform.nowMs()) {
+    for (const [line] of this.#seats)
+      line.movedMs = Math.max(line.movedMs, atMs);
+  }
+  async reached(timeoutMs, signal) {
+    this.spentMs = 0;
+    if (this.#behindCount === 0)
+      return;
+    const order = this.#order;
+    const lines = this.#seats.map(([line]) => line);
+    const clock = new CallClock(order.platform, signal);
+    const movedMs = () => lines.reduce((ms, line) => Math.max(ms, line.movedMs), -Infinity);
+    const idleMs = clock.idleTime(movedMs);
+    const isFull = lines.some((line) => line.joinedCount - line.leftCount > WAITING_CALLS_MAX);
+    const leftMs = () => {
+      this.spentMs = idleMs();
+      if (this.spentMs < timeoutMs && !isFull)
+        return timeoutMs - this.spentMs;
+      throw new RequestError("overloaded", `Cannot write "${this.#seats[0]?.[2]}": it was not sent, because earlier writes of the key did not end in time`, { retry: "safe" });
+    };
+    await clock.wait((resolve) => {
+      if (!order.mayDrop)
+        this.#begin = resolve;
+      const check = () => {
+        if (order.mayDrop)
+          for (const line of lines)
+            order.removeDropped(line);
+        if (this.#behindCount === 0)
+          resolve();
+        this.moved(movedMs());
+        return Math.min(leftMs(), order.mayDrop ? BEAT_MS / 4 : timeoutMs / 4);
+      };
+      return { check };
+    });
+    leftMs();
+  }
+  async calling(callback) {
+    const seats = this.#seats;
+    const joinedCount = () => seats.reduce((sum, [line]) => sum + line.joinedCount, 0);
+    const joinedBefore = joinedCount();
+    const result = Promise.resolve(callback());
+    const limitMs = joinedCount() > joinedBefore ? BEAT_MS : CALLBACK_MS_MAX;
+    const clock = new CallClock(this.#order.platform, undefined);
+    const check = () => {
+      this.moved();
+      if (clock.spentMs < (joinedCount() > joinedBefore ? limitMs : CALLBACK_ALONE_MS_MAX))
+        return BEAT_MS;
+      this.#leaveLines();
+      return Infinity;
+    };
+    const value = await clock.wait((resolve, reject) => {
+      result.then(resolve, reject);
+      return { check };
+    });
+    const places = seats.map(([, , place]) => place);
+    if (this.#seats !== seats)
+      this.#join(places, false);
+    return value;
+  }
+  leave(isDropped = false) {
+    if (isDropped)
+      this.moved();
+    else
+      this.#stopBeat?.();
+    this.#leaveLines();
+  }
+  #leaveLines() {
+    for (const [line, group, place] of this.#seats) {
+      group.turns.delete(this);
+      if (++line.leftCount === line.joinedCount)
+        this.#order.lines.delete(place);
+      else if (line.first.turns.size === 0) {
+        while (line.first.turns.size === 0)
+          line.first = line.first.next;
+        for (const turn of line.first.turns)
+          if (--turn.#behindCount === 0)
+            turn.#begin?.();
+      }
+    }
+    this.#seats = [];
+    this.#behindCount = 0;
+  }
+}
+
+// src/client/operations/download.ts
+var SILENT_MS2 = 1e4;
+var PAUSE_MS_MIN3 = 100;
+var PAUSE_MS_MAX2 = 5000;
+var FAILURES_MAX = 8;
+async function openDownload(open, transport, options) {
+  const [first, last] = options.range ?? [0];
+  if (!(isPlace(first) && (last === undefined || isPlace(last) && last >= first)))
+    throw new ValueError(`Cannot read bytes ${first} to ${last ?? "the end"}: want whole numbers from 0, the last not before the first`);
+  const answer = await open({ Range: `bytes=${first}-${last ?? ""}` });
+  if (isValue(answer))
+    return new Incoming(open, transport, options, answer);
+  const isEmpty = answer.headers.get("Content-Range") === "bytes */0";
+  if (!isEmpty || options.range !== undefined)
+    return answer;
+  await answer.body?.cancel();
+  const whole = await open({});
+  return isValue(whole) ? new Incoming(open, transport, options, whole) : whole;
+}
+function isPlace(place) {
+  return Number.isSafeInteger(place) && place >= 0;
+}
+function isValue({ status }) {
+  return status === 200 || status === 206;
+}
+function placeOf({ status, headers }, wanted) {
+  if (status !== 206) {
+    const length = headers.get("Content-Length") ?? "";
+    const sizeBytes = /^\d+$/.test(length) ? Number(length) : Infinity;
+    return { start: 0, end: sizeBytes, sizeBytes };
+  }
+  const [, first, last, size] = /^bytes (\d+)-(\d+)\/(\d+)$/.exec(headers.get("Content-Range") ?? "") ?? [];
+  const place = { start: Number(first), end: Number(last) + 1, sizeBytes: Number(size) };
+  if (place.start === wanted && place.end > wanted && place.end <= place.sizeBytes)
+    return place;
+  throw unreadable("it is not the part that was asked for", status);
+}
+
+class Incoming {
+  #open;
+  #transport;
+  #options;
+  #start;
+  #end;
+  #place;
+  #answer;
+  #failures = 0;
+  #isOpen = true;
+  constructor(open, transport, options, response) {
+    const { headers } = response;
+    const [first, last = Infinity] = options.range ?? [0];
+    const { start, end, sizeBytes } = placeOf(response, first);
+    const isEncoded = formatOf(headers.get("Content-Encoding") ?? "") !== undefined;
+    if (isEncoded && options.range !== undefined)
+      throw new ValueError(`Cannot read a part of the value: it is stored as "${headers.get("Content-Encoding")}"; read all of it`);
+    this.headers = headers;
+    this.sizeBytes = sizeBytes === Infinity ? undefined : sizeBytes;
+    this.#open = open;
+    this.#transport = transport;
+    this.#options = options;
+    this.#end = isEncoded ? Infinity : Math.min(end, last + 1);
+    this.#start = this.#place = Math.min(first, this.#end);
+    this.#answer = new OpenAnswer(response, this.#place - start);
+    this.stream = this.#asStream();
+  }
+  #asStream() {
+    const { signal } = this.#options;
+    let stopListening = () => {
+      return;
+    };
+    const end = () => {
+      this.#isOpen = false;
+      this.#answer?.cancel();
+      stopListening();
+    };
+    return new ReadableStream({
+      start(controller) {
+        stopListening = whenAborted(signal, (reason) => {
+          end();
+          controller.error(reason);
+        });
+      },
+      pull: async (controller) => {
+        try {
+          const piece = await this.#next();
+          if (!this.#isOpen)
+            return;
+          if (piece !== undefined)
+            return controller.enqueue(piece);
+          end();
+          controller.close();
+        } catch (thrown) {
+          if (!this.#isOpen)
+            return;
+          end();
+          controller.error(thrown);
+        }
+      },
+      cancel: end
+    }, { highWaterMark: 0 });
+  }
+  async #next() {
+    const piece = await this.#read();
+    if (piece === undefined)
+      return;
+    if (this.#place === 0)
+      expectDecoded(piece, this.headers.get("Content-Encoding"));
+    const wanted = piece.subarray(0, this.#end - this.#place);
+    this.#place += wanted.length;
+    const totalBytes = this.#end === Infinity ? undefined : this.#end - this.#start;
+    this.#options.onProgress?.(this.#place - this.#start, totalBytes);
+    return wanted;
+  }
+  async #read() {
+    const { timeoutMs = SILENT_MS2 } = this.#options;
+    while (this.#isOpen && this.#place < this.#end) {
+      try {
+        this.#answer ??= await this.#rest();
+        const piece = await this.#answer.read(this.#transport.options.platform, timeoutMs);
+        if (piece === undefined && this.#end !== Infinity)
+          throw new Error("the response ended too early");
+        if (piece?.length === 0)
+          continue;
+        this.#failures = 0;
+        return piece;
+      } catch (thrown) {
+        if (this.#isOpen)
+          await this.#afterFailure(thrown);
+      }
+    }
+    return;
+  }
+  async #afterFailure(thrown) {
+    const { platform, pool } = this.#transport.options;
+    if (this.#answer !== undefined) {
+      this.#answer.cancel();
+      pool.brokeOff(this.#answer.node, platform.nowMs());
+      this.#answer = undefined;
+    }
+    const isHopeless = this.#end === Infinity || ++this.#failures > FAILURES_MAX;
+    if (!isAwayOrBusy(thrown))
+      throw thrown;
+    if (isHopeless)
+      throw new RequestError("node-unreachable", `Cannot read the value beyond byte ${this.#place}: ${messageOf(thrown)}`, { retry: "safe", cause: thrown });
+    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN3 * 2 ** (this.#failures - 2);
+    if (pauseMs > 0)
+      await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX2), this.#options.signal);
+  }
+  async #rest() {
+    const etag = this.headers.get("ETag") ?? "";
+    const range = `bytes=${this.#place}-${this.#end - 1}`;
+    const response = await this.#open({ Range: range, "If-Range": etag });
+    const answer = new OpenAnswer(response, this.#place - placeOf(response, this.#place).start);
+    if (isValue(response) && response.headers.get("ETag") === etag)
+      return answer;
+    answer.cancel();
+    throw new RequestError("precondition-failed", `Cannot read the value beyond byte ${this.#place}: it has been replaced meanwhile; download it again`, { status: response.status, retry: "safe" });
+  }
+}
+
+class OpenAnswer {
+  #reader;
+  #surplusBytes;
+  constructor({ headers, body }, surplusBytes) {
+    this.node = headers.get("X-Node") ?? "";
+    this.#reader = body?.getReader();
+    this.#surplusBytes = surplusBytes;
+  }
+  async read(platform, timeoutMs) {
+    const reading = Promise.resolve(this.#reader?.read());
+    const read = await inTime(platform, reading, timeoutMs || Infinity);
+    const dropped = Math.min(this.#surplusBytes, read?.value?.length ?? 0);
+    this.#surplusBytes -= dropped;
+    return read?.value?.subarray(dropped);
+  }
+  cancel() {
+    this.#reader?.cancel().catch(() => {
+      return;
+    });
+  }
+}
+
+// src/client/operations/calls.ts
+var STRONG_RETRIES_MIN = 8;
+var MOVED_BYTES_MAX = 64 * 1024;
+
+class Calls {
+  #options;
+  #durableBuckets;
+  constructor(options, origin) {
+    this.#options = options;
+    this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap;
+    this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
+    this.rounds = origin?.rounds ?? new Map;
+  }
+  with(others) {
+    return new Calls({ ...this.#options, ...others }, this);
+  }
+  get sessionToken() {
+    return this.#options.session?.token ?? "";
+  }
+  get transport() {
+    return this.#options.transport;
+  }
+  get platform() {
+    return this.transport.options.platform;
+  }
+  chainLengthMax(bucket) {
+    const { isCoalescing, retries, pool } = this.transport.options;
+    const mayChain = isCoalescing && retries > 0 && !this.#options.session && pool.takesBatches;
+    return mayChain && this.#durableBuckets.get(bucket) || 0;
+  }
+  idempotencyKey(given = "") {
+    return given === "" ? this.platform.newIdempotencyKey() : given;
+  }
+  download(bucket, key, options) {
+    const path = keyPath(bucket, key);
+    const query = { dot: options.dot };
+    const open = (headers) => {
+      const request = { method: "GET", path, query, headers };
+      return typeof key === "string" ? this.key(bucket, key, request, options, readBegun) : this.any(request, false, options, readBegun);
+    };
+    return openDownload(open, this.transport, options);
+  }
+  async* watch(bucket, { prefix, since = "", withValues = false, signal }) {
+    const path = bucketPath("watch", bucket);
+    const headers = { Accept: "application/x-ndjson" };
+    const open = (from) => {
+      const query = { prefix, since: from, values: withValues ? 1 : undefined };
+      return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
+    };
+    const leaveRoom = countWatch(this.transport.options);
+    try {
+      yield* watchLines(open, this.platform, since, signal);
+    } finally {
+      leaveRoom?.();
+    }
+  }
+  get allowsStaleness() {
+    return this.#options.session === undefined;
+  }
+  reached(turn, { timeoutMs, signal }) {
+    return turn.reached((timeoutMs ?? this.transport.options.timeoutMs) || Infinity, signal);
+  }
+  async touch(bucket, key, ttl, options, read) {
+    const request = touchRequest(bucket, key, ttl);
+    const prefer = read === readRawEntry ? "return=representation" : undefined;
+    try {
+      const headers = { ...request.headers, Prefer: prefer };
+      return await this.key(bucket, key, { ...request, headers }, options, read);
+    } catch (cause) {
+      if (!(cause instanceof RequestError && cause.code === "no-such-route"))
+        throw cause;
+      const detail = `Cannot touch "${key}": the node is older than 0.4.0; upgrade it first`;
+      throw new RequestError("not-implemented", detail, { ...cause, cause });
+    }
+  }
+  read(bucket, key, options, maxStalenessMs, turn) {
+    const { recent, transport } = this.#options;
+    if (!maxStalenessMs || !recent || !this.allowsStaleness)
+      return this.key(bucket, key, { method: "GET", path: keyPath(bucket, key) }, options, readRawEntry, turn);
+    const { consistency = this.#options.consistency, timeoutMs, signal } = options;
+    signal?.throwIfAborted();
+    const { token } = transport.attempts;
+    const load = (allowedMs) => {
+      const headers = {
+        Authorization: token && `Bearer ${token}`,
+        "X-Max-Staleness": `${allowedMs}ms`
+      };
+      const request = { method: "GET", path: keyPath(bucket, key), headers };
+      return this.key(bucket, key, request, { consistency, timeoutMs }, readLoaded);
+    };
+    const level = `${token}
+${consistency}`;
+    const found = recent.read(`${bucket}/${key}`, level, maxStalenessMs, IS_WORKERD ? NaN : timeoutMs, load);
+    if (!("then" in found))
+      return found.result;
+    return unlessAborted(found, signal).then(({ result }) => result);
+  }
+  written(place) {
+    this.#options.recent?.written(place);
+    const round = this.rounds.get(place ?? "");
+    if (round)
+      round.isOutdated = true;
+  }
+  key(bucket, key, request, options, read, turn) {
+    const { ring, session, transport, kind } = this.#options;
+    const isWrite = request.method !== "GET" && !request.path.startsWith("/v1/touch");
+    const levelled = this.#levelled(request, options);
+    const call = {
+      isWrite,
+      owners: ring?.ownersOf(bucket, key, isWrite) ?? [],
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn,
+      lane: session?.laneOf(bucket, key),
+      isSmall: read !== readBegun && !isOutgoing(request.body),
+      mayMove: isWrite && this.#mayMove(bucket, levelled)
+    };
+    if (!isWrite)
+      return transport.run(levelled, call, read);
+    const readNoting = (response) => {
+      this.#noteDurability(bucket, response.headers);
+      return read(response);
+    };
+    return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
+  }
+  #mayMove(bucket, { method, headers = {}, body = "" }) {
+    if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
+      return false;
+    const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
+    return headers["X-Consistency"] === "STRONG" || isPlain && !!this.#durableBuckets.get(bucket);
+  }
+  #noteDurability(bucket, headers) {
+    const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
+    if (acks === null)
+      return;
+    const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
+    if (/durable=[1-9]/.test(acks))
+      buckets.set(bucket, count);
+    else
+      buckets.delete(bucket);
+  }
+  any(request, isWrite, options, read, turn) {
+    const { transport, kind, awaitsNode } = this.#options;
+    const call = {
+      isWrite,
+      awaitsNode,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      kind,
+      turn
+    };
+    return transport.run(this.#levelled(request, options), call, read);
+  }
+  #levelled(request, { consistency = this.#options.consistency }) {
+    if (consistency === undefined)
+      return request;
+    return { ...request, headers: { ...request.headers, "X-Consistency": consistency } };
+  }
+}
+async function readLoaded(response) {
+  const result = await readRawEntry(response);
+  const msOf = (name) => parseFloat(response.headers.get(name) ?? "Infinity") || 0;
+  const ageMs = msOf("X-Age");
+  const bytes = result.kind === "value" ? result.bytes.length : JSON.stringify(result).length;
+  return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
+}
+
+// src/client/transport/retry-policy.ts
+var OUTAGE_MS_MAX = 4000;
+var OVERLOADS_MAX = 60;
+var WAITS_MAX = 1000;
+var PAUSE_MS_MIN4 = 50;
+var PAUSE_MS_MAX3 = 2000;
+function nextAttempt(failure, call, rules) {
+  if (failure.retry === "no" || !call.isRepeatable)
+    return;
+  if (!rules.isRetryingProblems)
+    return failure.hasResponse || isLastAttempt(call, rules) || call.leftMs <= 0 ? undefined : { pauseMs: 0, countsAs: "retry" };
+  const countsAs = countOf(failure, call, rules);
+  if (countsAs === undefined)
+    return;
+  const pauseMs = pauseOf(failure, call, countsAs === "wait");
+  return pauseMs < call.leftMs ? { pauseMs, countsAs } : undefined;
+}
+function isLastAttempt(counts, { retries }) {
+  return counts.failedCount - counts.overloadCount - counts.waitCount >= retries;
+}
+function countOf({ kind, hasResponse }, call, rules) {
+  const mayWait = call.waitCount < WAITS_MAX;
+  if (kind === "no-descriptor" && mayWait)
+    return "wait";
+  if (kind === "away" && rules.isPatient === true) {
+    if (call.outageMs < OUTAGE_MS_MAX && mayWait)
+      return "wait";
+    if (call.waitCount > 0 && !call.hasFreshNode)
+      return;
+  }
+  if (kind === "overloaded" && rules.isPatient === true && call.overloadCount < OVERLOADS_MAX)
+    return "overload";
+  if (isLastAttempt(call, rules))
+    return;
+  const isFree = kind === "closed" && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
+  return isFree ? "retry" : "budgeted-retry";
+}
+function pauseOf(failure, call, isWait) {
+  const { hasFreshNode, random } = call;
+  if (hasFreshNode && !failure.hasResponse && failure.kind !== "no-descriptor")
+    return 0;
+  const jitterMs = isWait ? PAUSE_MS_MIN4 * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
+  return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
+}
+
+// src/client/transport/outbox.ts
+var ALONE_MS = 1e4;
+var PASSING_STATUSES = [408, 429, 500];
+
+class Outbox {
+  #options;
+  #node;
+  #aloneUntilMs = new RecentMap;
+  #open;
+  constructor(options, node) {
+    this.#options = options;
+    this.#node = node;
+  }
+  send(request, init, sent) {
+    const { platform } = this.#options;
+    const { Authorization: token, ...headers } = init.headers;
+    const route = request.method + request.path.split("/", 4)[3];
+    const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
+    const item = isAlone ? undefined : batchItem(request, headers);
+    return new Promise((resolve, reject) => {
+      if (!item)
+        return resolve(undefined);
+      let batch = this.#open;
+      if (!batch || batch.token !== token || !batch.fits(item)) {
+        const next = batch = this.#open = { token, items: [], fits: batchSpace() };
+        next.fits(item);
+        platform.atEndOfTurn(() => void inRoom(platform, () => this.#exchange(next)));
+      }
+      batch.items.push({ ...item, sent, route, resolve, reject });
+    });
+  }
+  async #exchange(batch) {
+    if (this.#open === batch)
+      this.#open = undefined;
+    const { platform } = this.#options;
+    const items = batch.items.filter(({ sent }) => !sent.isCancelled);
+    if (items.length < 2)
+      return items[0]?.resolve(undefined);
+    const [pending, controller] = [new Set(items), new AbortController];
+    for (const item of items)
+      item.sent.onCancel = () => {
+        if (pending.delete(item) && pending.size === 0)
+          controller.abort();
+      };
+    try {
+      const request = batchRequest(items);
+      const init = requestInit(request, { Authorization: batch.token });
+      init.signal = controller.signal;
+      const response = await platform.send(this.#node.url + request.path, init);
+      if (response.status !== 200 || !response.headers.has("X-Node")) {
+        const shared = await this.#refused(response);
+        for (const { resolve } of pending)
+          resolve(shared);
+        return;
+      }
+      await readResults(response, (index, result) => {
+        const item = items[index];
+        if (!result)
+          this.#aloneUntilMs.set(item.route, platform.nowMs() + ALONE_MS);
+        if (pending.delete(item))
+          item.resolve(result);
+      });
+      if (pending.size > 0)
+        throw new Error("the response ended too early");
+    } catch (thrown) {
+      for (const { reject } of pending)
+        reject(thrown);
+      controller.abort();
+    }
+  }
+  async #refused(response) {
+    const { status, headers } = response;
+    const body = new Uint8Array(await response.arrayBuffer());
+    if (headers.has("X-Node"))
+      return;
+    if (status >= 502 || PASSING_STATUSES.includes(status))
+      return itemResponse(response, body);
+    this.#options.isCoalescing = false;
+    return;
+  }
+}
+
+// src/client/transport/retry-budget.ts
+var SHARE = 0.2;
+var PER_SECOND = 10;
+var BALANCE_MAX = 2000;
+
+class RetryBudget {
+  #balance = PER_SECOND;
+  #paidMs;
+  constructor(nowMs) {
+    this.#paidMs = nowMs;
+  }
+  pay() {
+    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
+  }
+  take(nowMs) {
+    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
+    if (this.#balance < PER_SECOND)
+      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
+    this.#paidMs = nowMs;
+    if (this.#balance < 1)
+      return false;
+    this.#balance--;
+    return true;
+  }
+}
+
+// src/client/transport/attempts.ts
+var SLOW_FACTOR = 4;
+var SLOW_MS_MIN = 250;
+var LATENCY_WEIGHT = 1 / 16;
+var HEDGES_MAX = 2;
+var FEW = 4;
+var MOVE_MS_MIN = 1000;
+var NODE_TIMEOUT_MS = 2000;
+var NODE_TIMEOUT_MS_MAX = 60000;
+var ANSWER_MS_MAX = 100;
+
+class Attempts {
+  #options;
+  #hedges;
+  #usualMs = [0, 0];
+  #outboxes = new Map;
+  constructor(options) {
+    this.#options = options;
+    this.#hedges = new RetryBudget(options.platform.nowMs());
+  }
+  get token() {
+    const { token = "" } = this.#options;
+    try {
+      return (typeof token === "function" ? token() : token) ?? "";
+    } catch (cause) {
+      const detail = `Cannot get a token: ${messageOf(cause)}`;
+      throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
+    }
+  }
+  run(running, first, read) {
+    const { clock, call, outgoing, attemptMs: budgetMs } = running;
+    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
+    const all = [];
+    const cancel = (reason, winner) => {
+      for (const sent of all) {
+        if (sent === winner || sent.isCancelled)
+          continue;
+        sent.isCancelled = true;
+        sent.onCancel?.(reason);
+      }
+    };
+    this.#hedges.pay();
+    return clock.wait((resolve, reject) => {
+      const send = (node) => {
+        const silentMs = clock.idleTime(() => node.health.heardMs);
+        const sinceMs = clock.spentMs;
+        const sent = { node, isCancelled: false, sinceMs, silentMs };
+        const end = (settle, value) => {
+          if (sent.isCancelled)
+            return;
+          const { lane } = call;
+          if (lane)
+            lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
+          settle(value);
+          cancel(undefined, sent);
+        };
+        const isHedge = all.push(sent) > 1;
+        this.#exchange(running, sent, budgetMs - waitedMs(), isHedge, read).then((answer) => end(resolve, answer), (thrown) => isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown));
+      };
+      const check = () => {
+        const ms = waitedMs();
+        if (ms >= budgetMs)
+          throw timeoutError(running, budgetMs);
+        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        if (hedge)
+          send(hedge);
+        if (outgoing)
+          call.turn?.moved(this.#options.platform.nowMs() - ms);
+        if (budgetMs === Infinity && !this.#mayRepeat(running))
+          return Infinity;
+        return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
+      };
+      send(first);
+      return { check, cancel };
+    });
+  }
+  #mayRepeat({ call }) {
+    const { pool, isRetryingProblems } = this.#options;
+    return isRetryingProblems && (pool.size > 1 || call.isSmall === true && !call.isWrite);
+  }
+  #slowMs({ call }) {
+    return Math.max(SLOW_MS_MIN, SLOW_FACTOR * this.#usualMs[+call.isWrite]);
+  }
+  #checkSlowness(running, all) {
+    const { pool, platform, retries } = this.#options;
+    const { call, clock, failedCount, outgoing } = running;
+    const last = all.at(-1);
+    const slowMs = this.#slowMs(running);
+    const isSlow = clock.spentMs - last.sinceMs >= slowMs && !last.response?.ok;
+    if (!isSlow || !this.#mayRepeat(running) || outgoing !== undefined)
+      return;
+    const [nowMs, silentMs] = [platform.nowMs(), last.silentMs()];
+    const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
+    if (pool.size === 1)
+      return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
+    const wasSuspect = last.node.health.state !== "up";
+    if (silentMs >= slowMs)
+      pool.wasSilent(last.node, nowMs);
+    const used = [...running.tried, ...all.map(({ node }) => node)];
+    if (!mayHedge || !pool.hasFresh(used))
+      return;
+    const isHung = wasSuspect && silentMs >= 2 * slowMs;
+    if (call.mayMove && failedCount === 0 && isHung && silentMs >= MOVE_MS_MIN)
+      throw timeoutError(running, silentMs);
+    if (call.isWrite)
+      return;
+    const isHedged = call.isSmall ? silentMs >= slowMs || this.#hedges.take(nowMs) : isHung;
+    return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
+  }
+  #hedgeFailed({ node, isCancelled }, thrown) {
+    if (!isCancelled && !(thrown instanceof HutchError))
+      node.health.failed(this.#options.platform.nowMs());
+  }
+  async #exchange(running, sent, budgetMs, isHedge, read) {
+    const { platform, pool } = this.#options;
+    const { call } = running;
+    const { node } = sent;
+    const startMs = platform.nowMs();
+    const response = await this.#send(running, sent, budgetMs, isHedge);
+    sent.response = checkedAnswer(response, node.url);
+    const nowMs = platform.nowMs();
+    pool.answered(node, response.headers.get("X-Node"), nowMs);
+    node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
+    if (call.isSmall) {
+      const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
+      this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
+    }
+    return read(response);
+  }
+  async #send(running, sent, budgetMs, isHedge) {
+    const { platform, pool, isCoalescing } = this.#options;
+    const { request, call, outgoing, failedCount } = running;
+    const { node } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
+    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;
+    if (isBusy && isCoalescing && node.takesBatches) {
+      const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
+      this.#outboxes.set(node, outbox);
+      const response = await outbox.send(request, init, sent);
+      if (response)
+        return response;
+    }
+    const controller = new AbortController;
+    sent.onCancel = (reason) => controller.abort(reason);
+    if (sent.isCancelled)
+      controller.abort();
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
+      init.signal = controller.signal;
+    const onBegin = (abandon) => controller.signal.onabort = abandon;
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const send = () => (outgoing ?? platform).send(addressOf(node.url, request), init);
+    return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
+  }
+  #headers({ call, request, isChosen, failedCount }, budgetMs) {
+    const isFirst = failedCount === 0 && request.hasNewKey && !request.mayHaveRun;
+    const { token } = this;
+    const mustTell = isChosen || call.lane !== undefined;
+    const isTold = budgetMs < (mustTell ? Infinity : NODE_TIMEOUT_MS);
+    return {
+      Authorization: token && `Bearer ${token}`,
+      "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
+      "X-Attempt": isFirst ? "first" : undefined,
+      "X-Session": call.lane?.token
+    };
+  }
+}
+function nodeTimeout(budgetMs) {
+  const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
+  return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
+}
+
+// src/client/transport/outages.ts
+var UNSEEN_MS_MAX = 60000;
+var BY_CLOCK = new WeakMap;
+function outagesOf({ nowMs }) {
+  if (!BY_CLOCK.has(nowMs))
+    BY_CLOCK.set(nowMs, new RecentMap);
+  return BY_CLOCK.get(nowMs);
+}
+function noteOutage(outages, name, nowMs) {
+  const [knownMs, seenMs] = outages.get(name) ?? [nowMs, nowMs];
+  const sinceMs = nowMs - seenMs > UNSEEN_MS_MAX ? nowMs : knownMs;
+  outages.set(name, [sinceMs, nowMs]);
+  return sinceMs;
+}
+
+// src/client/transport/transport.ts
+var ATTEMPT_MS_MIN = 50;
+var CONCURRENCY_DEFAULT = 128;
+var CONCURRENCY_TOTAL = 2048;
+var SHARES = {
+  read: 1,
+  write: 1,
+  lease: 1,
+  upload: 1 / 8,
+  job: 1 / 32
+};
+var WAIT_STEP_MS_MAX = 2500;
+var UPLOAD_STEP_MS = 50;
+
+class Transport {
+  #budget;
+  #outages;
+  #movedMs = -Infinity;
+  constructor(options) {
+    this.options = options;
+    this.attempts = new Attempts(options);
+    this.#outages = outagesOf(options.platform);
+    this.#budget = new RetryBudget(options.platform.nowMs());
+  }
+  async run(request, call, read) {
+    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
+    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
+    const outgoing = isOutgoing(request.body) ? request.body : undefined;
+    const running = {
+      request,
+      call,
+      clock: new CallClock(platform, call.signal),
+      outgoing,
+      timeoutMs,
+      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
+      attemptMs: 0,
+      failedCount: 0,
+      overloadCount: 0,
+      waitCount: 0,
+      outageSinceMs: -Infinity,
+      deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
+      tried: [],
+      failures: [],
+      remedy: "",
+      isHurried: false,
+      isUncertain: !!request.mayHaveRun
+    };
+    call.signal?.throwIfAborted();
+    this.#budget.pay();
+    const lane = call.lane?.queue;
+    if (lane?.enter(1) === false)
+      await this.#wait(running, lane);
+    const kind = call.kind ?? outgoing?.kind ?? (call.isWrite ? "write" : "read");
+    try {
+      for (;; ) {
+        const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
+        const queue = node.queues[kind] ??= new CallQueue;
+        const isWaiting = !queue.enter(this.#runningMax(kind));
+        if (isWaiting)
+          await this.#wait(running, queue, node);
+        try {
+          if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
+            continue;
+          if (outgoing)
+            queue.bodies.add(outgoing);
+          running.attemptMs = this.#budgetMs(running);
+          const answer = await this.attempts.run(running, node, read);
+          this.#moved(running, queue);
+          this.#endOutages(running, node);
+          return answer;
+        } catch (thrown) {
+          await this.#afterFailure(running, node, queue, thrown);
+        } finally {
+          if (outgoing)
+            queue.bodies.delete(outgoing);
+          queue.leave();
+        }
+      }
+    } finally {
+      lane?.leave();
+    }
+  }
+  #runningMax(kind) {
+    const { pool, concurrency } = this.options;
+    return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
+  }
+  #moved({ call }, queue) {
+    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
+    call.turn?.moved();
+  }
+  async #wait(running, queue, node) {
+    const { platform, pool, concurrency } = this.options;
+    const { call, clock, outgoing, isChosen, timeoutMs } = running;
+    const hasFixedDeadline = isChosen && !outgoing;
+    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const movedMs = () => {
+      if (outgoing && node?.health.state !== "down")
+        return platform.nowMs();
+      return hasFixedDeadline ? -Infinity : node ? queue.movedMs : this.#movedMs;
+    };
+    const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
+    const idleMs = clock.idleTime(movedMs);
+    if (queue.waitingCount >= WAITING_CALLS_MAX)
+      throw notSentError(running, node);
+    await clock.wait((resolve) => {
+      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const check = () => {
+        const ms = idleMs();
+        if (ms >= limitMs)
+          throw notSentError(running, node);
+        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const mustPass = running.isHurried || node && outgoing?.mustPass?.(queue.bodies);
+        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+          cancel();
+          resolve();
+        }
+        call.turn?.moved(movedMs());
+        return Math.min(limitMs - ms, limitMs / 4, WAIT_STEP_MS_MAX, outgoing ? UPLOAD_STEP_MS + clock.spentMs / 4 : Infinity);
+      };
+      return { check, cancel };
+    });
+    call.turn?.moved(movedMs());
+    if (outgoing)
+      return;
+    running.deadlineMs = clock.spentMs + limitMs - idleMs();
+    if (clock.spentMs < running.deadlineMs)
+      return;
+    queue.leave();
+    throw notSentError(running, node);
+  }
+  async #afterFailure(running, node, queue, thrown) {
+    const { platform, pool } = this.options;
+    const { call, clock, tried, outgoing } = running;
+    if (call.signal?.aborted)
+      throw thrown;
+    const error = asRequestError(thrown, running, node.url);
+    const failure = failureOf(error, call.isWrite);
+    const nowMs = platform.nowMs();
+    if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
+      node.health.failed(nowMs);
+    if (!tried.includes(node))
+      tried.push(node);
+    if (failure.kind === "away")
+      this.#noteOutage(running, node, error);
+    const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
+    if (isBehindJobs)
+      running.deadlineMs = clock.spentMs + running.timeoutMs;
+    if (isBehindJobs || error.status > 0 && error.status < 500)
+      this.#moved(running, queue);
+    const state = {
+      ...running,
+      leftMs: running.deadlineMs - clock.spentMs,
+      isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
+      hasFreshNode: pool.hasFresh(tried),
+      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
+      random: platform.random()
+    };
+    const next = nextAttempt(failure, state, this.options);
+    if (!next || next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs))
+      throw finalError(running, error);
+    running.failedCount++;
+    if (next.countsAs === "overload")
+      running.overloadCount++;
+    if (next.countsAs === "wait")
+      running.waitCount++;
+    if (error.retry === "safe-with-idempotency-key")
+      running.isUncertain = call.isWrite;
+    if (next.pauseMs > 0)
+      await sleep(platform, next.pauseMs, call.signal);
+    clock.spentMs += next.pauseMs;
+  }
+  #noteOutage(running, { url }, { code, requestId }) {
+    const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;
+    const sinceMs = noteOutage(this.#outages, name, this.options.platform.nowMs());
+    running.outageSinceMs = Math.max(running.outageSinceMs, sinceMs);
+  }
+  #endOutages({ waitCount, tried }, node) {
+    this.#outages.delete(node.url);
+    if (waitCount > 0)
+      for (const { url } of tried)
+        this.#outages.delete(replicasOf(url));
+  }
+  #budgetMs(running) {
+    if (running.outgoing !== undefined)
+      return running.timeoutMs;
+    const leftMs = running.deadlineMs - running.clock.spentMs;
+    if (isLastAttempt(running, this.options) || running.isHurried)
+      return Math.max(leftMs, 1);
+    return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
+  }
+}
+function replicasOf(url) {
+  return `${url} replicas`;
+}
+function isNodeAtFault({ attemptMs, timeoutMs }, error) {
+  if (error.status !== 0)
+    return error.code === "shutting-down";
+  return error.code === "node-unreachable" || error.retry !== "no" && attemptMs >= timeoutMs / 4;
+}
+
+// src/client/transport/key-partition.ts
+var FIRST_FACTOR = 0x87c37b91114253d5n;
+var SECOND_FACTOR = 0x4cf5ad432745937fn;
+function partitionOfKey(bucket, key, partitionBits) {
+  const bytes = utf8(`${bucket}\x00${key}`);
+  const blocks = new Uint8Array((bytes.length | 15) + 1);
+  blocks.set(bytes);
+  const words = new BigUint64Array(blocks.buffer);
+  let [first, second] = [0n, 0n];
+  for (let at = 0;at < words.length; ) {
+    const isWhole = at + 2 < words.length;
+    first ^= times(rotated(times(words[at++], FIRST_FACTOR), 31n), SECOND_FACTOR);
+    if (isWhole)
+      first = rotated(first, 27n) * 5n + second * 5n + 0x52dce729n;
+    second ^= times(rotated(times(words[at++], SECOND_FACTOR), 33n), FIRST_FACTOR);
+    if (isWhole)
+      second = rotated(second, 31n) * 5n + first * 5n + 0x38495ab5n;
+  }
+  second ^= BigInt(bytes.length);
+  first = (first ^ BigInt(bytes.length)) + second;
+  return Number(word(mixed(first) + mixed(second + first)) >> BigInt(64 - partitionBits));
+}
+function word(value) {
+  return BigInt.asUintN(64, value);
+}
+function times(value, factor) {
+  return word(value * factor);
+}
+function rotated(value, bits) {
+  return word(value << bits | word(value) >> 64n - bits);
+}
+function mixed(value) {
+  const folded = (each) => each ^ each >> 33n;
+  return folded(times(folded(times(folded(word(value)), 0xff51afd7ed558ccdn)), 0xc4ceb9fe1a85ec53n));
+}
+
+// src/client/transport/ring-view.ts
+var REFRESH_MS = 30000;
+var REFRESH_AGAIN_MS = 5000;
+var PROBES_MAX = 16;
+var NO_OWNERS = [];
+
+class RingView {
+  #transport;
+  #pool;
+  #platform;
+  #protocol;
+  #ring;
+  #dueMs = -Infinity;
+  #turn = 0;
+  #unprobed = new Map;
+  #probes = 0;
+  constructor(transport, pool, platform, protocol) {
+    this.#transport = transport;
+    this.#pool = pool;
+    this.#platform = platform;
+    this.#protocol = protocol;
+  }
+  get layoutVersion() {
+    return this.#ring?.layoutVersion ?? 0;
+  }
+  ownersOf(bucket, key, isWrite) {
+    if (this.#platform.nowMs() >= this.#dueMs)
+      this.#refresh();
+    if (this.#ring === undefined)
+      return NO_OWNERS;
+    const { replicasOf, partitionBits } = this.#ring;
+    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    for (const id of owners)
+      this.#meet(id);
+    if (isWrite || owners.length < 2)
+      return owners;
+    const start = this.#turn++ % owners.length;
+    return [...owners.slice(start), ...owners.slice(0, start)];
+  }
+  async #refresh() {
+    this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
+    try {
+      const cluster = await this.#read("/v1/cluster");
+      if (cluster.layoutVersion !== this.layoutVersion)
+        await this.#readRing();
+      this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
+    } catch {}
+  }
+  #read(path) {
+    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+  }
+  async #readRing() {
+    const ring = await this.#read("/v1/cluster/ring?compact=1");
+    const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
+    const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
+    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
+    for (const { id } of up)
+      this.#meet(id);
+    const { layoutVersion } = ring;
+    this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
+  }
+  async #meet(id) {
+    const url = this.#unprobed.get(id);
+    if (url === undefined || this.#probes >= PROBES_MAX)
+      return;
+    this.#unprobed.delete(id);
+    if (this.#pool.knows(id))
+      return;
+    this.#probes++;
+    const answer = await probe(this.#platform, `${url}/healthz`);
+    this.#probes--;
+    if (answer?.headers.get("X-Node") === id)
+      this.#pool.learn(id, url);
+  }
+}
+function lookupIn(ring) {
+  if ("partitions" in ring)
+    return (partition) => ring.partitions[partition]?.owners ?? NO_OWNERS;
+  const { n, nodes, replicas } = ring;
+  return (partition) => replicas.slice(partition * n, partition * n + n).map((at) => nodes[at].id);
+}
+
+// src/client/transport/node-health.ts
+var BACKOFF_MS_MIN = 1000;
+var BACKOFF_MS_MAX = 8000;
+
+class NodeHealth {
+  state = "up";
+  heardMs = -Infinity;
+  #trialDueMs = Infinity;
+  #backoffMs = BACKOFF_MS_MIN;
+  responded(nowMs) {
+    this.state = "up";
+    this.heardMs = nowMs;
+    this.#trialDueMs = Infinity;
+    this.#backoffMs = BACKOFF_MS_MIN;
+  }
+  wasSilent(nowMs) {
+    if (this.state !== "up")
+      return;
+    this.state = "suspect";
+    this.#trialDueMs = nowMs;
+  }
+  failed(nowMs) {
+    if (this.state === "up")
+      this.#trialDueMs = nowMs + this.#backoffMs;
+    this.state = "down";
+  }
+  takeTrial(nowMs) {
+    if (nowMs < this.#trialDueMs)
+      return false;
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
+    this.#trialDueMs = nowMs + this.#backoffMs;
+    return true;
+  }
+}
+
+// src/client/transport/node-pool.ts
+var NODES_MAX = 1024;
+
+class NodePool {
+  #nodes;
+  #order;
+  #probe;
+  #next = 0;
+  constructor(urls, order, firstIndex = 0, probe) {
+    this.#nodes = urls.map((url) => newNode(url, true));
+    this.#order = order;
+    this.#next = firstIndex;
+    this.#probe = probe;
+  }
+  get size() {
+    return this.#nodes.length;
+  }
+  get firstUrl() {
+    return this.#nodes[0].url;
+  }
+  get takesBatches() {
+    return this.#nodes.every((node) => node.takesBatches !== false);
+  }
+  pick(owners, tried, nowMs) {
+    const nodes = this.#nodes;
+    if (nodes.length === 1)
+      return nodes[0];
+    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
+    for (const owner of owners) {
+      const node = nodes.find(({ id }) => id === owner);
+      if (node && isFit(node))
+        return node;
+    }
+    const start = this.#next;
+    const hasTriedAll = tried.length === nodes.length;
+    if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
+      this.#next = (start + 1) % nodes.length;
+    if (isFit(nodes[start]))
+      return nodes[start];
+    const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter((node) => hasTriedAll || !tried.includes(node));
+    const inState = (state) => left.find(({ health }) => health.state === state);
+    return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0];
+  }
+  #isTried(node, tried, nowMs) {
+    if (!this.#probe)
+      return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe(node);
+    return false;
+  }
+  hasFresh(tried) {
+    return this.#nodes.some((node) => node.health.state === "up" && !tried.includes(node));
+  }
+  answered(node, id, nowMs) {
+    node.health.responded(nowMs);
+    node.isBalancer ||= id !== null && node.id !== "" && id !== node.id;
+    if (id !== null)
+      node.id = id;
+    if (this.#order === "sticky")
+      this.#next = this.#nodes.indexOf(node);
+  }
+  wasSilent(node, nowMs) {
+    if (node.health.state !== "up")
+      return;
+    node.health.wasSilent(nowMs);
+    if (node.health.takeTrial(nowMs))
+      this.#probe?.(node);
+  }
+  brokeOff(id, nowMs) {
+    this.#nodes.find((each) => each.id === id)?.health.failed(nowMs);
+  }
+  knows(id) {
+    const node = this.#nodes.find((each) => each.id === id);
+    return node !== undefined && (node.isGiven || node.health.state === "up");
+  }
+  learn(id, url) {
+    const known = this.#nodes.find((node) => node.id === id || node.url === url);
+    if (!known) {
+      if (this.#nodes.length < NODES_MAX)
+        this.#nodes.push({ ...newNode(url, false), id });
+      return;
+    }
+    known.id = id;
+    if (!known.isGiven)
+      known.url = url;
+  }
+}
+function newNode(url, isGiven) {
+  return {
+    url: url.replace(/\/+$/, ""),
+    isGiven,
+    id: "",
+    isBalancer: false,
+    health: new NodeHealth,
+    queues: {}
+  };
+}
+
+// src/client/transport/session.ts
+var LANE_BITS = 8;
+var SESSION_LANES = 2 ** LANE_BITS;
+var NEW_SESSION = "new";
+
+class Session {
+  #lanes;
+  constructor(token, laneCount) {
+    this.#lanes = Array.from({ length: laneCount }, () => ({
+      token: token || NEW_SESSION,
+      queue: new CallQueue
+    }));
+  }
+  get token() {
+    return this.#lanes.length === 1 ? this.#lanes[0].token : "";
+  }
+  laneOf(bucket, key) {
+    return this.#lanes[partitionOfKey(bucket, key, LANE_BITS) % this.#lanes.length];
+  }
+}
+
 // src/client/hutch-client.ts
 var TIMEOUT_MS_DEFAULT = 1e4;
 var RETRIES_DEFAULT = 3;
@@ -4183,6 +4206,8 @@ function callsOf(options) {
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
+    ...(options.fetch ?? options.platform?.send) && { fetchLimit: undefined },
+    ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform
   };
   const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, node);
@@ -4192,6 +4217,7 @@ function callsOf(options) {
     pool,
     retries,
     isRetryingProblems: true,
+    isCoalescing: options.coalesce !== false && !!platform.atEndOfTurn && !platform.sendSmall,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -4203,7 +4229,7 @@ function callsOf(options) {
   const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    recent: new RecentReads(clock, REFRESH_SHARE),
+    recent: new RecentReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
     ring: routing === "owner" && protocol ? new RingView(transport, pool, platform, protocol) : undefined,
     session: sessionOf(options.session),
     consistency: options.consistency

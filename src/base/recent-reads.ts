@@ -10,9 +10,8 @@
  *   together with its load in flight, which then fills an entry that no read finds.
  * - A result is not returned after its `lifeMs`.
  *
- * The least recently used entries are evicted at `RECENT_ENTRIES_MAX` or at the size of the cache.
+ * The map of the entries evicts them at its size. `RECENT_BYTES_MAX` holds at most `RECENT_ENTRIES_MAX` of them.
  */
-import { SecondChanceCache } from "./second-chance.ts";
 
 export const RECENT_ENTRIES_MAX: number = 16_384;
 export const RECENT_BYTES_MAX: number = 16 * 1024 * 1024;
@@ -25,8 +24,16 @@ export const RECENT_RESULT_BYTES_MAX: number = 1024 * 1024;
 export const REFRESH_SHARE: number = 0.75;
 /** The approximate size of an entry with its name and headers. */
 const ENTRY_BYTES = 1024;
+/** The size of a map into which every result fits. */
+export const RECENT_BYTES_MIN: number = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
 /** A write drops one entry for each level in use. One more level than this clears the cache. */
 const LEVELS_MAX = 16;
+
+export interface EvictingMap<Value> {
+  get(key: string): Value | undefined;
+  set(key: string, value: Value, bytes: number): void;
+  delete(key: string): void;
+}
 
 export interface AgeClock {
   monoMs(): number;
@@ -93,14 +100,14 @@ interface Loading<Result> {
 export class RecentReads<Result> {
   readonly #clock: AgeClock;
   readonly #sourceShare: number;
-  readonly #bytesMax: number;
-  #entries!: SecondChanceCache<string, Entry<Result>>;
+  readonly #newMap: () => EvictingMap<Entry<Result>>;
+  #entries!: EvictingMap<Entry<Result>>;
   #levels!: string[];
   #writtenMs = -Infinity;
 
   /** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
-  constructor(clock: AgeClock, sourceShare = 0, bytesMax: number = RECENT_BYTES_MAX) {
-    this.#bytesMax = Math.max(bytesMax, ENTRY_BYTES + RECENT_RESULT_BYTES_MAX);
+  constructor(clock: AgeClock, sourceShare: number, newMap: <Value>() => EvictingMap<Value>) {
+    this.#newMap = newMap;
     this.#clock = clock;
     this.#sourceShare = sourceShare;
     this.#reset();
@@ -152,7 +159,7 @@ export class RecentReads<Result> {
   }
 
   #reset(): void {
-    this.#entries = new SecondChanceCache(this.#bytesMax, RECENT_ENTRIES_MAX);
+    this.#entries = this.#newMap();
     this.#levels = [];
   }
 

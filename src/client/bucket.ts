@@ -16,17 +16,17 @@
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { takeBytes, takeOptions, warnOfForeignTtl } from "./values/arguments.ts";
-import { batchBodies, batchResults } from "./wire/batch.ts";
-import type { Calls } from "./operations/calls.ts";
-import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
 import { encodeContent } from "./values/content-encoding.ts";
+import type { Calls } from "./operations/calls.ts";
+import { batchBodies, batchResults } from "./wire/batch.ts";
+import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { getOrSet } from "./operations/get-or-set.ts";
+import { keeping, keptOf } from "./values/kept.ts";
 import { KeyWrites } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
-import { keeping, keptOf } from "./values/kept.ts";
-import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import { type PageJson, listedPage, listQuery, readPage } from "./wire/listing.ts";
+import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import {
   type RawEntry,
   absentEntry,
@@ -42,13 +42,8 @@ import {
   readWritten,
   unreadable,
 } from "./wire/readings.ts";
+import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
 import { sleep } from "./platform/platform.ts";
-import {
-  type DeletePrefixOptions,
-  type DeletionPreview,
-  type PrefixDeletion,
-  deleteByPrefix,
-} from "./operations/prefix-deletion.ts";
 import type {
   AbsentEntry,
   BatchOperation,
@@ -79,7 +74,12 @@ import type {
   WriteOptions,
   Written,
 } from "./values/types.ts";
-import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
+import {
+  type DeletePrefixOptions,
+  type DeletionPreview,
+  type PrefixDeletion,
+  deleteByPrefix,
+} from "./operations/prefix-deletion.ts";
 import type { WatchLine } from "./operations/watching.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
@@ -98,7 +98,7 @@ export interface BucketOptions<Value, Input = Value> {
 }
 
 export class Bucket<Value, Input = Value> {
-  readonly name: string;
+  declare readonly name: string;
   readonly #calls: Calls;
   readonly #options: BucketOptions<Value, Input>;
   readonly #contexts = new ContextMemory();

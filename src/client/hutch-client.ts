@@ -10,30 +10,31 @@
  * that browsers, Workers, Deno, Node 20 and Bun have in common.
  */
 
-import { REFRESH_SHARE, RecentReads } from "../base/recent-reads.ts";
+import { RECENT_BYTES_MAX, REFRESH_SHARE, RecentReads } from "../base/recent-reads.ts";
+import { RecentMap } from "./values/recent-map.ts";
+import { probeHealth } from "./transport/probe.ts";
+import { badCa, trustingSend } from "./platform/trust.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
-import { Calls } from "./operations/calls.ts";
 import { json } from "./values/codecs.ts";
 import { ensureBuckets } from "./operations/ensure.ts";
+import { Calls } from "./operations/calls.ts";
 import { RequestError } from "./values/errors.ts";
 import { withSockets } from "./platform/node-send.ts";
-import { nodeUrl } from "./wire/node-url.ts";
-import { NodePool, type PoolNode } from "./transport/node-pool.ts";
 import type { Platform } from "./platform/platform.ts";
-import { probeHealth } from "./transport/probe.ts";
+import { nodeUrl } from "./wire/node-url.ts";
+import { Transport } from "./transport/transport.ts";
 import { readJson } from "./wire/readings.ts";
 import { RingView } from "./transport/ring-view.ts";
-import { runtimeOf } from "./platform/runtime.ts";
+import { NodePool, type PoolNode } from "./transport/node-pool.ts";
 import { SESSION_LANES, Session } from "./transport/session.ts";
-import { Transport } from "./transport/transport.ts";
-import { badCa, trustingSend } from "./platform/trust.ts";
+import { IS_WORKERD, webPlatform } from "./platform/web-platform.ts";
 import type {
   BucketDeclarations,
   CallOptions,
   ConsistencyLevel,
   EnsureOptions,
 } from "./values/types.ts";
-import { IS_WORKERD, webPlatform } from "./platform/web-platform.ts";
+import { runtimeOf } from "./platform/runtime.ts";
 import type { Send } from "./wire/wire.ts";
 
 const TIMEOUT_MS_DEFAULT = 10_000;
@@ -60,6 +61,8 @@ export interface HutchClientOptions {
   readonly retries?: number | undefined;
   /** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
   readonly concurrency?: number | undefined;
+  /** Whether simultaneous calls travel in one request, if the node takes that. Default: true. */
+  readonly coalesce?: boolean | undefined;
   /** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
   /**
@@ -143,6 +146,10 @@ function callsOf(options: HutchClientOptions): Calls {
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
+    // Another `fetch` has other limits.
+    ...((options.fetch ?? options.platform?.send) && { fetchLimit: undefined }),
+    // Another clock has other turns.
+    ...(options.platform?.alarm && { atEndOfTurn: undefined }),
     ...options.platform,
   };
   // Workers have no background.
@@ -154,6 +161,7 @@ function callsOf(options: HutchClientOptions): Calls {
     pool,
     retries,
     isRetryingProblems: true,
+    isCoalescing: options.coalesce !== false && !!platform.atEndOfTurn && !platform.sendSmall,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -166,7 +174,7 @@ function callsOf(options: HutchClientOptions): Calls {
   const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    recent: new RecentReads(clock, REFRESH_SHARE),
+    recent: new RecentReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
     ring:
       routing === "owner" && protocol
         ? new RingView(transport, pool, platform, protocol)

@@ -10,6 +10,7 @@
 import { Hono, type Context } from "hono";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
+import { BATCH_TYPE } from "../base/batch-groups.ts";
 import { HutchError } from "../base/errors.ts";
 import { problemAnswer } from "./exchange/answers.ts";
 import { Exchange } from "./exchange/exchange.ts";
@@ -25,6 +26,7 @@ import { accessRuleOf } from "./gate/access.ts";
 import { type Audit, isAct } from "./gate/audit.ts";
 import { Cors } from "./gate/cors.ts";
 import { Guard } from "./gate/guard.ts";
+import { type Dispatch, answerRequests } from "./keys/request-batch.ts";
 import { twinsOf } from "./request/header-schema.ts";
 import { ROUTES } from "./routes.ts";
 import { ParameterNames } from "./text/parameter-names.ts";
@@ -64,9 +66,20 @@ export function appOn(services: HttpServices): App {
   app.notFound(serve(NO_ROUTE));
   app.onError((error, context) => problemAnswer(exchangeOf(services, context), error));
   const dispatch = app.fetch;
+  const answerItem: Dispatch = (item, server) =>
+    answerKey(services, guard, item, server) ?? dispatch(item, server);
+  const batchRule = {
+    ...REQUEST_BATCH,
+    handle: (each: Exchange) => answerRequests(each, answerItem),
+  };
+  const answerBatch = (request: Request, server: object | undefined) =>
+    answerBy(guard, batchRule, new Exchange(services, request, server), NO_CONTEXT);
   const answer: App["fetch"] = (request, server, execution) => {
     const answered =
-      answerKey(services, guard, request, server) ?? dispatch(request, server, execution);
+      answerKey(services, guard, request, server) ??
+      (isRequestBatch(request)
+        ? answerBatch(request, server)
+        : dispatch(request, server, execution));
     return services.admin.isEnding ? lastAnswer(answered) : answered;
   };
   app.fetch = answer;
@@ -246,6 +259,14 @@ const NO_ROUTE: HandlerRule = {
   parameters: new ParameterNames([], []),
   handle: noSuchRoute,
 };
+
+/** Each item has its own access rule and admission. */
+const REQUEST_BATCH: HandlerRule = { ...NO_ROUTE, name: "POST /v1/batch", path: "/v1/batch" };
+
+function isRequestBatch(request: Request): boolean {
+  if (request.method !== "POST" || request.headers.get("content-type") !== BATCH_TYPE) return false;
+  return routingPath(request) === REQUEST_BATCH.path;
+}
 
 /** 405 where the path is known under other methods, else 404. */
 function noSuchRoute(exchange: Exchange): never {

@@ -1,7 +1,6 @@
 /**
- * The kernels in plain TypeScript. `hashKeyJs` places keys in clients on any runtime, is the reference for the WASM
- * kernel, and handles long input. `crc32Js` is used if the runtime has no native CRC. 64-bit words are two 32-bit
- * halves.
+ * The kernels in plain TypeScript. `hashKeyJs` is the reference for the WASM kernel, and handles long input.
+ * `crc32Js` is used if the runtime has no native CRC. 64-bit words are two 32-bit halves.
  *
  * - murmur3 x64 128: Austin Appleby, public domain, github.com/aappleby/smhasher, seed 0
  * - CRC-32: IEEE 802.3, reflected polynomial 0xEDB88320
@@ -135,8 +134,7 @@ function finishKeyHash(
 
 // ---- CRC-32 ----
 
-// The annotation keeps the table out of the client's bundle.
-const crcTable = /* @__PURE__ */ Int32Array.from({ length: 256 }, (_, byte) => {
+const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1;
   return crc;

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { partitionOfKey } from "../../src/client/transport/ring-view.ts";
+import { partitionOfKey } from "../../src/client/transport/key-partition.ts";
 import { addressOf, bucketPrefix } from "../../src/ring/partition.ts";
 import { FakeWorld, type Sent, problem, refuse, reply } from "./fake-world.ts";
 

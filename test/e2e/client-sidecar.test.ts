@@ -41,6 +41,9 @@ describe.each(RUNTIMES)("on %s", (runtime) => {
     }));
 });
 
+test("on Bun, the watch that would take the last request is refused", () =>
+  runScene("bun", "surviving.mjs", "watches", node, ["env", "BUN_CONFIG_MAX_HTTP_REQUESTS=8"]));
+
 test("hutch touch extends a key, and tells of an absent one", async () => {
   const run = (line: string) => hutch(line.split(" "), { environment: { HUTCH_URL: node.url } });
   await run("put touched/k v --ttl 60");

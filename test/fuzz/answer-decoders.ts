@@ -1,12 +1,14 @@
 /** Answers of nodes as the programs at the other end read them: the client of applications, the load generator, `hutch top`, the dashboard. */
 import fc from "fast-check";
 import { base64url, concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { PROCESS_CODES, REST_CODES } from "../../src/base/errors.ts";
+import { decodeGroup, encodeGroup } from "../../src/base/batch-groups.ts";
+import { PROCESS_CODES, REST_CODES, attempt } from "../../src/base/errors.ts";
 import { parseCollectorAnswer } from "../../src/bun/tracer/otlp-json.ts";
 import { RequestError } from "../../src/client/values/errors.ts";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { samplesIn } from "../../src/cli/admin/top.ts";
 import { ResponseReader } from "../../src/load/response-reader.ts";
+import { readResults } from "../../src/client/wire/request-batch.ts";
 import { EventParser } from "../../src/client/wire/event-parser.ts";
 import { KeyOfBucket, type KeyReading } from "../../src/ui/keys/key-client.ts";
 import { indentedJson, mergedJson } from "../../src/ui/keys/json-text.ts";
@@ -102,7 +104,28 @@ function asked<T>(input: Uint8Array, ask: (client: HutchClient) => Promise<T>): 
       alarm: () => () => undefined,
     },
   });
-  return settled(ask(client));
+  try {
+    return settled(ask(client));
+  } catch (thrown) {
+    // The code of a later release is passed on as the node has sent it. The client makes up no other.
+    const isPassedOn = thrown instanceof RequestError && thrown.code === thrown.data["code"];
+    if (isPassedOn && !CLIENT_REFUSALS.includes(thrown.code)) return REFUSED;
+    throw thrown;
+  }
+}
+
+/** An error ends the batch, and its calls are then retried one by one. */
+function resultsIn(input: Uint8Array): unknown {
+  const results: unknown[] = [];
+  const read = readResults(new Response(input), (index, response) =>
+    results.push([index, response?.status]),
+  );
+  return settled(
+    read.then(
+      () => results,
+      () => REFUSED,
+    ),
+  );
 }
 
 async function listed(client: HutchClient): Promise<unknown> {
@@ -210,6 +233,22 @@ const client: readonly Decoder[] = [
     valid: listing.map((page) => answer(200, page)),
     decode: (input) => asked(input, listed),
     refusals: CLIENT_REFUSALS,
+  }),
+  decoder({
+    name: "group of a batch of requests",
+    covers: ["base/batch-groups.ts decodeGroup", "client/wire/request-batch.ts readResults"],
+    valid: fc.array(value, { maxLength: 4 }).map((bodies) => {
+      const heads = bodies.map(({ length }, index) => ({
+        index,
+        status: 200,
+        headers: {},
+        bytes: length,
+      }));
+      return encodeGroup({ heads, bodies });
+    }),
+    decode: (input) =>
+      attempt(Error, () => decodeGroup(input)) === undefined ? REFUSED : resultsIn(input),
+    refusals: [],
   }),
   decoder({
     name: "answer to a batch",

@@ -50,6 +50,25 @@ export const CLIENT: readonly PlantedBug[] = [
     "last?.[2] === chain",
     "last !== undefined",
   ),
+  {
+    ...bug(
+      "batch-runs-writes-together",
+      "A node runs the writes of one key in a batch at once.",
+      "",
+      "",
+      "",
+    ),
+    edits: [
+      { file: "http/keys/request-batch.ts", find: "head.after && previous", replace: "undefined" },
+    ],
+  },
+  bug(
+    "follower-without-its-context",
+    "A write that travels with the one before it keeps the context of the read.",
+    "operations/write-chain.ts",
+    'isContinuing ? "context" : "success"',
+    '"success"',
+  ),
   bug(
     "late-lease-counts-as-held",
     "A lease whose response came late is reported as held by another.",

@@ -35,9 +35,8 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
     folders: ["base", "ports", "causality", "quorum", "records", "redis"],
     packages: ["hono", "hono/*", "zod", "@hono/zod-validator"],
   },
-  // The ring's hash, which has to be the same everywhere; that file is plain TypeScript.
   client: {
-    folders: ["base", "causality", "kernels/kernels-js.ts"],
+    folders: ["base", "causality"],
     // Their types only: `test/client/build.test.ts` holds that the bundle imports nothing.
     packages: ["node:http", "node:https", "node:net", "node:stream"],
   },

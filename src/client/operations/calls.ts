@@ -4,11 +4,12 @@
  */
 
 import type { Loaded, Recent, RecentReads } from "../../base/recent-reads.ts";
+import { RecentMap } from "../values/recent-map.ts";
+import { type WatchLine, watchLines } from "./watching.ts";
 import { RequestError } from "../values/errors.ts";
-import { ComputedValues } from "./computed-values.ts";
+import { countWatch } from "../transport/fetch-room.ts";
+import { type Turn, WriteOrder } from "../transport/write-order.ts";
 import { type Incoming, openDownload } from "./download.ts";
-import { type Platform, unlessAborted } from "../platform/platform.ts";
-import { type RawEntry, readBegun, readRawEntry, readStream } from "../wire/readings.ts";
 import type { RingView } from "../transport/ring-view.ts";
 import type { CallKind, TransportCall } from "../transport/running-call.ts";
 import type { Session } from "../transport/session.ts";
@@ -19,7 +20,8 @@ import type {
   DownloadOptions,
   WatchOptions,
 } from "../values/types.ts";
-import { type WatchLine, watchLines } from "./watching.ts";
+import { type Platform, unlessAborted } from "../platform/platform.ts";
+import { type RawEntry, readBegun, readRawEntry, readStream } from "../wire/readings.ts";
 import { IS_WORKERD } from "../platform/web-platform.ts";
 import {
   type HeaderFields,
@@ -29,12 +31,20 @@ import {
   keyPath,
   touchRequest,
 } from "../wire/wire.ts";
-import { type Turn, WriteOrder } from "../transport/write-order.ts";
 
-/** One more clears `durableBuckets`, which the next writes fill again. */
-const DURABLE_BUCKETS_MAX = 1024;
+/** A strong key that has moved to other nodes knows the idempotency keys of so many writes (docs/strong.md). */
+const STRONG_RETRIES_MIN = 8;
 /** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
 const MOVED_BYTES_MAX = 64 * 1024;
+
+/** The simultaneous calls of `getOrSet` on one key. */
+export interface Round {
+  readonly sinceMs: number;
+  callCount: number;
+  /** The client has written the key since, so the computed value must not replace that write. */
+  isOutdated?: boolean;
+  computed?: Promise<Uint8Array | string>;
+}
 
 export interface CallsOptions {
   readonly transport: Transport;
@@ -45,12 +55,6 @@ export interface CallsOptions {
   /** The results of reads with a staleness bound. Without it, a bound has no effect. */
   readonly recent?: RecentReads<RawEntry> | undefined;
   readonly kind?: CallKind | undefined;
-  /** Default: a new one, which `with` passes on. */
-  readonly order?: WriteOrder | undefined;
-  /** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
-  readonly durableBuckets?: Set<string>;
-  /** Default: new ones, which `with` passes on. */
-  readonly computed?: ComputedValues;
   /** Calls wait for a node until their deadline. */
   readonly awaitsNode?: boolean;
 }
@@ -64,30 +68,42 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 
 export class Calls {
   readonly #options: CallsOptions;
-  readonly #durableBuckets: Set<string>;
-  readonly order: WriteOrder;
-  readonly computed: ComputedValues;
+  /** The buckets that have stored a write on disk. Unlike a cache, they recognise the retries of so many writes. */
+  readonly #durableBuckets: RecentMap<number>;
+  declare readonly order: WriteOrder;
+  /** Those of `getOrSet`, for the keys with a running call. */
+  declare readonly rounds: Map<string, Round>;
 
-  constructor(options: CallsOptions) {
-    this.order = options.order ?? new WriteOrder(options.transport.options.platform, IS_WORKERD);
-    this.#durableBuckets = options.durableBuckets ?? new Set();
-    this.computed =
-      options.computed ?? new ComputedValues(options.transport.options.platform, !IS_WORKERD);
-    const { order, computed } = this;
-    this.#options = { ...options, order, computed, durableBuckets: this.#durableBuckets };
+  /** @param origin whose state this copy shares */
+  constructor(options: CallsOptions, origin?: Calls) {
+    this.#options = options;
+    this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap();
+    this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
+    this.rounds = origin?.rounds ?? new Map();
   }
 
   /** Returns a copy with the same nodes, and with these options overridden. */
   with(others: Partial<CallsOptions>): Calls {
-    return new Calls({ ...this.#options, ...others });
+    return new Calls({ ...this.#options, ...others }, this);
   }
 
   get sessionToken(): string {
     return this.#options.session?.token ?? "";
   }
 
+  get transport(): Transport {
+    return this.#options.transport;
+  }
+
   get platform(): Platform {
-    return this.#options.transport.options.platform;
+    return this.transport.options.platform;
+  }
+
+  /** The number of writes of one key that may travel together. Each may be sent twice, so the bucket has to know it. */
+  chainLengthMax(bucket: string): number {
+    const { isCoalescing, retries, pool } = this.transport.options;
+    const mayChain = isCoalescing && retries > 0 && !this.#options.session && pool.takesBatches;
+    return (mayChain && this.#durableBuckets.get(bucket)) || 0;
   }
 
   /**
@@ -112,7 +128,7 @@ export class Calls {
         ? this.key(bucket, key, request, options, readBegun)
         : this.any(request, false, options, readBegun);
     };
-    return openDownload(open, this.#options.transport, options);
+    return openDownload(open, this.transport, options);
   }
 
   /** The lines of a watch, from whatever node has them. */
@@ -126,7 +142,12 @@ export class Calls {
       const query = { prefix, since: from, values: withValues ? 1 : undefined };
       return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
     };
-    yield* watchLines(open, this.platform, since, signal);
+    const leaveRoom = countWatch(this.transport.options);
+    try {
+      yield* watchLines(open, this.platform, since, signal);
+    } finally {
+      leaveRoom?.();
+    }
   }
 
   /** Only a node can tell whether a result has all that a session has seen, so a session ignores a staleness bound. */
@@ -136,10 +157,7 @@ export class Calls {
 
   /** Resolves when the earlier writes of the turn's keys have ended. */
   reached(turn: Turn, { timeoutMs, signal }: CallOptions): Promise<void> {
-    return turn.reached(
-      (timeoutMs ?? this.#options.transport.options.timeoutMs) || Infinity,
-      signal,
-    );
+    return turn.reached((timeoutMs ?? this.transport.options.timeoutMs) || Infinity, signal);
   }
 
   /**
@@ -175,7 +193,7 @@ export class Calls {
     turn?: Turn,
   ): RawEntry | Promise<RawEntry> {
     const { recent, transport } = this.#options;
-    if (!maxStalenessMs || recent === undefined || !this.allowsStaleness)
+    if (!maxStalenessMs || !recent || !this.allowsStaleness)
       return this.key(
         bucket,
         key,
@@ -212,7 +230,8 @@ export class Calls {
   /** Drops the cached results of a key, or of all keys, after a write has ended. */
   written(place?: string): void {
     this.#options.recent?.written(place);
-    if (place !== undefined) this.computed.written(place);
+    const round = this.rounds.get(place ?? "");
+    if (round) round.isOutdated = true;
   }
 
   /** A request for one key. */
@@ -225,22 +244,22 @@ export class Calls {
     turn?: Turn,
   ): Promise<Answer> {
     const { ring, session, transport, kind } = this.#options;
-    const isWrite = request.method !== "GET" && request.method !== "POST";
+    const isWrite = request.method !== "GET" && !request.path.startsWith("/v1/touch");
     const levelled = this.#levelled(request, options);
     const call: TransportCall = {
       isWrite,
-      owners: ring === undefined ? [] : ring.ownersOf(bucket, key, isWrite),
+      owners: ring?.ownersOf(bucket, key, isWrite) ?? [],
       timeoutMs: options.timeoutMs,
       signal: options.signal,
       kind,
       turn,
-      lane: session?.laneOf(`${bucket}/${key}`),
+      lane: session?.laneOf(bucket, key),
       isSmall: read !== readBegun && !isOutgoing(request.body),
       mayMove: isWrite && this.#mayMove(bucket, levelled),
     };
     if (!isWrite) return transport.run(levelled, call, read);
     const readNoting = (response: Response): Promise<Answer> => {
-      this.#noteDurability(bucket, response.headers.get("X-Acks"));
+      this.#noteDurability(bucket, response.headers);
       return read(response);
     };
     return transport
@@ -252,14 +271,14 @@ export class Calls {
   #mayMove(bucket: string, { method, headers = {}, body = "" }: WireRequest): boolean {
     if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
     const isPlain = method !== "PATCH" && !headers["If-Match"] && !headers["If-None-Match"];
-    return headers["X-Consistency"] === "STRONG" || (isPlain && this.#durableBuckets.has(bucket));
+    return headers["X-Consistency"] === "STRONG" || (isPlain && !!this.#durableBuckets.get(bucket));
   }
 
-  #noteDurability(bucket: string, acks: string | null): void {
-    const buckets = this.#durableBuckets;
+  #noteDurability(bucket: string, headers: Headers): void {
+    const [buckets, acks] = [this.#durableBuckets, headers.get("X-Acks")];
     if (acks === null) return;
-    if (buckets.size >= DURABLE_BUCKETS_MAX) buckets.clear();
-    if (/durable=[1-9]/.test(acks)) buckets.add(bucket);
+    const count = headers.has("X-Fencing-Token") ? STRONG_RETRIES_MIN : Infinity;
+    if (/durable=[1-9]/.test(acks)) buckets.set(bucket, count);
     else buckets.delete(bucket);
   }
 

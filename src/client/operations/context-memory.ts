@@ -17,7 +17,9 @@
  * context, as if the key had not been read.
  */
 
-export const CONTEXTS_MAX = 1024;
+import { RECENT_COUNT_MAX, RecentMap } from "../values/recent-map.ts";
+
+export const CONTEXTS_MAX: 1024 = RECENT_COUNT_MAX;
 
 /** The writes of a key that follow one read. */
 export interface Chain {
@@ -32,8 +34,8 @@ const UNREAD: Chain = { readCount: 0, isShared: false };
 export class ContextMemory {
   /** The number of writes that have ended. A call notes it at its start. */
   writeCount = 0;
-  readonly #contexts = new Map<string, readonly [context: string, chain: Chain]>();
-  readonly #writes = new Map<string, readonly [number: number, context: string, chain: Chain]>();
+  readonly #contexts = new RecentMap<readonly [context: string, chain: Chain]>();
+  readonly #writes = new RecentMap<readonly [number: number, context: string, chain: Chain]>();
 
   get(key: string): string {
     return this.#contexts.get(key)?.[0] ?? "";
@@ -45,7 +47,7 @@ export class ContextMemory {
 
   set(key: string, context: string, chain: Chain = this.chainOf(key)): void {
     if (context === "") this.#contexts.delete(key);
-    else keep(this.#contexts, key, [context, chain]);
+    else this.#contexts.set(key, [context, chain]);
   }
 
   /** Keeps the context of a read whose result the application gets, and begins its chain. */
@@ -63,10 +65,15 @@ export class ContextMemory {
     return chain;
   }
 
+  /** Whether a write with this remembered context takes that of an earlier write of its chain instead. */
+  isContinuing(context: string, chain: Chain): boolean {
+    return context !== "" && !chain.isShared;
+  }
+
   /** Returns the context of the key's last write if that is of the chain and has ended `since`; otherwise `context`. */
   continued(key: string, context: string, since: number, chain: Chain): string {
     const last = this.#writes.get(key);
-    const isContinued = context !== "" && !chain.isShared && last?.[2] === chain && last[0] > since;
+    const isContinued = this.isContinuing(context, chain) && last?.[2] === chain && last[0] > since;
     return isContinued ? last[1] : context;
   }
 
@@ -80,14 +87,8 @@ export class ContextMemory {
   ): void {
     const last = this.#writes.get(key);
     if (last !== undefined && last[0] > since && last[1] !== context) context = "";
-    keep(this.#writes, key, [++this.writeCount, context, chain]);
+    this.#writes.set(key, [++this.writeCount, context, chain]);
     chain.readCount = 0;
     this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
   }
-}
-
-function keep<Value>(recent: Map<string, Value>, key: string, value: Value): void {
-  recent.delete(key);
-  recent.set(key, value);
-  if (recent.size > CONTEXTS_MAX) recent.delete(recent.keys().next().value!);
 }

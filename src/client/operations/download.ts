@@ -84,10 +84,10 @@ function placeOf({ status, headers }: Response, wanted: number): Place {
 }
 
 export class Incoming {
-  readonly headers: Headers;
-  readonly stream: ReadableStream<Uint8Array>;
+  declare readonly headers: Headers;
+  declare readonly stream: ReadableStream<Uint8Array>;
   /** `undefined` if the size is unknown. */
-  readonly sizeBytes: number | undefined;
+  declare readonly sizeBytes: number | undefined;
   readonly #open: Open;
   readonly #transport: Transport;
   readonly #options: DownloadOptions;
@@ -227,7 +227,7 @@ export class Incoming {
 
 /** One response of one node. */
 class OpenAnswer {
-  readonly node: string;
+  declare readonly node: string;
   readonly #reader: Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel"> | undefined;
   /** The bytes before the requested range, from a node that does not support ranges. */
   #surplusBytes: number;

@@ -57,7 +57,7 @@ export async function ensureBuckets(
 }
 
 class DeclaredBucket {
-  readonly name: string;
+  declare readonly name: string;
   /** As of the last read. */
   isResizeRefused = false;
   readonly #declared: Properties;

@@ -1,5 +1,7 @@
 /** The PUTs and DELETEs of one handle, with the causal contexts that it remembers (`context-memory.ts`). */
 
+import { attempt } from "../../base/errors.ts";
+import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
 import { warnOfForeignTtl } from "../values/arguments.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
@@ -10,10 +12,12 @@ import {
   type WireRequest,
   isOutgoing,
   keyPath,
+  requestInit,
   writeHeaders,
 } from "../wire/wire.ts";
 import type { Calls } from "./calls.ts";
 import type { Chain, ContextMemory } from "./context-memory.ts";
+import { type WaitingWrite, sendChain, waitingWrites } from "./write-chain.ts";
 
 export class KeyWrites {
   /** A read has shown a fencing token. */
@@ -41,28 +45,60 @@ export class KeyWrites {
     const [calls, contexts] = [this.#calls, this.#contexts];
     const [remembered, since] = [contexts.get(key), contexts.writeCount];
     const body = await value;
-    if (turn !== undefined) await calls.reached(turn, options);
+    const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
-    const context = isOwn
-      ? contexts.continued(key, remembered, since, chain)
-      : (options.context ?? remembered);
+    let context = options.context ?? remembered;
     const request = this.#requestOf(key, options, context, body);
-    const send = (more: HeaderFields): Promise<Written> => {
-      const sent = { ...request, headers: { ...request.headers, ...more } };
-      const read = (response: Response): Promise<Written> => readWritten(response, key);
-      return calls.key(this.#bucket, key, sent, options, read, turn);
-    };
+    // A write that its caller may end while it waits must not have been sent by then.
+    const mayChain = turn?.isBehind && chain && isPlain && !options.signal && !options.timeoutMs;
+    const waiting = mayChain
+      ? this.#offer(turn, request, chain, isOwn && contexts.isContinuing(remembered, chain))
+      : undefined;
+    try {
+      if (turn) await calls.reached(turn, options);
+    } catch (thrown) {
+      throw finalError({ isUncertain: !!waiting?.mayHaveRun, request }, thrown as RequestError);
+    }
+    if (isOwn) context = contexts.continued(key, remembered, since, chain);
+    const requestWith = (more: HeaderFields): WireRequest => ({
+      ...request,
+      headers: { ...request.headers, ...more },
+      mayHaveRun: waiting?.mayHaveRun,
+    });
+    const read = (response: Response): Promise<Written> => readWritten(response, key);
+    const send = (more: HeaderFields): Promise<Written> =>
+      calls.key(this.#bucket, key, requestWith(more), options, read, turn);
+    const own = { "X-Causal-Context": context };
+    if (waiting && !waiting.response) {
+      waiting.request = requestWith(own);
+      await sendChain(calls, this.#bucket, key, turn!); // only a turn waits
+    }
     let written: Written;
     try {
-      written = await send({});
+      written = await (waiting?.response ? read(waiting.response) : send(own));
     } catch (thrown) {
-      const isOwnCondition = isOwn && context !== "" && !options.ifMatch && !options.ifNoneMatch;
-      if (!isOwnCondition || !isRefused(thrown)) throw thrown;
+      if (!isOwn || context === "" || !isPlain || !isRefused(thrown)) throw thrown;
       written = await send(this.#insteadOfContext(thrown as RequestError, key, body));
     }
     if (chain) contexts.written(key, written.context, context !== "", chain);
     else if (context !== "") contexts.set(key, written.context);
     return written;
+  }
+
+  /** A write without a usable token or header is not offered, and gets its error in its own turn. */
+  #offer(
+    turn: Turn,
+    request: WireRequest,
+    chain: Chain,
+    isContinuing: boolean,
+  ): WaitingWrite | undefined {
+    return attempt(RequestError, () => {
+      requestInit(request, {});
+      const { token } = this.#calls.transport.attempts;
+      const write = { request, token, contexts: this.#contexts, chain, isContinuing };
+      waitingWrites.set(turn, write);
+      return write;
+    });
   }
 
   /**
@@ -92,15 +128,14 @@ export class KeyWrites {
     const path = keyPath(this.#bucket, key);
     const headers = this.headersOf(options, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
-    return body === undefined
-      ? { method: "DELETE", path, headers, hasNewKey }
-      : { method: "PUT", path, headers, hasNewKey, body };
+    return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
   }
 
   headersOf(options: WriteOptions, context: string, hasValue: boolean = true): HeaderFields {
-    const { ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
+    const { consistency, ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
-    if (!hasValue) return writeHeaders({ context, ifMatch, ifNoneMatch, idempotencyKey });
+    if (!hasValue)
+      return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
     warnOfForeignTtl(options, this.#calls.platform);
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }

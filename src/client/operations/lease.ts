@@ -12,9 +12,9 @@
  * holder works alone. The fencing token is: it grows with each new holder, and the protected
  * resource refuses a smaller one than it has seen.
  */
-import { Age } from "../../base/recent-reads.ts";
 import { parseDurationMs } from "../../base/spellings.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
+import { Age } from "../../base/recent-reads.ts";
 import { type Platform, sleep } from "../platform/platform.ts";
 import type { CallOptions, WriteOptions, Written } from "../values/types.ts";
 
@@ -64,9 +64,9 @@ const SHORT_TTL_MS = 15_000;
 const CHECK_MS = 500;
 
 export class Lease {
-  readonly key: string;
+  declare readonly key: string;
   /** Greater than that of every holder before. */
-  readonly fencingToken: number;
+  declare readonly fencingToken: number;
   /** Aborts when the lease is lost, or may be. */
   declare readonly signal: AbortSignal;
   readonly #target: LeaseTarget;

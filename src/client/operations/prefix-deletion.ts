@@ -41,7 +41,7 @@ export interface DeletePrefixOptions extends Pick<CallOptions, "signal" | "timeo
 }
 
 export class PrefixDeletion {
-  readonly id: string;
+  declare readonly id: string;
   readonly #calls: Calls;
   readonly #path: string;
 

@@ -4,9 +4,10 @@
  */
 
 import { pastProxy } from "../../base/this-machine.ts";
-import type { Platform } from "./platform.ts";
+import type { FetchLimit, Platform } from "./platform.ts";
 
-const KEY_BYTES = 16;
+/** An idempotency key has 128 random bits. */
+const KEY_WORDS = 4;
 /** Later warnings are dropped. */
 const WARNINGS_MAX = 16;
 
@@ -20,6 +21,8 @@ export const webPlatform: Platform & { readonly wallMs: () => number } = {
   // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
   send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
+  fetchLimit: fetchLimitOf(),
+  atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
@@ -30,6 +33,20 @@ export const webPlatform: Platform & { readonly wallMs: () => number } = {
   },
   newIdempotencyKey,
 };
+
+function fetchLimitOf(): FetchLimit | undefined {
+  if (isBrowser()) return { count: 6, name: "HTTP/1.1", isPerNode: true };
+  const { process: runtime } = globalThis as ServerWorld;
+  if (runtime?.versions?.bun === undefined) return undefined;
+  const name = "BUN_CONFIG_MAX_HTTP_REQUESTS";
+  return { count: Number(runtime.env[name]) || 256, name, isPerNode: false };
+}
+
+/** Browsers delay timers, so they coalesce only the calls that begin together. The fake timers of tests come later. */
+function endOfTurn(): (run: () => void) => void {
+  const { setImmediate: schedule = queueMicrotask } = globalThis as ServerWorld;
+  return (run) => void schedule(run);
+}
 
 const warnings = new Set<string>();
 
@@ -43,6 +60,15 @@ function warn(message: string): void {
 function isBrowser(): boolean {
   const { navigator, XMLHttpRequest } = globalThis as unknown as Partial<BrowserWorld>;
   return XMLHttpRequest !== undefined && navigator?.userAgent.startsWith("Mozilla") === true;
+}
+
+/** The APIs of Node and Bun that this file uses where they exist. */
+interface ServerWorld {
+  readonly process?: {
+    readonly env: Readonly<Record<string, string | undefined>>;
+    readonly versions?: { readonly bun?: string };
+  };
+  readonly setImmediate?: (run: () => void) => unknown;
 }
 
 /** The browser APIs that this file needs and other runtimes lack. */
@@ -99,6 +125,5 @@ function answerOf(request: BrowserRequest): Response {
 
 /** `randomUUID` is not there on pages without TLS. */
 function newIdempotencyKey(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return crypto.getRandomValues(new Uint32Array(KEY_WORDS)).join("_");
 }

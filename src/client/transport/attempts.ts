@@ -10,12 +10,15 @@
  * hedge does not end the attempt.
  */
 
+import { BATCH_HEADER, BATCH_VERSION } from "../../base/batch-groups.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { RequestError } from "../values/errors.ts";
+import { inRoom } from "./fetch-room.ts";
 import type { PoolNode } from "./node-pool.ts";
-import { RetryBudget } from "./retry-budget.ts";
+import { type Cancellable, Outbox } from "./outbox.ts";
 import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
 import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
+import { RetryBudget } from "./retry-budget.ts";
 
 /** A request is slow after this many times the usual latency, but not before `SLOW_MS_MIN`. */
 const SLOW_FACTOR = 4;
@@ -23,6 +26,8 @@ export const SLOW_MS_MIN: number = 250;
 /** The weight of one response in the usual latency. */
 const LATENCY_WEIGHT = 1 / 16;
 const HEDGES_MAX = 2;
+/** So many reads, or writes, are in flight to a node without any delay. Further ones are coalesced. */
+const FEW = 4;
 /** A node notices a pause of this length, and then looks for retries (docs/decisions/first-attempts.md). */
 const MOVE_MS_MIN = 1000;
 /** The node's default timeout. A shorter one has to be sent with the request. */
@@ -34,9 +39,8 @@ const ANSWER_MS_MAX = 100;
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
 
 /** One request of an attempt. */
-interface Sent {
+interface Sent extends Cancellable {
   readonly node: PoolNode;
-  readonly controller: AbortController;
   /** By the call's clock. */
   readonly sinceMs: number;
   /** The time for which the node has responded to no request. */
@@ -50,6 +54,7 @@ export class Attempts {
   readonly #hedges: RetryBudget;
   /** The usual latency of reads and of writes. */
   readonly #usualMs = [0, 0];
+  readonly #outboxes = new Map<PoolNode, Outbox>();
 
   constructor(options: TransportOptions) {
     this.#options = options;
@@ -73,23 +78,27 @@ export class Attempts {
     const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
     const all: Sent[] = [];
     const cancel = (reason?: unknown, winner?: Sent): void => {
-      for (const sent of all) if (sent !== winner) sent.controller.abort(reason);
+      for (const sent of all) {
+        if (sent === winner || sent.isCancelled) continue;
+        sent.isCancelled = true;
+        sent.onCancel?.(reason);
+      }
     };
     this.#hedges.pay();
     return clock.wait((resolve, reject) => {
       const send = (node: PoolNode): void => {
         const silentMs = clock.idleTime(() => node.health.heardMs);
-        const controller = new AbortController();
-        const sent: Sent = { node, controller, sinceMs: clock.spentMs, silentMs };
+        const sinceMs = clock.spentMs;
+        const sent: Sent = { node, isCancelled: false, sinceMs, silentMs };
         const end = <Value>(settle: (value: Value) => void, value: Value): void => {
-          if (controller.signal.aborted) return;
+          if (sent.isCancelled) return;
           const { lane } = call;
           if (lane) lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
           settle(value);
           cancel(undefined, sent);
         };
         const isHedge = all.push(sent) > 1;
-        this.#exchange(running, sent, budgetMs - waitedMs(), read).then(
+        this.#exchange(running, sent, budgetMs - waitedMs(), isHedge, read).then(
           (answer) => end(resolve, answer),
           (thrown) => (isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown)),
         );
@@ -98,8 +107,8 @@ export class Attempts {
         const ms = waitedMs();
         if (ms >= budgetMs) throw timeoutError(running, budgetMs);
         const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
-        if (hedge !== undefined) send(hedge);
-        if (outgoing !== undefined) call.turn?.moved(this.#options.platform.nowMs() - ms);
+        if (hedge) send(hedge);
+        if (outgoing) call.turn?.moved(this.#options.platform.nowMs() - ms);
         if (budgetMs === Infinity && !this.#mayRepeat(running)) return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
@@ -143,8 +152,8 @@ export class Attempts {
     return isHedged ? pool.pick(call.owners ?? [], used, nowMs) : undefined;
   }
 
-  #hedgeFailed({ node, controller }: Sent, thrown: unknown): void {
-    if (!controller.signal.aborted && !(thrown instanceof HutchError))
+  #hedgeFailed({ node, isCancelled }: Sent, thrown: unknown): void {
+    if (!isCancelled && !(thrown instanceof HutchError))
       node.health.failed(this.#options.platform.nowMs());
   }
 
@@ -152,21 +161,18 @@ export class Attempts {
     running: Running,
     sent: Sent,
     budgetMs: number,
+    isHedge: boolean,
     read: Reader<Answer>,
   ): Promise<Answer> {
     const { platform, pool } = this.#options;
-    const { request, call, outgoing } = running;
-    const { node, controller } = sent;
-    const init = requestInit(request, this.#headers(running, budgetMs));
-    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
-      init.signal = controller.signal;
+    const { call } = running;
+    const { node } = sent;
     const startMs = platform.nowMs();
-    const onBegin = (abandon: () => void): unknown => (controller.signal.onabort = abandon);
-    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
-    const response = await (own || (outgoing ?? platform).send(addressOf(node.url, request), init));
+    const response = await this.#send(running, sent, budgetMs, isHedge);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
     pool.answered(node, response.headers.get("X-Node"), nowMs);
+    node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
     if (call.isSmall) {
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
@@ -174,7 +180,36 @@ export class Attempts {
     return read(response);
   }
 
+  /** Only the first request of a plain call may go in a batch, and only while its node is busy. */
+  async #send(running: Running, sent: Sent, budgetMs: number, isHedge: boolean): Promise<Response> {
+    const { platform, pool, isCoalescing } = this.#options;
+    const { request, call, outgoing, failedCount } = running;
+    const { node } = sent;
+    const init = requestInit(request, this.#headers(running, budgetMs));
+    const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
+    // A plain call is in this queue.
+    const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"]!.runningCount > FEW;
+    if (isBusy && isCoalescing && node.takesBatches) {
+      const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
+      this.#outboxes.set(node, outbox);
+      const response = await outbox.send(request, init, sent);
+      if (response) return response;
+    }
+    const controller = new AbortController();
+    sent.onCancel = (reason): void => controller.abort(reason);
+    if (sent.isCancelled) controller.abort();
+    if (budgetMs !== Infinity || call.signal !== undefined || this.#mayRepeat(running))
+      init.signal = controller.signal;
+    const onBegin = (abandon: () => void): unknown => (controller.signal.onabort = abandon);
+    const own = call.isSmall && platform.sendSmall?.(node.url, request.path, init, onBegin);
+    const send = (): Promise<Response> =>
+      (outgoing ?? platform).send(addressOf(node.url, request), init);
+    // A hedge at another node must not wait behind the requests to one that hangs.
+    return own || (call.isSmall && (!isHedge || pool.size === 1) ? inRoom(platform, send) : send());
+  }
+
   #headers({ call, request, isChosen, failedCount }: Running, budgetMs: number): HeaderFields {
+    const isFirst = failedCount === 0 && request.hasNewKey && !request.mayHaveRun;
     const { token } = this;
     // A read without options may be served from the node's response cache.
     const mustTell = isChosen || call.lane !== undefined;
@@ -182,7 +217,7 @@ export class Attempts {
     return {
       Authorization: token && `Bearer ${token}`,
       "X-Timeout": isTold ? nodeTimeout(budgetMs) : undefined,
-      "X-Attempt": failedCount === 0 && request.hasNewKey === true ? "first" : undefined,
+      "X-Attempt": isFirst ? "first" : undefined,
       "X-Session": call.lane?.token,
     };
   }

@@ -20,16 +20,16 @@ export class CallQueue {
   /** The time of the last response to one of its calls, other than `overloaded`. */
   movedMs: number = -Infinity;
   waitingCount = 0;
+  runningCount = 0;
   /** The streamed bodies of the running calls. */
   readonly bodies: Set<OutgoingBody> = new Set();
-  #runningCount = 0;
   #first: Waiter | undefined;
   #last: Waiter | undefined;
 
   /** Returns false if the call has to `wait`. */
   enter(runningMax: number): boolean {
-    if (this.#runningCount >= runningMax) return false;
-    this.#runningCount++;
+    if (this.runningCount >= runningMax) return false;
+    this.runningCount++;
     return true;
   }
 
@@ -40,7 +40,7 @@ export class CallQueue {
    */
   wait(begin: () => void, isFirst: boolean): () => void {
     const waiter: Waiter = { begin, next: isFirst ? this.#first : undefined };
-    if (this.#first === undefined) this.#first = this.#last = waiter;
+    if (!this.#first) this.#first = this.#last = waiter;
     else if (isFirst) this.#first = waiter;
     else this.#last = this.#last!.next = waiter;
     this.waitingCount++;
@@ -49,12 +49,12 @@ export class CallQueue {
 
   /** Passes the slot to the next call that still waits. */
   leave(): void {
-    while (this.#first !== undefined) {
+    while (this.#first) {
       const { begin, next } = this.#first;
       this.#first = next;
       this.waitingCount--;
-      if (begin !== undefined) return begin();
+      if (begin) return begin();
     }
-    this.#runningCount--;
+    this.runningCount--;
   }
 }

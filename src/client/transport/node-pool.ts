@@ -21,6 +21,8 @@ export interface PoolNode {
   id: string;
   /** Several nodes have responded at this address, so it is a load balancer. */
   isBalancer: boolean;
+  /** Whether its last response has announced batches. */
+  takesBatches?: boolean;
   readonly health: NodeHealth;
   /** By the kind of call. */
   readonly queues: Record<string, CallQueue>;
@@ -52,6 +54,15 @@ export class NodePool {
     return this.#nodes.length;
   }
 
+  get firstUrl(): string {
+    return this.#nodes[0]!.url;
+  }
+
+  /** No node that has responded is without batches. */
+  get takesBatches(): boolean {
+    return this.#nodes.every((node) => node.takesBatches !== false);
+  }
+
   /**
    * The node for the next attempt.
    *
@@ -65,7 +76,7 @@ export class NodePool {
       !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
     for (const owner of owners) {
       const node = nodes.find(({ id }) => id === owner);
-      if (node !== undefined && isFit(node)) return node;
+      if (node && isFit(node)) return node;
     }
     const start = this.#next;
     const hasTriedAll = tried.length === nodes.length;
@@ -82,7 +93,7 @@ export class NodePool {
 
   /** Begins the trial of a node that is not up, if one is due. Returns true if the call has to make it. */
   #isTried(node: PoolNode, tried: readonly PoolNode[], nowMs: number): boolean {
-    if (this.#probe === undefined) return tried.length === 0 && node.health.takeTrial(nowMs);
+    if (!this.#probe) return tried.length === 0 && node.health.takeTrial(nowMs);
     if (node.health.takeTrial(nowMs)) this.#probe(node);
     return false;
   }
@@ -126,7 +137,7 @@ export class NodePool {
    */
   learn(id: string, url: string): void {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);
-    if (known === undefined) {
+    if (!known) {
       if (this.#nodes.length < NODES_MAX) this.#nodes.push({ ...newNode(url, false), id });
       return;
     }

@@ -12,8 +12,7 @@
  * the nodes in turn.
  */
 
-import { utf8 } from "../../base/bytes.ts";
-import { hashKeyJs } from "../../kernels/kernels-js.ts";
+import { partitionOfKey } from "./key-partition.ts";
 import type { NodePool } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
 import { probe } from "./probe.ts";
@@ -37,14 +36,6 @@ interface Ring {
 }
 
 const NO_OWNERS: readonly string[] = [];
-const words = new Uint32Array(4);
-
-/** The partition of a key: the top bits of the hash of bucket, 0x00 and key (`ring/partition.ts`). */
-export function partitionOfKey(bucket: string, key: string, partitionBits: number): number {
-  const place = utf8(`${bucket}\0${key}`);
-  hashKeyJs(place, 0, place.length, words);
-  return words[1]! >>> (32 - partitionBits);
-}
 
 export class RingView {
   readonly #transport: Transport;

@@ -31,6 +31,8 @@ export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions extends RetryRules {
   readonly platform: Platform;
   readonly pool: NodePool;
+  /** Whether simultaneous calls may travel in one batch. It ends when a proxy refuses one. */
+  isCoalescing?: boolean;
   /** The reads, and the writes, in flight to one node. */
   readonly concurrency?: number | undefined;
   /** 0: none. */
@@ -164,7 +166,10 @@ function kindOf(error: RequestError, isWrite: boolean): Failure["kind"] {
   return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
 }
 
-export function finalError({ isUncertain, request }: Running, error: RequestError): RequestError {
+export function finalError(
+  { isUncertain, request }: Pick<Running, "isUncertain" | "request">,
+  error: RequestError,
+): RequestError {
   if (!isUncertain || error.retry === "safe-with-idempotency-key") return error;
   return new RequestError(
     "write-indeterminate",

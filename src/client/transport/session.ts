@@ -16,9 +16,11 @@
  */
 
 import { CallQueue } from "./call-queue.ts";
+import { partitionOfKey } from "./key-partition.ts";
 
-/** Power of two. 16 requests at a time find a lane taken once in 17 times. */
-export const SESSION_LANES = 256;
+const LANE_BITS = 8;
+/** 16 requests at a time find a lane taken once in 17 times. */
+export const SESSION_LANES: number = 2 ** LANE_BITS;
 const NEW_SESSION = "new";
 
 export interface SessionLane {
@@ -42,14 +44,7 @@ export class Session {
     return this.#lanes.length === 1 ? this.#lanes[0]!.token : "";
   }
 
-  laneOf(place: string): SessionLane {
-    return this.#lanes[hashOf(place) & (this.#lanes.length - 1)]!;
+  laneOf(bucket: string, key: string): SessionLane {
+    return this.#lanes[partitionOfKey(bucket, key, LANE_BITS) % this.#lanes.length]!;
   }
-}
-
-/** FNV-1a over UTF-16 units: only spreads keys over lanes. */
-function hashOf(place: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < place.length; i++) hash = Math.imul(hash ^ place.charCodeAt(i), 0x01000193);
-  return hash ^ (hash >>> 16);
 }

@@ -20,15 +20,14 @@
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
  */
 
+import { isLastAttempt, nextAttempt } from "./retry-policy.ts";
 import { Attempts, type Reader } from "./attempts.ts";
 import { CallClock } from "./call-clock.ts";
-import { CallQueue, WAITING_CALLS_MAX } from "./call-queue.ts";
 import type { RequestError } from "../values/errors.ts";
 import type { PoolNode } from "./node-pool.ts";
+import { CallQueue, WAITING_CALLS_MAX } from "./call-queue.ts";
 import { sleep } from "../platform/platform.ts";
-import { Outages } from "./outages.ts";
-import { isLastAttempt, nextAttempt } from "./retry-policy.ts";
-import { RetryBudget } from "./retry-budget.ts";
+import { type Outages, noteOutage, outagesOf } from "./outages.ts";
 import {
   type CallKind,
   type Running,
@@ -40,6 +39,7 @@ import {
   type TransportOptions,
 } from "./running-call.ts";
 import { type WireRequest, isOutgoing } from "../wire/wire.ts";
+import { RetryBudget } from "./retry-budget.ts";
 
 /** An attempt is given at least this, as long as the call has it. */
 const ATTEMPT_MS_MIN = 50;
@@ -61,8 +61,8 @@ const WAIT_STEP_MS_MAX = 2500;
 const UPLOAD_STEP_MS = 50;
 
 export class Transport {
-  readonly options: TransportOptions;
-  readonly attempts: Attempts;
+  declare readonly options: TransportOptions;
+  declare readonly attempts: Attempts;
   readonly #budget: RetryBudget;
   readonly #outages: Outages;
   /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */
@@ -71,7 +71,7 @@ export class Transport {
   constructor(options: TransportOptions) {
     this.options = options;
     this.attempts = new Attempts(options);
-    this.#outages = Outages.of(options.platform);
+    this.#outages = outagesOf(options.platform);
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
 
@@ -101,12 +101,12 @@ export class Transport {
       overloadCount: 0,
       waitCount: 0,
       outageSinceMs: -Infinity,
-      deadlineMs: outgoing === undefined ? timeoutMs - (call.turn?.spentMs ?? 0) : Infinity,
+      deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
       tried: [],
       failures: [],
       remedy: "",
       isHurried: false,
-      isUncertain: false,
+      isUncertain: !!request.mayHaveRun,
     };
     call.signal?.throwIfAborted();
     this.#budget.pay();
@@ -156,12 +156,12 @@ export class Transport {
   async #wait(running: Running, queue: CallQueue, node?: PoolNode): Promise<void> {
     const { platform, pool, concurrency } = this.options;
     const { call, clock, outgoing, isChosen, timeoutMs } = running;
-    const hasFixedDeadline = isChosen && outgoing === undefined;
+    const hasFixedDeadline = isChosen && !outgoing;
     const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
     const movedMs = (): number => {
       // The uploads ahead may take any time, so an upload waits for as long as its node has not failed.
-      if (outgoing !== undefined && node?.health.state !== "down") return platform.nowMs();
-      return hasFixedDeadline ? -Infinity : node === undefined ? this.#movedMs : queue.movedMs;
+      if (outgoing && node?.health.state !== "down") return platform.nowMs();
+      return hasFixedDeadline ? -Infinity : node ? queue.movedMs : this.#movedMs;
     };
     const limitMs = Math.min(running.deadlineMs - clock.spentMs, timeoutMs);
     const idleMs = clock.idleTime(movedMs);
@@ -189,7 +189,7 @@ export class Transport {
       return { check, cancel };
     });
     call.turn?.moved(movedMs());
-    if (outgoing !== undefined) return;
+    if (outgoing) return;
     running.deadlineMs = clock.spentMs + limitMs - idleMs();
     if (clock.spentMs < running.deadlineMs) return;
     queue.leave();
@@ -225,13 +225,13 @@ export class Transport {
     const state = {
       ...running,
       leftMs: running.deadlineMs - clock.spentMs,
-      isRepeatable: outgoing?.isRepeatable !== false,
+      isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
       outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
       random: platform.random(),
     };
     const next = nextAttempt(failure, state, this.options);
-    if (next === undefined || (next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs)))
+    if (!next || (next.countsAs === "budgeted-retry" && !this.#budget.take(nowMs)))
       throw finalError(running, error);
     running.failedCount++;
     if (next.countsAs === "overload") running.overloadCount++;
@@ -243,14 +243,14 @@ export class Transport {
 
   #noteOutage(running: Running, { url }: PoolNode, { code, requestId }: RequestError): void {
     const name = code === "unavailable" && requestId !== "" ? replicasOf(url) : url;
-    const sinceMs = this.#outages.sinceMs(name, this.options.platform.nowMs());
+    const sinceMs = noteOutage(this.#outages, name, this.options.platform.nowMs());
     running.outageSinceMs = Math.max(running.outageSinceMs, sinceMs);
   }
 
   /** A node may serve some keys and lack the replicas of others, so only a call that has waited sees those return. */
   #endOutages({ waitCount, tried }: Running, node: PoolNode): void {
-    this.#outages.end(node.url);
-    if (waitCount > 0) for (const { url } of tried) this.#outages.end(replicasOf(url));
+    this.#outages.delete(node.url);
+    if (waitCount > 0) for (const { url } of tried) this.#outages.delete(replicasOf(url));
   }
 
   #budgetMs(running: Running): number {

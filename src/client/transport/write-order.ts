@@ -38,9 +38,9 @@ interface Line {
 }
 
 export class WriteOrder {
-  readonly platform: Platform;
+  declare readonly platform: Platform;
   /** The runtime may drop a call without ending it, as Workers do. */
-  readonly mayDrop: boolean;
+  declare readonly mayDrop: boolean;
   /** Only keys with a pending write have a line. */
   readonly lines: Map<string, Line> = new Map();
 
@@ -93,7 +93,7 @@ export class Turn {
     for (const place of places) {
       const own: Group = { commutes, turns: new Set() };
       let line = lines.get(place);
-      if (line === undefined) {
+      if (!line) {
         line = { first: own, last: own, joinedCount: 0, leftCount: 0, movedMs: -Infinity };
         lines.set(place, line);
       } else if (!commutes || !line.last.commutes) line.last = line.last.next = own;
@@ -108,6 +108,20 @@ export class Turn {
     const { platform } = this.#order;
     this.beatMs = platform.nowMs();
     this.#stopBeat = platform.alarm(DROPPED_MS / 4, () => this.#beat());
+  }
+
+  get isBehind(): boolean {
+    return this.#behindCount > 0;
+  }
+
+  /** Yields this turn of one key, and those behind it. */
+  *line(): Generator<Turn, void, undefined> {
+    for (
+      let group: Group | undefined = this.#seats[0]?.[1];
+      group !== undefined;
+      group = group.next
+    )
+      yield* group.turns;
   }
 
   /** Notes progress, which restarts the timeouts of the writes behind this one. */

@@ -59,18 +59,7 @@ export function wellFormed(text: string): string {
 }
 
 /** The names that other stores give an expiry. */
-const FOREIGN_TTLS = [
-  "ex",
-  "px",
-  "exat",
-  "pxat",
-  "EX",
-  "PX",
-  "expirationTtl",
-  "expiration",
-  "expiresIn",
-  "expireIn",
-];
+const FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
 
 /** JavaScript accepts any option, and the value would then be stored for ever. */
 export function warnOfForeignTtl(
@@ -78,8 +67,6 @@ export function warnOfForeignTtl(
   platform: { readonly warn?: (message: string) => void },
 ): void {
   for (const name in options)
-    if (FOREIGN_TTLS.includes(name) && !("ttl" in options || "expiresAt" in options))
-      platform.warn?.(
-        `the option "${name}" is unknown and has no effect; use "ttl", in seconds or as "5m"`,
-      );
+    if (FOREIGN_TTL.test(name) && !("ttl" in options || "expiresAt" in options))
+      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
 }

@@ -48,7 +48,7 @@ export async function decodeContent(value: Uint8Array, contentEncoding = ""): Pr
   if (stream === undefined)
     throw new ValueError(
       `Cannot read the value among others: it is stored as "${contentEncoding}", which this ` +
-        "runtime undoes only where the value comes alone",
+        "runtime does not decode; use get()",
     );
   try {
     return await collected(streamed(value).pipeThrough(stream).pipeThrough(bounded()));

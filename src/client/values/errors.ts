@@ -25,14 +25,14 @@ export interface RequestErrorOptions {
 export class RequestError extends HutchError {
   override readonly name = "RequestError";
   /** HTTP status; 0 where there was no response. */
-  readonly status: number;
+  declare readonly status: number;
   /** The node's log has more under this id; "" where no node responded. */
-  readonly requestId: string;
+  declare readonly requestId: string;
   /** The minimum delay before a retry that the node requests; 0 if it gave none. */
-  readonly retryAfterMs: number;
+  declare readonly retryAfterMs: number;
   /** The causal context of the stored version, if the node sends it (404, 409, 412); else "". */
-  readonly context: string;
-  readonly etag: string;
+  declare readonly context: string;
+  declare readonly etag: string;
 
   constructor(code: ErrorCode, detail: string, options: RequestErrorOptions = {}) {
     const { status = 0, retry = "no", data = {}, cause } = options;
@@ -56,10 +56,10 @@ export function isRefused(thrown: unknown): boolean {
 
 export class SiblingsError<Value = unknown> extends HutchError {
   override readonly name = "SiblingsError";
-  readonly key: string;
-  readonly siblings: readonly Sibling<Value>[];
+  declare readonly key: string;
+  declare readonly siblings: readonly Sibling<Value>[];
   /** A write with it replaces all of them. */
-  readonly context: string;
+  declare readonly context: string;
 
   constructor(key: string, siblings: readonly Sibling<Value>[], context: string) {
     super(
@@ -82,7 +82,7 @@ export interface ValueIssue {
 
 export class ValueError extends HutchError {
   override readonly name = "ValueError";
-  readonly issues: readonly ValueIssue[];
+  declare readonly issues: readonly ValueIssue[];
 
   constructor(message: string, issues: readonly ValueIssue[] = [], cause?: unknown) {
     super("bad-value", message, { cause });

@@ -16,7 +16,7 @@ import type {
   ValueEntry,
   Written,
 } from "../values/types.ts";
-import { problemOf, textOfHeader } from "./wire.ts";
+import { isRetry, problemOf, textOfHeader } from "./wire.ts";
 
 const META_PREFIX = "x-meta-";
 const NO_METADATA: Metadata = {};
@@ -168,12 +168,12 @@ export async function entryIn<Value, Input>(
 
 class UnreadableEntry implements FailedEntry {
   readonly kind = "failed";
-  readonly key: string;
-  readonly context: string;
-  readonly etag: string;
-  readonly metadata: Metadata;
-  readonly expiresAt: string | undefined;
-  readonly error: HutchError;
+  declare readonly key: string;
+  declare readonly context: string;
+  declare readonly etag: string;
+  declare readonly metadata: Metadata;
+  declare readonly expiresAt: string | undefined;
+  declare readonly error: HutchError;
 
   constructor(key: string, json: EntryJson, thrown: unknown) {
     this.key = key;
@@ -295,7 +295,7 @@ export function problemIn(
   // The codes are those of our own server.
   return new RequestError(isText ? (code as RequestError["code"]) : "internal", String(detail), {
     status,
-    retry: retry === "safe" || retry === "safe-with-idempotency-key" ? retry : "no",
+    retry: isRetry(retry) ? retry : "no",
     requestId: String(requestId ?? ""),
     context: String(problem["context"] ?? ""),
     data: problem,

@@ -6,7 +6,7 @@
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { ErrorCode, Retry } from "../../base/errors.ts";
-import { PROCESS_CODES, REST_CODES, attempt } from "../../base/errors.ts";
+import { attempt } from "../../base/errors.ts";
 import { wellFormed } from "../values/arguments.ts";
 import { toBase64url } from "../values/base64.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
@@ -40,17 +40,16 @@ export interface WireRequest {
   readonly path: string;
   readonly query?: Query;
   readonly headers?: HeaderFields;
-  readonly body?: Uint8Array | string | OutgoingBody;
+  readonly body?: Uint8Array | string | OutgoingBody | undefined;
   /** Its `Idempotency-Key` was generated for this call, so the first attempt may say that it is the first. */
   readonly hasNewKey?: boolean;
+  /** It was sent in a batch before, and its outcome is unknown. */
+  readonly mayHaveRun?: boolean | undefined;
+  /** It is not retried. */
+  readonly isOnce?: boolean;
 }
 
-const KNOWN_CODES: ReadonlySet<string> = new Set([...REST_CODES, ...PROCESS_CODES]);
-const RETRIES: ReadonlySet<unknown> = new Set(["safe", "safe-with-idempotency-key", "no"]);
-
 const CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
-/** Nothing in it is escaped. */
-const PLAIN_KEY = /^[\w-]+$/;
 
 /** Responses without a problem document: to HEAD, and those of a proxy between us and the node. */
 const CODE_OF_STATUS: Readonly<Record<number, readonly [ErrorCode, Retry]>> = {
@@ -85,7 +84,6 @@ export function bucketPath(
  */
 export function keyPath(bucket: string, key: string | Uint8Array): string {
   if (typeof key !== "string") return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
-  if (PLAIN_KEY.test(key)) return `${bucketPath("kv", bucket)}/${key}`;
   const segments = wellFormed(key).split("/");
   if (segments.some((segment) => segment === "." || segment === ".."))
     return keyPath(bucket, utf8(key));
@@ -140,7 +138,7 @@ export function addressOf(url: string, { path, query }: WireRequest): string {
   const parameters = Object.entries(query)
     .filter(([, value]) => value !== undefined && value !== "")
     .map(([name, value]) => `${name}=${escaped(value!)}`);
-  return parameters.length === 0 ? url + path : `${url}${path}?${parameters.join("&")}`;
+  return url + path + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
 }
 
 /** Keys may be any bytes, and a plus is a plus: not the encoding of forms. */
@@ -192,8 +190,7 @@ const FOREIGN_STATUSES: readonly number[] = [400, 408, 413, 429, 431, 502, 503, 
 
 /** Every response of a node names the node. Any other comes from a foreign server. */
 export function checkedAnswer(response: Response, url: string): Response {
-  if (response.headers.get("X-Node") !== null || FOREIGN_STATUSES.includes(response.status))
-    return response;
+  if (response.headers.has("X-Node") || FOREIGN_STATUSES.includes(response.status)) return response;
   throw new RequestError(
     "node-unreachable",
     `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`,
@@ -207,34 +204,34 @@ export async function problemOf(response: Response): Promise<RequestError> {
   // There is none after HEAD, from the HTTP parser underneath, and from something between us and the node.
   const problem: Readonly<Record<string, unknown>> = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
-  const isKnown = typeof problem["code"] === "string" && KNOWN_CODES.has(problem["code"]);
+  const { code, retry, detail } = problem;
   const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
-  const isNode = headers.get("X-Node") !== null;
-  const code = isKnown
-    ? (problem["code"] as ErrorCode)
-    : isBodiless(text, isNode, status)
-      ? assumed
-      : "internal";
-  const retry = RETRIES.has(problem["retry"]) ? (problem["retry"] as Retry) : assumedRetry;
+  const isNode = headers.has("X-Node");
+  // A later release may have further codes. A proxy's own JSON does not say whether a retry is safe.
+  const isProblem = typeof code === "string" && (isNode || isRetry(retry));
+  const isAssumed = isNode ? text === "" : status === 503 || status === 429 || status === 408;
   const isOfProxy = !isNode && status >= 502;
   // A response that a program has constructed itself has no URL.
   const [at = "a proxy"] = /^\w+:\/\/[^/]+/.exec(response.url) ?? [];
   const silence = isOfProxy ? `Cannot reach a node: ${at} responds in its place, with ` : "";
-  const detail =
-    typeof problem["detail"] === "string" ? problem["detail"] : `${silence}status ${status}`;
-  return new RequestError(code, detail, {
-    status,
-    retry,
-    requestId: headers.get("X-Request-Id") ?? "",
-    retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
-    context: headers.get("X-Causal-Context") ?? "",
-    etag: headers.get("ETag") ?? "",
-    data: problem,
-  });
+  const message = typeof detail === "string" ? detail : `${silence}status ${status}`;
+  return new RequestError(
+    isProblem ? (code as ErrorCode) : isAssumed ? assumed : "internal",
+    message,
+    {
+      status,
+      retry: isRetry(retry) ? retry : assumedRetry,
+      requestId: headers.get("X-Request-Id") ?? "",
+      retryAfterMs: 1000 * (Number(headers.get("Retry-After")) || 0),
+      context: headers.get("X-Causal-Context") ?? "",
+      etag: headers.get("ETag") ?? "",
+      data: problem,
+    },
+  );
 }
 
-function isBodiless(text: string, isNode: boolean, status: number): boolean {
-  return isNode ? text === "" : status === 503 || status === 429 || status === 408;
+export function isRetry(value: unknown): value is Retry {
+  return value === "safe" || value === "safe-with-idempotency-key" || value === "no";
 }
 
 /** Metadata outside of ASCII travels as UTF-8, whose bytes a header shows as characters. */

@@ -7,8 +7,11 @@ import {
   type Loaded,
   type Recent,
   RECENT_BYTES_MAX,
+  RECENT_BYTES_MIN,
+  RECENT_ENTRIES_MAX,
   RecentReads,
 } from "../../base/recent-reads.ts";
+import { SecondChanceCache } from "../../base/second-chance.ts";
 import type { BoundedResult, ReadRequest, ReadResult, Sibling } from "../../quorum/operation.ts";
 import { byteText } from "../../redis/byte-text.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
@@ -26,7 +29,11 @@ export class BoundedReads {
   constructor(node: LocalNode) {
     this.#node = node;
     const bytesMax = cacheShareBytes(node.memory, "recentReads", RECENT_BYTES_MAX);
-    this.#recent = new RecentReads(node.clock, 0, bytesMax);
+    this.#recent = new RecentReads(
+      node.clock,
+      0,
+      () => new SecondChanceCache(Math.max(bytesMax, RECENT_BYTES_MIN), RECENT_ENTRIES_MAX),
+    );
     node.memory?.onShortage?.(() => this.allWritten());
   }
 

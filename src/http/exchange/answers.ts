@@ -2,6 +2,7 @@
  * The responses that every route may give: JSON, empty, or a problem. All carry `X-Request-Id` and
  * `X-Node`.
  */
+import { BATCH_VERSION } from "../../base/batch-groups.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
 import type { Exchange } from "./exchange.ts";
@@ -29,6 +30,7 @@ export function baseHeaders(exchange: Exchange): HeaderBlock {
     "Cross-Origin-Resource-Policy": RESOURCE_POLICY,
     "X-Request-Id": exchange.id,
     "X-Node": exchange.services.kv.nodeId,
+    "X-Batch": BATCH_VERSION,
   };
 }
 

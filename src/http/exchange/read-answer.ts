@@ -8,6 +8,7 @@
  *   ?resolve=lww, ?dot=             200, one of them, raw
  *   ?tombstones=drop                tombstones beside values are not shown
  */
+import { BATCH_VERSION } from "../../base/batch-groups.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -21,7 +22,7 @@ import type {
 import { preferredType, requireType, mediaTypeOf } from "../text/accept.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import { ageHeaders } from "../gate/hot-answers.ts";
-import { type HeaderBlock, bytesAnswer, problemAnswer } from "./answers.ts";
+import { type HeaderBlock, bytesAnswer, emptyAnswer, problemAnswer } from "./answers.ts";
 import { httpDate, rfc3339 } from "../../base/dates.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
@@ -48,6 +49,7 @@ const UNTYPED = "application/octet-stream";
  */
 const PLAYED = /^(?:audio|video)\/[\w.+-]+(?:;[^,]*)?$/;
 const VALUE_HEADERS = new HeaderScratch();
+const BATCHED_BYTES_MAX = 64 * 1024;
 
 /**
  * Serves `GET` and `HEAD`. Throws the errors for HTTP 406 and 412.
@@ -88,6 +90,7 @@ function readHeaders(exchange: Exchange, bucketN: number, result: ReadResult): H
     "Accept-Ranges": "bytes",
     "X-Request-Id": exchange.id,
     "X-Node": exchange.services.kv.nodeId,
+    "X-Batch": BATCH_VERSION,
   };
   if (replies.n < bucketN) headers["X-Effective-N"] = String(replies.n);
   if (result.session !== "") headers["X-Session"] = result.session;
@@ -153,6 +156,8 @@ export function answerState(
   headers: HeaderBlock,
 ): Response | Promise<Response> {
   const { accept } = exchange.head;
+  if (exchange.server?.isBatch === true && !isDone(exchange) && !fitsIntoBatch(state))
+    return emptyAnswer(exchange, 204, { "X-Send-Alone": "1" });
   if (exchange.hasQuery) {
     const chosen = chosenSibling(exchange, state);
     if (chosen !== undefined) return answerRaw(exchange, chosen, accept, headers);
@@ -165,6 +170,11 @@ export function answerState(
   const type = envelopeTypeOf(exchange, only, accept);
   if (type === "") return answerRaw(exchange, only!, accept, headers);
   return answerEnvelope(exchange, state, siblings, type, headers);
+}
+
+/** A batch holds all its responses in memory. */
+function fitsIntoBatch(state: KeyState): boolean {
+  return state.siblings.every(({ large }) => !large) && valueBytesOf(state) <= BATCHED_BYTES_MAX;
 }
 
 /** Empty if the key is absent. Tombstones are dropped if the reader requests that. */

@@ -3,6 +3,9 @@
 export const RESPONSE_HEADERS = {
   "X-Request-Id": "The id of the request, which also appears in problem documents and in the log.",
   "X-Node": "The node that responded.",
+  "X-Batch": "`1` says that the node takes batches of HTTP requests, as the client sends them.",
+  "X-Send-Alone":
+    "Marks a value that is too large for such a batch. The node then tells the client to read it alone.",
   ETag: "The version of the key, for `If-Match`, `If-None-Match` and `If-Range`.",
   "X-Causal-Context": "The versions that this response covers. Send it with the next write.",
   "X-Fencing-Token":

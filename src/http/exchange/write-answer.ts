@@ -1,4 +1,5 @@
 /** The response to a write: its acknowledgements, and the key's new state. */
+import { BATCH_VERSION } from "../../base/batch-groups.ts";
 import {
   type AckCounts,
   type BucketProperties,
@@ -38,6 +39,7 @@ export function writeHeaders(
     "Cross-Origin-Resource-Policy": RESOURCE_POLICY,
     "X-Request-Id": exchange.id,
     "X-Node": exchange.services.kv.nodeId,
+    "X-Batch": BATCH_VERSION,
   };
   // A cache keeps no tombstones.
   if (result.context === "") for (const name of ["ETag", "X-Causal-Context"]) delete headers[name];

@@ -10,6 +10,8 @@ import { RequestHead } from "./request-head.ts";
 export interface HttpServer {
   /** Seconds that the connection of `request` may stay idle; 0 for ever. */
   timeout(request: Request, seconds: number): void;
+  /** The request is an item of a batch (`keys/request-batch.ts`). */
+  readonly isBatch?: boolean;
   /** Where the request comes from. */
   requestIP?(request: Request): { readonly address: string } | null;
 }

@@ -3,7 +3,16 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import http from "node:http";
 import { ValueError, bytes, text } from "hutch/client";
-import { allGive, bucketOf, clientOf, errorOf, proxyTo, sleep, times } from "./tools.mjs";
+import {
+  allGive,
+  allSucceed,
+  bucketOf,
+  clientOf,
+  errorOf,
+  proxyTo,
+  sleep,
+  times,
+} from "./tools.mjs";
 
 const CACHE = { cache: { bytesMax: "1MiB" } };
 /** The text "hello". */
@@ -88,6 +97,13 @@ export const scenes = {
       );
   },
 
+  async "compressed values are read in a burst"(given) {
+    const bucket = bucketOf(given);
+    await times(30, (key) => bucket.put(`${key}`, "page", { contentEncoding: "gzip" }));
+    for (let round = 0; round < 2; round++)
+      await allGive("page", 30, (key) => bucket.get(`${key}`));
+  },
+
   async "has keeps its connection"(given) {
     const proxy = await proxyTo(given);
     const bucket = bucketOf(proxy);
@@ -110,6 +126,14 @@ export const scenes = {
       warnings.map((message) => /"(\w+)".*"ttl"/.exec(message)[1]),
       ["ex", "expirationTtl"],
     );
+  },
+
+  async "100 puts to one key pass a slow link in a few round trips"(given) {
+    const proxy = await proxyTo(given, 20);
+    const bucket = bucketOf(proxy);
+    await times(100, (value) => bucket.put("k", value));
+    assert.ok(proxy.requestCount() <= 4, `${proxy.requestCount()} requests`);
+    assert.equal(await bucket.get("k"), 99);
   },
 
   async "a touch extends a session, and other writers do not notice it"(given) {
@@ -183,5 +207,21 @@ export const scenes = {
     sink.close();
     sink.closeAllConnections();
     assert.ok(peakBytes < 350 * 2 ** 20, `${peakBytes} bytes`);
+  },
+
+  async "beside a node that hangs, the application's own fetch has room"(given) {
+    const hung = await proxyTo(given, Infinity);
+    const controller = new AbortController();
+    const { signal } = controller;
+    const calls = [bucketOf(hung), bucketOf(hung)].map((bucket) =>
+      times(200, (key) =>
+        errorOf(key % 2 ? bucket.put(`${key}`, 1, { signal }) : bucket.get("k", { signal })),
+      ),
+    );
+    await sleep(1200);
+    assert.ok((await fetch(`${given.url}/readyz`, { signal: AbortSignal.timeout(3000) })).ok);
+    controller.abort();
+    await Promise.all(calls);
+    await allSucceed(300, (key) => bucketOf(given).put(`${key}`, 1));
   },
 };

@@ -1,7 +1,7 @@
 /** Scenes for which the test limits the process, or stops a node. */
 import assert from "node:assert/strict";
 import { HutchClient } from "hutch/client";
-import { allSucceed, bucketOf, sleep, times } from "./tools.mjs";
+import { allSucceed, bucketOf, errorOf, sleep, times } from "./tools.mjs";
 
 /** Makes 100 calls a second, and fails with the first one that does. */
 const steadily = (seconds, call) =>
@@ -9,8 +9,23 @@ const steadily = (seconds, call) =>
 
 export const scenes = {
   async descriptors(given) {
-    const bucket = bucketOf(given);
+    const bucket = bucketOf(given, { coalesce: false });
     await allSucceed(2000, (key) => (key % 2 ? bucket.put(`${key}`, 1) : bucket.get(`${key}`)));
+  },
+
+  async watches(given) {
+    const bucket = bucketOf(given);
+    const controller = new AbortController();
+    const open = () =>
+      new Promise((onReady, reject) =>
+        bucket.watch({ onReady, signal: controller.signal }).next().catch(reject),
+      );
+    await times(7, open);
+    const { code, message } = await errorOf(open());
+    assert.equal(code, "bad-config");
+    assert.match(message, /BUN_CONFIG_MAX_HTTP_REQUESTS/);
+    await allSucceed(50, (key) => bucket.put(`${key}`, 1));
+    controller.abort();
   },
 
   async restart({ urls, name, pid }) {

@@ -77,23 +77,29 @@ export async function serve(given, respond) {
   return { ...given, url };
 }
 
-/** Returns `given` with the address of a TCP proxy that counts its connections. */
-export async function proxyTo(given) {
+/** Returns `given` with the address of a TCP proxy, which delays each piece from the client and counts. */
+export async function proxyTo(given, delayMs = 0) {
   const { hostname, port } = new URL(given.url);
-  let count = 0;
+  let [connectionCount, requestCount] = [0, 0];
   const server = net.createServer((socket) => {
-    count++;
-    const upstream = net.connect(port, hostname);
-    const close = () => (socket.destroy(), upstream.destroy());
+    connectionCount++;
+    const upstream = delayMs === Infinity ? undefined : net.connect(port, hostname);
+    const close = () => (socket.destroy(), upstream?.destroy());
     closers.push(close);
-    socket.on("error", close).pipe(upstream).on("error", close).pipe(socket);
+    upstream?.on("error", close).pipe(socket);
+    socket.on("error", close).on("data", (piece) => {
+      requestCount += `${piece}`.split(" HTTP/1.1\r\n").length - 1;
+      if (upstream) setTimeout(() => upstream.write(piece), delayMs);
+    });
   });
   closers.push(() => server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${server.address().port}`;
   return {
     ...given,
-    url: `http://127.0.0.1:${server.address().port}`,
-    connectionCount: () => count,
+    url,
+    connectionCount: () => connectionCount,
+    requestCount: () => requestCount,
   };
 }
 

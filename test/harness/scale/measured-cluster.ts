@@ -1,5 +1,5 @@
 /** A simulated cluster of whole nodes with the default timings, and the cost of each thing that happens in it. */
-import { partitionOfKey } from "../../../src/client/transport/ring-view.ts";
+import { partitionOfKey } from "../../../src/client/transport/key-partition.ts";
 import type { Flags, SimClusterOptions } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { type Sent, Traffic } from "./traffic.ts";

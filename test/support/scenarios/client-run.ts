@@ -1,6 +1,6 @@
 /**
  * A model test of the client. A seeded program of unawaited writes, touches, reused arguments, aborts and leases runs
- * against simulated nodes whose connections hang, are reset and respond late.
+ * against simulated nodes whose connections hang, are reset and respond late. Three of four seeds coalesce their calls.
  *
  *   registers   a key holds the result of its acknowledged writes in the order of their calls; a write with an unknown
  *               outcome may take effect at any later point, and a refused one never does
@@ -67,6 +67,7 @@ class ClientRun {
       urls: Array.from({ length: NODES }, (_, index) => `http://localhost:${index + 1}`),
       routing: this.#prng.pick(["any", "owner"]),
       concurrency: this.#prng.pick([2, 128]),
+      coalesce: seed % 4 !== 3,
       platform: this.#platform(),
     });
   }
@@ -170,7 +171,7 @@ class ClientRun {
     });
   }
 
-  /** Puts that wait for each other after one read continue from each other. */
+  /** Puts that wait for each other after one read travel together, and the node passes their contexts on. */
   async #overwrite(name: string, key: string): Promise<void> {
     const bucket = this.#client.bucket(name, { codec: bytes() });
     await this.#cluster.sleep(this.#prng.between(0, RUN_MS));
@@ -278,6 +279,7 @@ class ClientRun {
         cluster.after(ms, () => isSet && ring());
         return () => void (isSet = false);
       },
+      atEndOfTurn: (run) => cluster.after(0, run),
       newIdempotencyKey: () => `key-${++keyCount}`,
     };
   }

@@ -1,3 +1,17 @@
+/**
+* Reads with bounded staleness: a cache of recent results, for a node and for the client alike.
+*
+*   age of the result   0 ------------- 3/4 of the bound ------------- bound -------------->
+*   a read              gets it         gets it, and starts a refresh   loads, or joins a load
+*
+* Invariants (bounded staleness):
+* - A read gets the result of a load at its own level that began at most its bound before it.
+* - A read that begins after `written` gets the result of a load that began after that too. The entry is dropped
+*   together with its load in flight, which then fills an entry that no read finds.
+* - A result is not returned after its `lifeMs`.
+*
+* The map of the entries evicts them at its size. `RECENT_BYTES_MAX` holds at most `RECENT_ENTRIES_MAX` of them.
+*/
 export declare const RECENT_ENTRIES_MAX: number;
 export declare const RECENT_BYTES_MAX: number;
 /** A larger result is shared with the reads that wait for it, and is not kept. */
@@ -7,6 +21,13 @@ export declare const RECENT_RESULT_BYTES_MAX: number;
 * loads a key every 9/16 of the application's bound: less than twice in a period.
 */
 export declare const REFRESH_SHARE: number;
+/** The size of a map into which every result fits. */
+export declare const RECENT_BYTES_MIN: number;
+export interface EvictingMap<Value> {
+	get(key: string): Value | undefined;
+	set(key: string, value: Value, bytes: number): void;
+	delete(key: string): void;
+}
 export interface AgeClock {
 	monoMs(): number;
 	wallMs(): number;
@@ -39,7 +60,7 @@ export interface Recent<Result> {
 export declare class RecentReads<Result> {
 	#private;
 	/** @param sourceShare the share of a bound that is passed on to a source with a cache of its own */
-	constructor(clock: AgeClock, sourceShare?: number, bytesMax?: number);
+	constructor(clock: AgeClock, sourceShare: number, newMap: <Value>() => EvictingMap<Value>);
 	/** Whether a read has used the cache since it was last cleared. */
 	get isUsed(): boolean;
 	/**

@@ -1,9 +1,9 @@
 import type { Calls } from "./operations/calls.js";
 import { type Codec } from "./values/codecs.js";
 import { Lease, type LeaseOptions } from "./operations/lease.js";
-import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
-import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
 import { type UploadSource } from "./operations/upload.js";
+import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
+import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
 export interface BucketOptions<
 	Value,

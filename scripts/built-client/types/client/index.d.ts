@@ -1,16 +1,16 @@
 /** The exports of `hutch/client`. */
-export { HutchError } from "../base/errors.js";
-export type { ErrorCode, Retry } from "../base/errors.js";
 export { Bucket } from "./bucket.js";
-export type { BucketOptions } from "./bucket.js";
+export type { ErrorCode, Retry } from "../base/errors.js";
 export { bytes, json, text } from "./values/codecs.js";
-export type { Codec } from "./values/codecs.js";
+export type { BucketOptions } from "./bucket.js";
 export { CONTEXTS_MAX } from "./operations/context-memory.js";
+export type { Codec } from "./values/codecs.js";
 export { RequestError, SiblingsError, ValueError } from "./values/errors.js";
-export type { ValueIssue } from "./values/errors.js";
 export { Lease } from "./operations/lease.js";
-export type { LeaseOptions } from "./operations/lease.js";
+export type { ValueIssue } from "./values/errors.js";
 export { HutchClient } from "./hutch-client.js";
+export type { LeaseOptions } from "./operations/lease.js";
+export { HutchError } from "../base/errors.js";
 export type { HutchClientOptions } from "./hutch-client.js";
 export type { PatchOf } from "./values/patch-types.js";
 export type { Platform } from "./platform/platform.js";

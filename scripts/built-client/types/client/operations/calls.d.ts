@@ -3,18 +3,25 @@
 * transport does the rest.
 */
 import type { RecentReads } from "../../base/recent-reads.js";
-import { ComputedValues } from "./computed-values.js";
+import { type WatchLine } from "./watching.js";
+import { type Turn, WriteOrder } from "../transport/write-order.js";
 import { type Incoming } from "./download.js";
-import { type Platform } from "../platform/platform.js";
-import { type RawEntry } from "../wire/readings.js";
 import type { RingView } from "../transport/ring-view.js";
 import type { CallKind } from "../transport/running-call.js";
 import type { Session } from "../transport/session.js";
 import type { Transport } from "../transport/transport.js";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "../values/types.js";
-import { type WatchLine } from "./watching.js";
+import { type Platform } from "../platform/platform.js";
+import { type RawEntry } from "../wire/readings.js";
 import { type WireRequest } from "../wire/wire.js";
-import { type Turn, WriteOrder } from "../transport/write-order.js";
+/** The simultaneous calls of `getOrSet` on one key. */
+export interface Round {
+	readonly sinceMs: number;
+	callCount: number;
+	/** The client has written the key since, so the computed value must not replace that write. */
+	isOutdated?: boolean;
+	computed?: Promise<Uint8Array | string>;
+}
 export interface CallsOptions {
 	readonly transport: Transport;
 	/** Without it, requests go to any node. */
@@ -24,12 +31,6 @@ export interface CallsOptions {
 	/** The results of reads with a staleness bound. Without it, a bound has no effect. */
 	readonly recent?: RecentReads<RawEntry> | undefined;
 	readonly kind?: CallKind | undefined;
-	/** Default: a new one, which `with` passes on. */
-	readonly order?: WriteOrder | undefined;
-	/** The buckets that have stored a write on disk. Unlike a cache, they recognise a retry. */
-	readonly durableBuckets?: Set<string>;
-	/** Default: new ones, which `with` passes on. */
-	readonly computed?: ComputedValues;
 	/** Calls wait for a node until their deadline. */
 	readonly awaitsNode?: boolean;
 }
@@ -41,12 +42,17 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 export declare class Calls {
 	#private;
 	readonly order: WriteOrder;
-	readonly computed: ComputedValues;
-	constructor(options: CallsOptions);
+	/** Those of `getOrSet`, for the keys with a running call. */
+	readonly rounds: Map<string, Round>;
+	/** @param origin whose state this copy shares */
+	constructor(options: CallsOptions, origin?: Calls);
 	/** Returns a copy with the same nodes, and with these options overridden. */
 	with(others: Partial<CallsOptions>): Calls;
 	get sessionToken(): string;
+	get transport(): Transport;
 	get platform(): Platform;
+	/** The number of writes of one key that may travel together. Each may be sent twice, so the bucket has to know it. */
+	chainLengthMax(bucket: string): number;
 	/**
 	* Every write has an idempotency key, even if it is sent once, because runtimes and proxies may
 	* retry PUT and DELETE by themselves.

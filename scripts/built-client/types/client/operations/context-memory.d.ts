@@ -1,22 +1,4 @@
-/**
-* The causal contexts of one handle's reads, so that a write replaces exactly the versions that
-* were read.
-*
-*   get k            -> the context of the read is kept
-*   put k            -> is sent with it, and the response's context replaces it, so a chain of writes stays one
-*   put k, not read  -> is sent without a context, and none is kept
-*
-* A write that waits for an earlier one continues from that write's context only if both follow the
-* same single read, or no read. Otherwise they may be two read-modify-writes, which have to conflict:
-*
-*   get, put, put         the second put replaces the first
-*   get, get, put, put    each put has the context that was read
-*   get, put, get, put    likewise
-*
-* Beyond `CONTEXTS_MAX` the least recently used are evicted. A write of an evicted key has no
-* context, as if the key had not been read.
-*/
-export declare const CONTEXTS_MAX = 1024;
+export declare const CONTEXTS_MAX: 1024;
 /** The writes of a key that follow one read. */
 export interface Chain {
 	/** The reads of the key that no write has followed yet. */
@@ -35,6 +17,8 @@ export declare class ContextMemory {
 	read(key: string, context: string): void;
 	/** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
 	join(key: string, hasOwnRead?: boolean): Chain;
+	/** Whether a write with this remembered context takes that of an earlier write of its chain instead. */
+	isContinuing(context: string, chain: Chain): boolean;
 	/** Returns the context of the key's last write if that is of the chain and has ended `since`; otherwise `context`. */
 	continued(key: string, context: string, since: number, chain: Chain): string;
 	/** @param since `writeCount` when a write was sent that may overlap others; neither context covers both writes */

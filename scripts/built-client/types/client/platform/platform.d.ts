@@ -11,6 +11,13 @@ export type SendWhole = (url: string, request: RequestInit, onSent: (bytes: numb
 * @param onBegin receives a function that abandons the request
 */
 export type SendSmall = (url: string, target: string, request: RequestInit, onBegin: (cancel: () => void) => void) => Promise<Response> | undefined;
+/** The runtime's limit on simultaneous requests, beyond which `fetch` waits. */
+export interface FetchLimit {
+	readonly count: number;
+	/** For a message. */
+	readonly name: string;
+	readonly isPerNode: boolean;
+}
 export interface Platform {
 	readonly send: Send;
 	/**
@@ -22,6 +29,9 @@ export interface Platform {
 	readonly sendWhole?: SendWhole | undefined;
 	/** An application's own `send` for requests on one key, whose response is read whole. There is no default. */
 	readonly sendSmall?: SendSmall | undefined;
+	readonly fetchLimit?: FetchLimit | undefined;
+	/** Calls `run` after the other work of this turn of the event loop. Without it, calls are not coalesced. */
+	readonly atEndOfTurn?: ((run: () => void) => void) | undefined;
 	/** Tells the developer of a problem that fails no call. The default prints each message once. */
 	readonly warn?: (message: string) => void;
 	/** Unix time, which goes on during sleep. Default: `Date.now`. */

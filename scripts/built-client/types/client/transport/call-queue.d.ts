@@ -12,6 +12,7 @@ export declare class CallQueue {
 	/** The time of the last response to one of its calls, other than `overloaded`. */
 	movedMs: number;
 	waitingCount: number;
+	runningCount: number;
 	/** The streamed bodies of the running calls. */
 	readonly bodies: Set<OutgoingBody>;
 	/** Returns false if the call has to `wait`. */

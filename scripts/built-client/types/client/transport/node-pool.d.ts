@@ -16,6 +16,8 @@ export interface PoolNode {
 	id: string;
 	/** Several nodes have responded at this address, so it is a load balancer. */
 	isBalancer: boolean;
+	/** Whether its last response has announced batches. */
+	takesBatches?: boolean;
 	readonly health: NodeHealth;
 	/** By the kind of call. */
 	readonly queues: Record<string, CallQueue>;
@@ -27,6 +29,9 @@ export declare class NodePool {
 	/** @param probe checks a node in the background; without it, a single call tries the node */
 	constructor(urls: readonly string[], order: PoolOrder, firstIndex?: number, probe?: (node: PoolNode) => void);
 	get size(): number;
+	get firstUrl(): string;
+	/** No node that has responded is without batches. */
+	get takesBatches(): boolean;
 	/**
 	* The node for the next attempt.
 	*

@@ -1,8 +1,6 @@
 import type { NodePool } from "./node-pool.js";
 import type { Platform } from "../platform/platform.js";
 import type { Transport } from "./transport.js";
-/** The partition of a key: the top bits of the hash of bucket, 0x00 and key (`ring/partition.ts`). */
-export declare function partitionOfKey(bucket: string, key: string, partitionBits: number): number;
 export declare class RingView {
 	#private;
 	/** @param protocol of the node addresses, which the cluster reports without one: `http:` or `https:` */

@@ -10,6 +10,8 @@ export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions extends RetryRules {
 	readonly platform: Platform;
 	readonly pool: NodePool;
+	/** Whether simultaneous calls may travel in one batch. It ends when a proxy refuses one. */
+	isCoalescing?: boolean;
 	/** The reads, and the writes, in flight to one node. */
 	readonly concurrency?: number | undefined;
 	/** 0: none. */
@@ -73,4 +75,4 @@ export declare function timeoutError({ request, call }: Running, budgetMs: numbe
 export declare function asRequestError(thrown: unknown, running: Running, url: string): RequestError;
 /** Describes the error of an attempt for the retry policy. */
 export declare function failureOf(error: RequestError, isWrite: boolean): Failure;
-export declare function finalError({ isUncertain, request }: Running, error: RequestError): RequestError;
+export declare function finalError({ isUncertain, request }: Pick<Running, "isUncertain" | "request">, error: RequestError): RequestError;

@@ -15,8 +15,8 @@
 * its floor.
 */
 import { CallQueue } from "./call-queue.js";
-/** Power of two. 16 requests at a time find a lane taken once in 17 times. */
-export declare const SESSION_LANES = 256;
+/** 16 requests at a time find a lane taken once in 17 times. */
+export declare const SESSION_LANES: number;
 export interface SessionLane {
 	/** Only the request that has entered `queue` uses and replaces it. */
 	token: string;
@@ -27,5 +27,5 @@ export declare class Session {
 	constructor(token: string, laneCount: number);
 	/** The token to hand on; "" where there are many. */
 	get token(): string;
-	laneOf(place: string): SessionLane;
+	laneOf(bucket: string, key: string): SessionLane;
 }

@@ -33,6 +33,9 @@ export declare class Turn {
 	spentMs: number;
 	beatMs: number;
 	constructor(order: WriteOrder, places: Iterable<string>, commutes: boolean);
+	get isBehind(): boolean;
+	/** Yields this turn of one key, and those behind it. */
+	line(): Generator<Turn, void, undefined>;
 	/** Notes progress, which restarts the timeouts of the writes behind this one. */
 	moved(atMs?: number): void;
 	/** Resolves when the write may be sent. It fails if the writes ahead make no progress for `timeoutMs`. */

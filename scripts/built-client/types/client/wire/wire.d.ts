@@ -1,3 +1,4 @@
+import type { Retry } from "../../base/errors.js";
 import { RequestError } from "../values/errors.js";
 import type { WriteOptions } from "../values/types.js";
 /** The shape of the global `fetch`. */
@@ -24,9 +25,13 @@ export interface WireRequest {
 	readonly path: string;
 	readonly query?: Query;
 	readonly headers?: HeaderFields;
-	readonly body?: Uint8Array | string | OutgoingBody;
+	readonly body?: Uint8Array | string | OutgoingBody | undefined;
 	/** Its `Idempotency-Key` was generated for this call, so the first attempt may say that it is the first. */
 	readonly hasNewKey?: boolean;
+	/** It was sent in a batch before, and its outcome is unknown. */
+	readonly mayHaveRun?: boolean | undefined;
+	/** It is not retried. */
+	readonly isOnce?: boolean;
 }
 /**
 * The path of a bucket. An invalid name would address another path: `b/k` a key, `..` whatever lies
@@ -53,6 +58,7 @@ export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingB
 export declare function checkedAnswer(response: Response, url: string): Response;
 /** The error that a problem document describes. */
 export declare function problemOf(response: Response): Promise<RequestError>;
+export declare function isRetry(value: unknown): value is Retry;
 /** Metadata outside of ASCII travels as UTF-8, whose bytes a header shows as characters. */
 export declare function headerOfText(text: string): string;
 export declare function textOfHeader(value: string): string;

@@ -1,0 +1,47 @@
+/**
+ * Keeps all clients of a process below the runtime's limit on simultaneous requests. At that limit `fetch` waits, so a
+ * node that hangs would also hold up the hedges, the probes and the application's own requests.
+ */
+
+import type { Platform } from "../platform/platform.ts";
+import { RequestError } from "../values/errors.ts";
+import { CallQueue } from "./call-queue.ts";
+import type { TransportOptions } from "./running-call.ts";
+
+/** Calls take at most this share of the requests that watches leave. */
+const CALLS_SHARE = 3 / 4;
+
+const calls = new CallQueue();
+/** The open watches of a browser by the first address of their client; elsewhere all are under "". */
+const watchCounts = new Map<string, number>();
+
+/** Begins the request when there is room for it. A browser limits each node on its own, so none holds up another. */
+export async function inRoom<Result>(
+  { fetchLimit }: Platform,
+  request: () => Promise<Result>,
+): Promise<Result> {
+  if (!fetchLimit || fetchLimit.isPerNode) return request();
+  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
+    await new Promise<void>((resolve) => calls.wait(resolve, false));
+  try {
+    return await request();
+  } finally {
+    calls.leave();
+  }
+}
+
+/** Counts a watch until the returned function is called. Throws if it would take the last request. */
+export function countWatch({ platform, pool }: TransportOptions): (() => void) | undefined {
+  const { fetchLimit } = platform;
+  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
+  // With TLS a browser may use HTTP/2, which has no such limit.
+  if (!fetchLimit || place.startsWith("https:")) return undefined;
+  const count = watchCounts.get(place) ?? 0;
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
+    throw new RequestError(
+      "bad-config",
+      `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`,
+    );
+  watchCounts.set(place, count + 1);
+  return () => void watchCounts.set(place, watchCounts.get(place)! - 1);
+}

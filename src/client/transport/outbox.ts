@@ -1,0 +1,122 @@
+/**
+ * Gathers the calls for one node until the end of the event loop's turn, and sends them in batches
+ * (docs/decisions/coalescing.md).
+ *
+ * Invariant: a call gets the response or the error that it would get alone. It is told to go alone only if the batch
+ * has had no effect for it.
+ */
+
+import { RecentMap } from "../values/recent-map.ts";
+import {
+  type BatchItem,
+  batchItem,
+  batchRequest,
+  batchSpace,
+  itemResponse,
+  readResults,
+} from "../wire/request-batch.ts";
+import { type HeaderFields, type WireRequest, requestInit } from "../wire/wire.ts";
+import { inRoom } from "./fetch-room.ts";
+import type { PoolNode } from "./node-pool.ts";
+import type { TransportOptions } from "./running-call.ts";
+
+/** After a value was too large for a batch, or compressed, the calls of its bucket stay alone for this long. */
+const ALONE_MS = 10_000;
+/** With these statuses, and from 502 on, a proxy tells of its node or its load, and not of the batch. */
+const PASSING_STATUSES: readonly number[] = [408, 429, 500];
+
+/** A request that its attempt may give up. */
+export interface Cancellable {
+  isCancelled: boolean;
+  onCancel?: (reason?: unknown) => void;
+}
+
+interface Gathered extends BatchItem {
+  readonly sent: Cancellable;
+  readonly route: string;
+  readonly resolve: (response: Response | undefined) => void;
+  readonly reject: (reason: unknown) => void;
+}
+
+interface Batch {
+  readonly token: string | undefined;
+  readonly items: Gathered[];
+  readonly fits: (item: BatchItem) => boolean;
+}
+
+export class Outbox {
+  readonly #options: TransportOptions;
+  readonly #node: PoolNode;
+  /** By method and bucket. */
+  readonly #aloneUntilMs = new RecentMap<number>();
+  /** It takes further calls until it is full or sent. */
+  #open: Batch | undefined;
+
+  constructor(options: TransportOptions, node: PoolNode) {
+    this.#options = options;
+    this.#node = node;
+  }
+
+  /** Resolves to `undefined` if the request has to be sent alone, and never if it is cancelled. */
+  send(request: WireRequest, init: RequestInit, sent: Cancellable): Promise<Response | undefined> {
+    const { platform } = this.#options;
+    const { Authorization: token, ...headers } = init.headers as HeaderFields; // of `requestInit`
+    const route = request.method + request.path.split("/", 4)[3];
+    const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
+    const item = isAlone ? undefined : batchItem(request, headers);
+    return new Promise((resolve, reject) => {
+      if (!item) return resolve(undefined);
+      let batch = this.#open;
+      if (!batch || batch.token !== token || !batch.fits(item)) {
+        const next: Batch = (batch = this.#open = { token, items: [], fits: batchSpace() });
+        next.fits(item);
+        // `isCoalescing` requires this function.
+        platform.atEndOfTurn!(() => void inRoom(platform, () => this.#exchange(next)));
+      }
+      batch.items.push({ ...item, sent, route, resolve, reject });
+    });
+  }
+
+  /** Never rejects. */
+  async #exchange(batch: Batch): Promise<void> {
+    if (this.#open === batch) this.#open = undefined;
+    const { platform } = this.#options;
+    const items = batch.items.filter(({ sent }) => !sent.isCancelled);
+    if (items.length < 2) return items[0]?.resolve(undefined);
+    const [pending, controller] = [new Set(items), new AbortController()];
+    for (const item of items)
+      item.sent.onCancel = (): void => {
+        if (pending.delete(item) && pending.size === 0) controller.abort();
+      };
+    try {
+      const request = batchRequest(items);
+      const init = requestInit(request, { Authorization: batch.token });
+      init.signal = controller.signal;
+      const response = await platform.send(this.#node.url + request.path, init);
+      if (response.status !== 200 || !response.headers.has("X-Node")) {
+        const shared = await this.#refused(response);
+        for (const { resolve } of pending) resolve(shared);
+        return;
+      }
+      await readResults(response, (index, result) => {
+        const item = items[index]!; // the index comes from a node
+        if (!result) this.#aloneUntilMs.set(item.route, platform.nowMs() + ALONE_MS);
+        if (pending.delete(item)) item.resolve(result);
+      });
+      if (pending.size > 0) throw new Error("the response ended too early");
+    } catch (thrown) {
+      for (const { reject } of pending) reject(thrown);
+      controller.abort();
+    }
+  }
+
+  /** Returns the response if it holds for each item too. */
+  async #refused(response: Response): Promise<Response | undefined> {
+    const { status, headers } = response;
+    const body = new Uint8Array(await response.arrayBuffer());
+    if (headers.has("X-Node")) return undefined;
+    if (status >= 502 || PASSING_STATUSES.includes(status)) return itemResponse(response, body);
+    this.#options.isCoalescing = false;
+    return undefined;
+  }
+}
