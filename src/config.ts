@@ -339,8 +339,8 @@ export const SETTINGS = {
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),
   removeDeadAfterMs: setting("cluster", duration("0", "365d"), 0,
     "The downtime after which the cluster removes the nodes of one host for good, and restores their replicas on " +
-    "the others. Writes that only those nodes hold, such as writes at ONE, are given up. Every node needs this " +
-    "setting. 0 turns it off."),
+    "the others. Writes that only those nodes hold are given up, so a node refuses writes while it is cut off " +
+    "from all other hosts. Every node needs this setting. 0 turns it off."),
 
   logLevel: setting("logging", choice("debug", "info", "warn", "error"), "info",
     "The lowest severity that is logged."),

@@ -16,6 +16,7 @@ import { HorizonKeeper } from "./horizon/horizon-keeper.ts";
 import { AutomaticRemoval } from "./layout/automatic-removal.ts";
 import type { LayoutManager } from "./layout/layout-manager.ts";
 import { RingChange } from "./layout/ring-change.ts";
+import { WriteLease } from "./layout/write-lease.ts";
 import { Links } from "./links/links.ts";
 import { NodeMembership } from "./membership/node-membership.ts";
 import { BucketExchange } from "./node/bucket-exchange.ts";
@@ -73,7 +74,8 @@ export class ClusterNode {
     this.removal = new AutomaticRemoval(node, peers, layouts);
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
     node.stages.checkPause = () => membership.guard.check();
-    const coordinator = new Coordinator(node, buckets, membership.guard, layouts);
+    const lease = new WriteLease(node);
+    const coordinator = new Coordinator(node, buckets, membership.guard, layouts, lease);
     this.links = new Links(node, coordinator, this.tombstones);
     const restorer = new Restorer(node, antiEntropy, layouts, buckets);
     this.healer = new Healer(node, restorer);
@@ -99,6 +101,7 @@ export class ClusterNode {
       this.healer,
       this.ring,
       this.removal,
+      lease,
       load,
       this.others,
       this.strain,

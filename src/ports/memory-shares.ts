@@ -27,7 +27,7 @@ export function cacheShareBytes(
   return Math.min(bytesMax, Math.floor(bucketShareBytes(memory) * SHARES[cache]));
 }
 
-/** The share of all cache buckets. On a small node, the memtables and the other caches grow with the limit, too. */
+/** The guaranteed share of all cache buckets. On a small node, memtables and other caches grow with the limit, too. */
 export function bucketShareBytes(memory: MemoryPressure | undefined): number {
   const limitBytes = memory?.limitBytes ?? Infinity;
   return Math.floor(

@@ -12,6 +12,8 @@ export interface MemoryPressure {
   noteFreed?(bytes: number): void;
   /** True if this many more bytes may be held now. The method is absent if memory is not monitored. */
   hasRoomFor?(bytes: number): boolean;
+  /** Like `hasRoomFor`, but in a shortage the caches give way first, so the caller must not be using one. */
+  makeRoomFor?(bytes: number): boolean;
 }
 
 export interface MemoryShortage {

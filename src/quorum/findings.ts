@@ -9,6 +9,7 @@ export const FINDING_CODES = [
   "removal-pending",
   "removal-blocked",
   "removal-setting-missing",
+  "removed-automatically",
   "versions-differ",
   "tokens-differ",
   "cluster-keys-differ",
@@ -105,6 +106,13 @@ export interface PendingRemoval {
   readonly obstacle: string;
 }
 
+/** A member that `remove-dead-after` has removed. */
+export interface PastRemoval {
+  readonly name: string;
+  /** Unix ms. */
+  readonly atMs: number;
+}
+
 /** How much the memory has risen within a span of time, apart from garbage and from what the data explains. */
 export interface MemoryRise {
   readonly bytes: number;
@@ -132,4 +140,5 @@ export interface SelfFacts {
   readonly recallWaitsFor?: string[];
   readonly removeDeadAfterMs?: number;
   readonly removal?: PendingRemoval;
+  readonly pastRemovals?: PastRemoval[];
 }

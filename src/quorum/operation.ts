@@ -340,6 +340,8 @@ export interface BucketProperties {
   readonly valueBytesMax: number;
   /** The linked clusters. Each entry is a comma-separated list of node addresses of one cluster. */
   readonly links: readonly string[];
+  /** For `hutch unlink`: by its first address, each link that `hutch link` has added for another one, and that one. */
+  readonly impliedLinks?: Readonly<Record<string, string>>;
   /** Only linked clusters may write to the bucket, and clients may not. */
   readonly readOnly: boolean;
   /** Writes are refused while the estimated size of the bucket is above this. Absent or 0 for no quota. */

@@ -5,7 +5,7 @@
 import { Prng } from "../base/prng.ts";
 import type { LostCopies } from "../checkers/acknowledged.ts";
 import type { DiskLoss } from "../checkers/amnesty.ts";
-import { TABLE_DAMAGES, damageTable, tablesOf } from "./damage.ts";
+import { TABLE_DAMAGES, damageTable, entriesOf, tablesOf } from "./damage.ts";
 import { hasLosses, heldAt, knownWithout } from "./contents.ts";
 import type { SimCluster } from "./cluster.ts";
 import { SimOperator } from "./operator.ts";
@@ -44,6 +44,8 @@ export class Changes {
   private readonly troubles: Troubles;
   private readonly operator: SimOperator;
   private isOver = false;
+  /** The entries of the destroyed tables that nodes have not given up yet. */
+  private readonly destroyed = new Map<number, Set<string>>();
   /** Changes that have begun and not ended. */
   private readonly underWay = new Set<Change>();
 
@@ -210,20 +212,21 @@ export class Changes {
   private async followDamage(loss: Loss, index: number, hit: readonly string[]): Promise<void> {
     const { cluster } = this;
     loss.untilMs = Infinity;
+    const entries = entriesOf(cluster, index, hit).union(
+      this.destroyed.get(index) ?? new Set<string>(),
+    );
+    this.destroyed.set(index, entries);
     const inUse = (): readonly string[] =>
       cluster.isStarted(index) ? cluster.node(index).inside.store.tableFiles : [];
     const isHit = (path: string): boolean => hit.includes(path);
     await this.until(() => ![...tablesOf(cluster, index), ...inUse()].some(isHit));
     loss.untilMs = cluster.nowMs;
+    if (this.destroyed.get(index) === entries) this.destroyed.delete(index);
   }
 
   private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): Loss {
     const { cluster } = this;
-    // A cache may still show the contents of a table that is already destroyed.
-    const doomed = this.losses
-      .filter(({ untilMs }) => untilMs === Infinity)
-      .map(({ node }) => node);
-    const [known, held] = [knownWithout(cluster, [index, ...doomed]), heldAt(cluster, index)];
+    const [known, held] = [knownWithout(cluster, index, this.destroyed), heldAt(cluster, index)];
     const loss = { node: index, atMs, untilMs: cluster.nowMs, known, held, isSilent };
     this.losses.push(loss);
     return loss;

@@ -105,15 +105,20 @@ export function hasLosses(cluster: SimCluster): boolean {
   return cluster.present.some((i) => cluster.node(i).inside.store.stats().lostRanges > 0);
 }
 
+/** By node, the entries of its tables that are destroyed, although a cache may still show them (`entryName`). */
+export type Destroyed = ReadonlyMap<number, ReadonlySet<string>>;
+
+export const entryName = (key: Uint8Array, sequence: number): string =>
+  `${key.toHex()}@${sequence}`;
+
 /** The versions of each key on all other nodes, in records and in hints for any node. */
 export function knownWithout(
   cluster: SimCluster,
-  lost: readonly number[],
+  lost: number,
+  destroyed: Destroyed = new Map(),
 ): ReadonlyMap<string, Seen> {
-  const others = cluster.present.filter(
-    (index) => !lost.includes(index) && cluster.isStarted(index),
-  );
-  return knownAt(cluster, others);
+  const others = cluster.present.filter((index) => index !== lost && cluster.isStarted(index));
+  return knownAt(cluster, others, destroyed);
 }
 
 /** The versions of each key on each running node. */
@@ -132,7 +137,11 @@ export function heldAt(cluster: SimCluster, index: number): ReadonlyMap<string, 
   return attempt(CorruptionError, () => knownAt(cluster, [index]));
 }
 
-function knownAt(cluster: SimCluster, indexes: readonly number[]): ReadonlyMap<string, Seen> {
+function knownAt(
+  cluster: SimCluster,
+  indexes: readonly number[],
+  destroyed?: Destroyed,
+): ReadonlyMap<string, Seen> {
   const known = new Map<string, Seen & { readonly vector: Map<string, number> }>();
   const note = (key: Uint8Array, record: Uint8Array): void => {
     const place = placeOf(key);
@@ -142,8 +151,14 @@ function knownAt(cluster: SimCluster, indexes: readonly number[]): ReadonlyMap<s
       vector.set(actor, Math.max(vector.get(actor) ?? 0, counterMax));
   };
   for (const index of indexes) {
-    for (const [key, record] of recordsAt(cluster, index)) note(key, record);
-    forEachHint(cluster.node(index).inside.store, note);
+    const gone = destroyed?.get(index);
+    const read = (): void => {
+      for (const [key, record] of recordsAt(cluster, index, gone)) note(key, record);
+      forEachHint(cluster.node(index).inside.store, note, gone);
+    };
+    // The node's own reads end at the damage too.
+    if (gone === undefined) read();
+    else attempt(CorruptionError, read);
   }
   return known;
 }
@@ -152,6 +167,7 @@ function knownAt(cluster: SimCluster, indexes: readonly number[]): ReadonlyMap<s
 export function* recordsAt(
   cluster: SimCluster,
   index: number,
+  gone?: ReadonlySet<string>,
 ): Generator<readonly [key: Uint8Array, record: Uint8Array]> {
   using snapshot = cluster.node(index).inside.store.snapshot();
   const iterator = snapshot.iterator();
@@ -159,13 +175,21 @@ export function* recordsAt(
     const { keyBytes, keyStart, keyEnd, valueBytes, valueStart, valueEnd } = iterator;
     // A node's own entries have a lower mark than any bucket.
     if (keyBytes[keyStart + PARTITION_BYTES]! <= HINT_KEY_MARK) continue;
-    yield [keyBytes.slice(keyStart, keyEnd), valueBytes.slice(valueStart, valueEnd)];
+    const key = keyBytes.slice(keyStart, keyEnd);
+    if (!gone?.has(entryName(key, iterator.sequence)))
+      yield [key, valueBytes.slice(valueStart, valueEnd)];
   }
 }
 
-function forEachHint(store: Store, visit: (key: Uint8Array, record: Uint8Array) => void): void {
+function forEachHint(
+  store: Store,
+  visit: (key: Uint8Array, record: Uint8Array) => void,
+  gone?: ReadonlySet<string>,
+): void {
   using snapshot = store.snapshot();
-  HINTS.visit(snapshot.iterator(), (rest, value) =>
-    visit(rest.slice(NODE_ID_BYTES), decodeHint(value.slice()).record),
-  );
+  const iterator = snapshot.iterator();
+  HINTS.visit(iterator, (rest, value) => {
+    if (gone?.has(entryName(HINTS.key(rest), iterator.sequence))) return;
+    visit(rest.slice(NODE_ID_BYTES), decodeHint(value.slice()).record);
+  });
 }

@@ -9,7 +9,10 @@ import {
   propertiesOffset,
 } from "../storage/table/footer.ts";
 import { ByteStore } from "../simulated-world/byte-store.ts";
+import { fileName } from "../storage/file-names.ts";
+import { TableIterator } from "../storage/table/table-iterator.ts";
 import type { SimCluster } from "./cluster.ts";
+import { entryName } from "./contents.ts";
 
 const BLOCK_BYTES = 4096;
 
@@ -31,6 +34,26 @@ export type TableDamage = (typeof TABLE_DAMAGES)[number];
 export function tablesOf(cluster: SimCluster, index: number): string[] {
   const paths = cluster.machines[index]!.disk.image.visible.keys();
   return [...paths].filter((path) => path.endsWith(".sst")).sort();
+}
+
+/** The entries of these tables, as far as the node uses them and they are intact (`entryName`). */
+export function entriesOf(
+  cluster: SimCluster,
+  index: number,
+  paths: readonly string[],
+): Set<string> {
+  const names = new Set<string>();
+  for (const table of cluster.node(index).inside.store.openTables) {
+    if (!paths.includes(fileName("table", table.metadata.id))) continue;
+    const entries = new TableIterator(table, true);
+    attempt(CorruptionError, () => {
+      for (entries.seekToFirst(); entries.isValid; entries.next())
+        names.add(
+          entryName(entries.keyBytes.subarray(entries.keyStart, entries.keyEnd), entries.sequence),
+        );
+    });
+  }
+  return names;
 }
 
 export function damageTable(

@@ -1,5 +1,5 @@
 /**
- * Draws the plans of `hutch sim`: one of `draw-plan.ts`, in a cluster of another shape and with second events.
+ * Draws a plan of `draw-plan.ts` in a cluster of another shape and with second events.
  *
  * All of this comes from a random stream of its own, so a seed of `drawPlan` keeps its meaning. The options of the
  * caller always hold.

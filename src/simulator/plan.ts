@@ -234,6 +234,17 @@ const faultyHostSchema = z.strictObject({
   second: z.enum(SECOND_EVENTS),
 });
 
+export const AFTER_FULL_DISKS = ["expiry", "restart", "pause"] as const;
+
+/** Another last part (`full-disks.ts`). */
+const fullDisksSchema = z.strictObject({
+  /** This node has the smallest disk. */
+  node: count,
+  valueBytes: count,
+  /** What happens once disks are full. */
+  after: z.enum(AFTER_FULL_DISKS),
+});
+
 export const planSchema = z.strictObject({
   format: z.literal(PLAN_FORMAT),
   /** What this plan is for, in one line. */
@@ -257,6 +268,9 @@ export const planSchema = z.strictObject({
   changes: z.array(changeSchema),
   faults: z.array(faultSchema),
   faultyHost: faultyHostSchema.optional(),
+  /** Another last part: the host of this node is cut off until it is removed (`cut-off-host.ts`). */
+  cutOffHost: count.optional(),
+  fullDisks: fullDisksSchema.optional(),
 });
 
 export type Plan = Readonly<z.infer<typeof planSchema>>;
@@ -266,6 +280,7 @@ export type PlannedCounter = z.infer<typeof counterSchema>;
 export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
 export type FaultyHost = z.infer<typeof faultyHostSchema>;
+export type FullDisks = z.infer<typeof fullDisksSchema>;
 export type Outage = z.infer<typeof outageSchema>;
 export type Change = Plan["changes"][number];
 

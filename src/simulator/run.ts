@@ -3,7 +3,7 @@
  * checked from outside by its history, and from inside by the contents of the disks.
  *
  *   form -> buckets -> clients, changes, faults -> heal -> rest, replicas and trees equal, nothing dead left -> read
- *     every key at ALL -> judge -> one faulty host
+ *     every key at ALL -> judge -> one faulty host, a host that is cut off, or full disks
  *
  * A run reports violations and never throws for them. A cluster that does not quiesce, a node that exits by itself and
  * a forbidden response are violations like any other.
@@ -19,6 +19,8 @@ import { ClientRun } from "./clients.ts";
 import { SimCluster } from "./cluster.ts";
 import { differencesIn, hasAnythingDead, hasLosses } from "./contents.ts";
 import { checkBesideFaultyHost } from "./faulty-host.ts";
+import { checkCutOffHost } from "./cut-off-host.ts";
+import { checkFullDisks } from "./full-disks.ts";
 import { judge } from "./judge.ts";
 import { Nemesis } from "./nemesis.ts";
 import type { Plan } from "./plan.ts";
@@ -218,9 +220,16 @@ class Run {
     this.burnt = found.burnt;
     this.violations.push(...found.violations, ...cluster.world.runUntil(this.counting.check()));
     this.violations.push(...checkRecovered(cluster));
-    if (plan.faultyHost !== undefined && this.violations.length === 0)
-      this.violations.push(...checkBesideFaultyHost(cluster, plan.faultyHost));
+    if (this.violations.length === 0) this.violations.push(...this.lastPart());
     if (cluster.isFailed) throw cluster.broken("a node ended", cluster.failures.join("; "));
+  }
+
+  /** Each of these leaves the cluster faulty, so a run has only one. */
+  private lastPart(): Violation[] {
+    const { faultyHost, cutOffHost, fullDisks } = this.plan;
+    if (fullDisks !== undefined) return checkFullDisks(this.cluster, fullDisks);
+    if (cutOffHost !== undefined) return checkCutOffHost(this.cluster, cutOffHost);
+    return faultyHost === undefined ? [] : checkBesideFaultyHost(this.cluster, faultyHost);
   }
 
   private verdict(): Verdict {

@@ -60,9 +60,25 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
   ];
 }
 
-function shapeLines({ nodesPerHost = 1, hasKey, faultyHost }: Plan): string[] {
+function shapeLines({
+  nodesPerHost = 1,
+  hasKey,
+  faultyHost,
+  cutOffHost,
+  fullDisks,
+}: Plan): string[] {
   const lines = nodesPerHost > 1 ? [`${nodesPerHost} nodes on each host`] : [];
   if (hasKey === true) lines.push("with a cluster key");
+  if (fullDisks !== undefined)
+    return [
+      ...lines,
+      `at the end, disks fill with values of ${fullDisks.valueBytes} bytes; then: ${fullDisks.after}`,
+    ];
+  if (cutOffHost !== undefined)
+    return [
+      ...lines,
+      `at the end, the host of node ${cutOffHost + 1} is cut off for longer than remove-dead-after`,
+    ];
   if (faultyHost === undefined) return lines;
   const { node, drops, second } = faultyHost;
   const fault = drops.length === 0 ? "is dead" : `drops ${drops.join(", ")}`;

@@ -60,6 +60,8 @@ function tell(message: Uint8Array, tap: Tap, onMessage: OnBody): void {
     if (body === undefined) continue;
     onMessage(body, frames.isReply);
     if (!("record" in body) || body.record.length === 0) continue;
+    // Such a reply has an empty value in place of the one that its request has carried.
+    if (body.kind === "coordinated" && body.isValueOmitted === true) continue;
     const decode = (): Record => decodeRecord(body.record);
     // A read may also return the record of an `Idempotency-Key`, which has another format.
     const record = body.kind === "record" ? attempt(DecodeError, decode) : decode();

@@ -44,6 +44,7 @@ import type { ViewOwner } from "./store-view.ts";
 import { TableSet } from "./table-set.ts";
 import type { WriteBatch } from "./write-batch.ts";
 import { WritePath } from "./write-path.ts";
+import type { Table } from "./table/table.ts";
 
 export { WriteBatch } from "./write-batch.ts";
 export { VALUE_BYTES_MAX } from "./options.ts";
@@ -321,6 +322,11 @@ export class Store {
   /** At most `count` + 1 short segments that stand for the keys in `[lower, upper)`. It reads nothing from disk. */
   sample(lower: Uint8Array, upper: Uint8Array, count: number): readonly Segment[] {
     return sampleRange(this.views.current.levels, lower, upper, count);
+  }
+
+  /** For the simulator, which reads single SSTables. They are valid until the next `await`. */
+  get openTables(): readonly Table[] {
+    return this.views.current.levels.flat();
   }
 
   /** The names of the SSTables in use. A mapped one may be in use after its file was removed. */

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { explain, put, untilAllUp } from "../harness/cluster-eyes.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
 import { until } from "../harness/until.ts";
 import { type ClusterProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
 
@@ -33,6 +34,7 @@ async function loseOne(cluster: ClusterProcess, audited: () => Promise<string>):
   const headers = { "X-Consistency": "ALL" };
   for (const key of KEYS)
     expect(await (await fetch(cluster.key(0, "app", key), { headers })).text()).toBe(key);
+  expect(await status()).toMatch(/n4 was removed automatically/);
   const logs = REMAINING.map((index) => cluster.node(index).log());
   await cluster.stop();
   expect((await Promise.all(logs)).join()).toContain("dead_members_removed");
@@ -47,4 +49,39 @@ test("four nodes lose one for good, and return to three replicas of every key", 
       argsOf: (index) => ["--audit-log", auditOf(index)],
     });
   });
+}, 240_000);
+
+test("a node that is cut off refuses writes before it is removed, and serves reads", async () => {
+  const relay = await PeerRelay.start(4);
+  const body = async (cluster: ClusterProcess): Promise<void> => {
+    await untilAllUp(cluster);
+    const [one, all] = [{ "X-Consistency": "ONE" }, { "X-Consistency": "ALL" }];
+    for (const key of KEYS)
+      expect((await put(cluster.key(3, "app", key), key, all)).status).toBe(204);
+    for (const other of REMAINING) {
+      relay.cut(3, other, "hold");
+      relay.cut(other, 3, "hold");
+    }
+    const write = async () => (await put(cluster.key(3, "app", "parted"), "v", one)).text();
+    await until("n4 refuses writes", write, (text) => text.includes("remove-dead-after"), 10_000);
+    const status = async () => (await hutch(["status", "--url", cluster.url(0)])).stdout;
+    await until("n4 is removed", status, (text) => text.includes("n4 was removed"), WAIT_MS);
+    await cluster.kill(3);
+    const restarted = cluster.restart(3).catch(() => undefined);
+    const writeAgain = () => write().catch(() => "");
+    await until("n4 still refuses writes", writeAgain, (text) =>
+      text.includes("remove-dead-after"),
+    );
+    const reads = KEYS.map((key) => fetch(cluster.key(3, "app", key), { headers: one }));
+    expect((await Promise.all(reads)).some(({ ok }) => ok)).toBe(true);
+    expect((await put(cluster.key(0, "app", "later"), "v", all)).status).toBe(204);
+    await cluster.stop();
+    await restarted;
+  };
+  try {
+    const args = ["--partitions", "16", "--remove-dead-after", "8s"];
+    await withCluster(4, body, { args, argsOf: (at) => relay.argsOf(at) });
+  } finally {
+    relay.stop();
+  }
 }, 240_000);

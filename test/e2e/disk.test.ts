@@ -8,6 +8,7 @@ import {
   truncateSync,
   writeFileSync,
   statSync,
+  statfsSync,
   readdirSync,
   readFileSync,
 } from "node:fs";
@@ -15,7 +16,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../harness/until.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
-import { hutch, NodeProcess } from "../harness/node-process.ts";
+import { hintsSeenBy, put, untilAllUp } from "../harness/cluster-eyes.ts";
+import { type ClusterProcess, hutch, NodeProcess, withCluster } from "../harness/node-process.ts";
 
 setDefaultTimeout(120_000);
 
@@ -124,6 +126,47 @@ async function expectToldWhy(node: NodeProcess, why: RegExp | undefined): Promis
   const { stdout } = await hutch(["status", "--url", node.url]);
   if (why) expect(stdout).toMatch(/refused by n1.*: the disk has/);
   else expect(stdout).not.toContain("refused by");
+}
+
+const smallDisks = [0, 1].map((index) => mountTmpfs(`node${index}`, 64));
+
+testUnless(smallDisks.includes(undefined) ? NO_MOUNTS : undefined)(
+  "two full nodes of three serve quorum reads after a restart and a pause, although they refuse their hints",
+  async () => {
+    const body = async (cluster: ClusterProcess): Promise<void> => {
+      await untilAllUp(cluster);
+      expect((await put(cluster.key(2, "b", "kept"), "1", { "X-Consistency": "ALL" })).status).toBe(
+        204,
+      );
+      for (const index of [0, 1]) {
+        await cluster.kill(index, "SIGTERM");
+        writeFileSync(
+          join(smallDisks[index]!, "filler"),
+          new Uint8Array(freeBytesOf(smallDisks[index]!) - 8 * 2 ** 20),
+        );
+      }
+      const session = { "X-Consistency": "ONE", "X-TTL": "1h" };
+      for (let at = 0; at < 20; at++)
+        expect((await put(cluster.key(2, "b", `s${at}`), "v", session)).status).toBe(204);
+      await Promise.all([0, 1].map((index) => cluster.restart(index)));
+      const read = async () => (await fetch(cluster.key(0, "b", "kept"))).text();
+      await until("a quorum read succeeds", read, (text) => text === "1");
+      for (const index of [0, 1]) await cluster.kill(index, "SIGSTOP");
+      await Bun.sleep(1500);
+      for (const index of [0, 1]) await cluster.kill(index, "SIGCONT");
+      await Bun.sleep(200);
+      await untilAllUp(cluster);
+      await until("a quorum read succeeds again", read, (text) => text === "1");
+      expect(await hintsSeenBy(cluster, 2)).not.toBe("");
+    };
+    const dataDirOf = (index: number) => join(smallDisks[index] ?? root, "node");
+    await withCluster(3, body, { args: ["--partitions", "16"], dataDirOf });
+  },
+);
+
+function freeBytesOf(path: string): number {
+  const { bavail, bsize } = statfsSync(path);
+  return bavail * bsize;
 }
 
 function fillUp(path: string): void {

@@ -125,6 +125,7 @@ test.concurrent.each(["up", "down"])(
     expectExit(await link(bucket, eu, us.url, "--merge"), 0);
     const { stderr } = expectExit(await eu.run("unlink", bucket, "--from", old, "--yes"), 0);
     expect(stderr).toContain(`remaining links: ${us.url}`);
+    expect(stderr).toMatch(new RegExp(`warning: .* continues; .*unlink ${bucket} --from us`));
     expect(await linksOf(eu, bucket)).toEqual([us.url]);
   },
 );
@@ -134,4 +135,59 @@ test.concurrent("beside an old node, the last pair's command has --merge", async
   const { stderr } = expectExit(await link("old", ap, proxyTo(eu, { isOld: true })), 0);
   expect(stderr).toContain("too old");
   expect(stderr).toContain(`link old --url ${ap.url} --with ${us.url} --merge`);
+});
+
+const unlink = async (bucket: string, from: Store, other: string) =>
+  expectExit(await from.run("unlink", bucket, "--from", other, "--yes"), 0);
+
+test.concurrent.each([
+  ["a follower", "copy", ["--follow"], false],
+  ["a third cluster that begins", "third", [], true],
+])("unlinking %s undoes all that its link did", async (_, bucket, flags, doesItBegin) => {
+  await linkedToUs(bucket);
+  expectExit(await link(bucket, eu, ap.url, ...flags), 0);
+  await eventually(async () => expect((await ap.bodies(bucket))["tea"]).toBe("green"));
+  const ends = [() => unlink(bucket, eu, "ap"), () => unlink(bucket, ap, eu.url)];
+  for (const end of doesItBegin ? ends.reverse() : ends) await end();
+  expect(await Promise.all([eu, us, ap].map((store) => linksOf(store, bucket)))).toEqual([
+    [us.url],
+    [eu.url],
+    [],
+  ]);
+  await ap.setBucket(bucket, { readOnly: false });
+  const headers = { "X-Consistency": "EACH_QUORUM" };
+  expect((await fetch(`${ap.url}/v1/kv/${bucket}/tea`, { method: "DELETE", headers })).status).toBe(
+    204,
+  );
+  await eventually(() => eu.put(`${bucket}/later`, "v", headers));
+  for (const store of [eu, us]) expect((await store.bodies(bucket))["tea"]).toBe("green");
+});
+
+test.concurrent(
+  "a pair that was also linked by name outlives the link that had implied it",
+  async () => {
+    await linkedToUs("named");
+    expectExit(await link("named", eu, ap.url), 0);
+    expectExit(await link("named", us, ap.url), 0);
+    await unlink("named", eu, "ap");
+    await unlink("named", ap, eu.url);
+    expect([await linksOf(us, "named"), await linksOf(ap, "named")]).toEqual([
+      [eu.url, ap.url],
+      [us.url],
+    ]);
+  },
+);
+
+test.concurrent("the rest of a group stays linked when it gives up a lost cluster", async () => {
+  const how = { refusesLinks: false };
+  const lost = proxyTo(eu, how);
+  await linkedToUs("lost");
+  expectExit(await link("lost", ap, lost), 0);
+  how.refusesLinks = true;
+  await eventually(async () => {
+    const { links } = (await (await fetch(`${ap.url}/v1/links`)).json()) as { links: object[] };
+    expect(links).toContainEqual(expect.objectContaining({ bucket: "lost", state: "down" }));
+  });
+  await unlink("lost", ap, "eu");
+  expect(await linksOf(ap, "lost")).toEqual([us.url]);
 });

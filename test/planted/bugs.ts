@@ -55,6 +55,7 @@ export const OWN_RUN_NAMES = [
   "trees",
   "moving ring",
   "shapes",
+  "strains",
   "hasty operators",
   "uneven copies",
   "deletions",

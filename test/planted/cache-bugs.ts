@@ -6,13 +6,25 @@ const LINE = "cluster/cache/cache-primary.ts";
 export const CACHES: readonly PlantedBug[] = [
   {
     name: "cache-keeps-its-share",
-    what: "A full cache keeps its memory when another cache gets a part of its share.",
+    what: "A full cache keeps its memory in a shortage.",
     foundBy: "caches",
     edits: [
       {
         file: "cluster/cache/cache-memory.ts",
         find: "if (committedCount <= this.allowedBlocks) return;",
         replace: "if (committedCount >= 0) return;",
+      },
+    ],
+  },
+  {
+    name: "cache-takes-all-room",
+    what: "A cache grows beyond its share until no memory is left for durable writes.",
+    foundBy: "caches",
+    edits: [
+      {
+        file: "cluster/cache/cache-budget.ts",
+        find: "FREE_SHARE = 1 / 8",
+        replace: "FREE_SHARE = 0",
       },
     ],
   },

@@ -49,6 +49,14 @@ export const CLOCKS: readonly PlantedBug[] = [
     "(isHalf ? ",
     "(false ? ",
   ]),
+  {
+    ...bug(
+      "tie-keeps-verdict",
+      "A node that half of the nodes have outvoted stays out when the rest returns.",
+      [CHECK, "wasOutvoted && isTie === true", "false"],
+    ),
+    firstSeed: 23,
+  },
   bug("no-spot-checks", "Clocks are compared only after a step.", [
     CHECK,
     "    else if (isDue) await this.#spotCheck();\n",

@@ -20,7 +20,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     name: "waits-for-faulty-holder",
     what: "A syncing node waits for ever for a node that is up and cannot be called.",
     foundBy: "faulty node",
-    edits: [{ file: SYNCING, find: " || this.givesUpOn(awaited, session)", replace: "" }],
+    edits: [{ file: SYNCING, find: " || this.givesUpOn(needed, session)", replace: "" }],
   },
   {
     name: "gives-up-without-repair",

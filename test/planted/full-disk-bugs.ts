@@ -57,6 +57,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "horizon-waits-for-expired",
     "The horizon waits until a full replica has stored expired values.",
     [RESERVE, "return isKept &&", "return false &&"],
+    "strains",
   ),
   bug("full-replica-skips-live", "The horizon passes a live value that a full replica lacks.", [
     RESERVE,
@@ -78,7 +79,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     what: "A hint of a live value is dropped when one replica has it.",
     foundBy: "full disks",
     edits: [
-      { file: SENDER, find: "hasExpired ? 1", replace: "true ? 1" },
+      { file: SENDER, find: "needed = Math.floor(owners.length / 2) + 1", replace: "needed = 1" },
       { file: SENDER, find: "!this.mustStay(stored)", replace: "true" },
     ],
   },
@@ -105,4 +106,27 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     ["cluster/large/chunk-sweep.ts", "node.store.isNew", "true"],
     "short lives",
   ),
+  bug(
+    "expired-hint-leaves-one-copy",
+    "A hint of an expired value is dropped when one replica has it.",
+    [SENDER, "needed = Math.floor(owners.length / 2) + 1", "needed = 1"],
+  ),
+  {
+    ...bug(
+      "full-node-waits-for-hints",
+      "A full node stays syncing until it has stored the hints that it refuses.",
+      ["cluster/membership/syncing.ts", 'return !store.hasRoomFor("put") &&', "return false &&"],
+      "strains",
+    ),
+    firstSeed: 3,
+  },
+  {
+    ...bug(
+      "full-node-keeps-small-values",
+      "A full node trims only the values of the index by expiry.",
+      ["cluster/tombstones/trimmer.ts", "await this.#searchWhileFull();", ""],
+      "strains",
+    ),
+    firstSeed: 20,
+  },
 ];

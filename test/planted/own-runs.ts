@@ -2,6 +2,7 @@
 import { messageOf } from "../../src/base/errors.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { drawShapedPlan } from "../../src/simulator/draw-shape.ts";
+import { drawStrainedPlan } from "../../src/simulator/draw-strain.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { runRecovery } from "../support/recovery/matrix.ts";
 import { runOwnClusters } from "../support/recovery/own-clusters.ts";
@@ -105,6 +106,10 @@ export const OWN_RUNS = {
   "moving ring": brokenRing,
   shapes: (seed, words) =>
     runPlan(drawShapedPlan(seed), { words })
+      .violations.map(({ invariant, message }) => `${invariant}: ${message}`)
+      .join("; "),
+  strains: (seed, words) =>
+    runPlan(drawStrainedPlan(seed), { words })
       .violations.map(({ invariant, message }) => `${invariant}: ${message}`)
       .join("; "),
   "hasty operators": (seed) => runHasty(seed),

@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bugs.ts";
 
 const REMOVAL = "cluster/layout/automatic-removal.ts";
 const CONDITIONS = "cluster/layout/removal-conditions.ts";
+const LEASE = "cluster/layout/write-lease.ts";
 
 export const REMOVALS: readonly PlantedBug[] = [
   {
@@ -132,5 +133,47 @@ export const REMOVALS: readonly PlantedBug[] = [
     foundBy: "automatic removal",
     firstSeed: 15,
     edits: [{ file: CONDITIONS, find: "zoneLevels(remaining)", replace: "zoneLevels(members)" }],
+  },
+  {
+    name: "no-write-lease",
+    what: "A node that is cut off from its peers acknowledges writes until it is removed, and afterwards.",
+    foundBy: "strains",
+    edits: [{ file: LEASE, find: "removeDeadAfterMs > 0;", replace: "removeDeadAfterMs < 0;" }],
+  },
+  {
+    name: "own-host-renews-lease",
+    what: "A node of the same host renews the lease.",
+    foundBy: "automatic removal",
+    firstSeed: 16,
+    edits: [
+      {
+        file: LEASE,
+        find: "!host.has(id) && view.isUp(id));\n    const last",
+        replace: "view.isUp(id));\n    const last",
+      },
+    ],
+  },
+  {
+    name: "lease-at-start",
+    what: "A process begins with a lease.",
+    foundBy: "automatic removal",
+    firstSeed: 17,
+    edits: [{ file: LEASE, find: "#untilMs = -Infinity;", replace: "#untilMs = Infinity;" }],
+  },
+  {
+    name: "unremovable-node-refuses",
+    what: "A node refuses writes although no removal is possible.",
+    foundBy: "automatic removal",
+    firstSeed: 19,
+    edits: [{ file: LEASE, find: " || !this.#isRemovable) return;", replace: ") return;" }],
+  },
+  {
+    name: "removal-waits-for-leave",
+    what: "The removal of a node waits for the end of its leave.",
+    foundBy: "automatic removal",
+    firstSeed: 22,
+    edits: [
+      { file: CONDITIONS, find: "view.down.some((id) => !view.isStaying(id))", replace: "false" },
+    ],
   },
 ];

@@ -53,7 +53,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     "trimmed-beside-a-release",
     "A value is trimmed while a member cannot merge its tombstone.",
     5,
-    { file: TRIMMER, find: "!versions.allSpeak(TRIMMING_VERSION)", replace: "false" },
+    { file: TRIMMER, find: "versions.allSpeak(TRIMMING_VERSION)", replace: "true" },
   ),
   bug(
     "linked-value-trimmed",
@@ -66,4 +66,17 @@ export const TRIMMING: readonly PlantedBug[] = [
     find: "isMarked(payload) ?",
     replace: "false ?",
   }),
+  {
+    name: "live-values-trimmed",
+    what: "A value with an expiry is trimmed at once. The plans of `hutch sim` find that too.",
+    foundBy: "strains",
+    edits: [
+      { file: TRIMMER, find: "unprovenMs(payload) <= 0", replace: "true" },
+      {
+        file: TRIMMER,
+        find: "this.#node.nowMs() - config.driftMaxMs;\n    let after",
+        replace: "this.#node.nowMs() + 1e7;\n    let after",
+      },
+    ],
+  },
 ];

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { drawShapedPlan } from "../../src/simulator/draw-shape.ts";
+import { drawStrainedPlan } from "../../src/simulator/draw-strain.ts";
 import { readPlan, writePlan } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
@@ -34,6 +35,23 @@ test("a shape changes nothing that the options have decided", () => {
     expect(plan).toEqual(drawPlan(seed, options));
   }
 });
+
+test("the seeds of hutch sim draw every ending and large values, and a saved plan keeps them", () => {
+  const plans = SEEDS.map((seed) => drawStrainedPlan(seed));
+  const endings = plans.map(
+    (plan) => plan.fullDisks?.after ?? (plan.faultyHost ? "faulty" : "cut off"),
+  );
+  expect([...new Set(endings)].sort()).toEqual(["cut off", "expiry", "faulty", "pause", "restart"]);
+  const sizes = plans.flatMap(({ clients }) => clients[0]!.steps.map(({ bytes }) => bytes));
+  expect(Math.max(...sizes)).toBe(20_000);
+  for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
+});
+
+test.each(freshSeeds(sliced(6, 2)))(
+  "every invariant holds under the strain of seed %d",
+  (seed) => expect(runPlan(drawStrainedPlan(seed)).story).toBe(""),
+  120_000,
+);
 
 const KEPT_SEEDS = [
   15, // The only replica of a key is removed by force, and runs on.

@@ -8,7 +8,7 @@ import { leaveFree } from "../../src/simulator/disks.ts";
 export const RESERVE_BYTES = 256 * 1024;
 export const GC_DELAY_MS = 20_000;
 const RECOVERY_MS_MAX = 12 * GC_DELAY_MS;
-const FLAGS: Flags = {
+export const FLAGS: Flags = {
   diskReserveBytes: `${RESERVE_BYTES}`,
   tableBytes: "16KiB",
   levelBaseBytes: "64KiB",

@@ -72,6 +72,11 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     `up to ${LINKS_MAX} clusters`,
     "The clusters that [replicate this bucket](two-data-centres.md). Each is a string of one or more URLs with commas.",
   ],
+  impliedLinks: [
+    "hutch link",
+    "an object",
+    "The notes of `hutch link` on the links that it has added by itself, for `hutch unlink`. Responses leave the property out until it is set.",
+  ],
   quotaBytes: [
     "--quota-bytes",
     "a size, or 0 for none",

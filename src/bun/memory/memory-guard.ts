@@ -35,6 +35,8 @@ export class MemoryGuard {
   /** When garbage was collected for a body last, and the memory held then. */
   #collectedMs = -Infinity;
   #collectedBytes = 0;
+  /** When a request last asked for relief, ahead of the next check. */
+  #earlyCheckMs = -Infinity;
   #shortChecks = 0;
   readonly #garbage = GarbageCollector.start().old;
   readonly #releases: (() => void)[] = [];
@@ -73,18 +75,37 @@ export class MemoryGuard {
     return this.#collectedBytes <= mostBytes;
   }
 
+  makeRoomFor(bytes: number): boolean {
+    if (this.hasRoomFor(bytes)) return true;
+    if (performance.now() - this.#earlyCheckMs < CHECK_INTERVAL_MS) return false;
+    this.#earlyCheckMs = performance.now();
+    this.#heldAfterRelief();
+    return this.hasRoomFor(bytes);
+  }
+
   check(): void {
-    const shortBytes = this.limitBytes * SHARE - WRITE_BYTES;
-    let bytes = unmappedBytes();
-    // It may be garbage: a node that refuses work allocates little, and then nothing is collected by itself.
-    if (bytes !== undefined && bytes > shortBytes) {
-      this.#garbage.collect();
-      bytes = unmappedBytes();
-    }
+    const bytes = this.#heldAfterRelief();
     if (bytes === undefined) return;
     this.heldBytes = bytes;
-    this.#shortChecks = bytes > shortBytes ? this.#shortChecks + 1 : 0;
-    if (bytes > shortBytes) for (const release of this.#releases) release();
+    this.#shortChecks = this.#isShort(bytes) ? this.#shortChecks + 1 : 0;
     this.isOver = bytes > this.limitBytes * SHARE;
+  }
+
+  #isShort(heldBytes: number): boolean {
+    return heldBytes > this.limitBytes * SHARE - WRITE_BYTES;
+  }
+
+  /** In a shortage, garbage is collected, and if that leaves little room, the caches give way. */
+  #heldAfterRelief(): number | undefined {
+    const bytes = unmappedBytes();
+    if (bytes === undefined || !this.#isShort(bytes)) return bytes;
+    // A node that refuses work allocates little, and then nothing is collected by itself.
+    this.#garbage.collect();
+    // With less room than the garbage between two collections takes, requests would be refused now and then.
+    if ((unmappedBytes() ?? 0) > this.limitBytes * (SHARE - COLLECT_SHARE)) {
+      for (const release of this.#releases) release();
+      this.#garbage.collect();
+    }
+    return unmappedBytes();
   }
 }

@@ -17,7 +17,7 @@ export async function restoreProperties(
 ): Promise<BucketProperties> {
   // The links lead to the partners of the saved cluster, which a copy must not join unasked.
   // The command of an older release saves the `size` that a newer node shows, which is no property.
-  const { name: _, size: _size, links = [], ...properties } = bucket;
+  const { name: _, size: _size, impliedLinks: _notes, links = [], ...properties } = bucket;
   const path = `/v1/restore/${target}?until=${savedMs}`;
   const patch = (): Promise<unknown> =>
     client.ask("PATCH", path, properties).catch(explainOlderNode);

@@ -209,7 +209,9 @@ export const CHANGE_COMMANDS: Commands = {
   unlink: (program) =>
     clientCommand(program, "unlink <BUCKET>", "stop replicating a bucket to another cluster")
       .description(
-        "Removes the link of a bucket in the cluster of --url. Both clusters keep their data.",
+        "Removes the link of a bucket in the cluster of --url, and the links that `hutch link` has added with it. " +
+          "Both clusters keep their data. If --from is one of several addresses of a working link, only that " +
+          "address goes and the link continues; the name of the cluster ends it.",
       )
       .requiredOption("--from <CLUSTER>", "the other cluster, by name or address")
       .option(...YES)

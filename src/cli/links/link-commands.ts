@@ -2,13 +2,16 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { LinkSummary } from "../../quorum/administration.ts";
 import { confirm } from "../console/confirm.ts";
+import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
 import { tokenFrom } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
+import { impliedBy, linksChange, pairName } from "./implied-links.ts";
 import {
   type Side,
+  change,
   entryOf,
   isSameCluster,
   isWorking,
@@ -39,7 +42,10 @@ export async function link(bucket: string, options: Options): Promise<void> {
   for (const one of [here, ...ours])
     for (const other of [there, ...theirs])
       if (one !== here || other !== there)
-        await completePair(one, other, { ...options, tokenFile });
+        await completePair(one, other, pairName(here.clusterId, there.clusterId), {
+          ...options,
+          tokenFile,
+        });
 }
 
 function partnersOnlyOf({ links }: Side, other: Side): readonly LinkSummary[] {
@@ -50,13 +56,19 @@ function partnersOnlyOf({ links }: Side, other: Side): readonly LinkSummary[] {
 }
 
 /** A failure is only a warning: the requested link is up, and a script may link this pair next. */
-async function completePair(one: Member, other: Member, options: Options): Promise<void> {
+async function completePair(
+  one: Member,
+  other: Member,
+  requested: string,
+  options: Options,
+): Promise<void> {
   const pair = `${nameOf(one)} and ${nameOf(other)}`;
   try {
     // Their keys already reach each other through the rest of the group.
     await linkPair(await reach(one, options), await reach(other, options), {
       merge: true,
       follow: false,
+      impliedBy: requested,
     });
     note(`${pair} are linked too`);
   } catch (thrown) {
@@ -92,16 +104,16 @@ async function reach(member: Member, options: Options): Promise<Side> {
   );
 }
 
-/** Changes only the addressed cluster, because the other one may be permanently gone. */
+/**
+ * Removes the link in the addressed cluster only, because the other one may be permanently gone. The links that its
+ * `hutch link` has added go with it, here and in the partners of this cluster.
+ */
 export async function unlink(bucket: string, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const path = `/v1/buckets/${checkBucket(bucket)}`;
   const from = String(options["from"]);
-  const { found, gone, shortened, remaining } = removalOf(
-    bucket,
-    await linksOf(client, bucket),
-    from,
-  );
+  const summaries = await linksOf(client, bucket);
+  const { found, gone, shortened, remaining } = removalOf(bucket, summaries, from);
   const rest = remaining.map(nameOf).join(", ");
   const question =
     rest === ""
@@ -110,15 +122,55 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
       : `Stop replicating bucket ${bucket} to ${visible(from)}? ` +
         `Both clusters keep their keys, and the link to ${rest} remains.`;
   if (!(await confirm(question, options))) return;
-  const before = ((await client.json(path)) as Side["properties"]).links;
-  const links = before.flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
+  // The rest of a group stays together when it gives up a cluster that is lost.
+  const isUndone = rest === "" && found.state !== "down" && found.clusterId !== undefined;
+  const pair = isUndone ? pairName((await ask(client, "/v1/cluster")).id, found.clusterId) : "";
+  const before = (await client.json(path)) as Side["properties"];
+  const implied = impliedBy(before, pair);
+  const links = before.links
+    .filter((entry) => !implied.includes(entry))
+    .flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
+  const partners = isUndone ? summaries.filter((link) => !gone.includes(entryOf(link))) : [];
   // A node takes a shortened entry for a new link, although it was accepted before.
-  await client.ask("PATCH", path, { links, ...(shortened !== undefined && { merge: true }) });
-  const others = links.length === 0 ? "" : ", and unlink it from the bucket's other clusters";
-  const next =
-    rest === ""
-      ? `run \`hutch unlink\` in that cluster too${others}`
-      : `to stop replicating to ${rest} too, unlink that cluster by name`;
-  note(`bucket ${bucket} is not linked to ${visible(from)} any more; ${next}`);
+  const merge = shortened === undefined ? {} : { merge: true };
+  await client.ask("PATCH", path, { ...linksChange(before, links), ...merge });
+  if (rest === "") {
+    const others = links.length === 0 ? "" : ", and unlink it from the bucket's other clusters";
+    const next = `run \`hutch unlink\` in that cluster too${others}`;
+    note(`bucket ${bucket} is not linked to ${visible(from)} any more; ${next}`);
+  } else
+    note(
+      `hutch: warning: bucket ${bucket} no longer uses ${visible(from)}, but its link to ${rest} continues; ` +
+        `to end it, run \`hutch unlink ${bucket} --from ${visible(shellWord(remaining[0]!.cluster))}\``,
+    );
+  if (implied.length > 0)
+    note(`${visible(implied.join(" "))} was linked with it, and is unlinked too`);
+  for (const partner of partners)
+    await removeImplied(partner, pair, implied.includes(entryOf(partner)), options);
   note(`remaining links: ${visible(links.join(" ")) || "none"}`);
+}
+
+/** @param isCertain this partner is known to have such a link, so a failure deserves a warning */
+async function removeImplied(
+  partner: LinkSummary,
+  pair: string,
+  isCertain: boolean,
+  options: Options,
+): Promise<void> {
+  try {
+    // Its link to this cluster may have ended with the other end's `hutch unlink`.
+    const side = await reach({ ...partner, state: "up" }, options);
+    const implied = impliedBy(side.properties, pair);
+    if (implied.length === 0) return;
+    const links = side.properties.links.filter((entry) => !implied.includes(entry));
+    await change(side, linksChange(side.properties, links));
+    note(`${nameOf(side)} is not linked to ${visible(implied.join(" "))} any more`);
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError)) throw thrown;
+    if (!isCertain) return;
+    note(
+      `hutch: warning: ${nameOf(partner)} still waits for this cluster: ${messageOf(thrown)}\n` +
+        "Its tombstones accumulate until you run `hutch unlink` there",
+    );
+  }
 }

@@ -9,6 +9,7 @@ import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { note, visible } from "../console/terminal.ts";
+import { linksChange } from "./implied-links.ts";
 
 const POLL_MS = 100;
 const WAIT_MS_MAX = 60_000;
@@ -19,9 +20,10 @@ const FAILING_MS_MAX = 3000;
 export type Named = Pick<LinkSummary, "cluster" | "clusterId" | "addresses">;
 
 export interface Side extends Named {
+  readonly clusterId: string;
   readonly client: Client;
   readonly bucket: string;
-  readonly properties: Pick<BucketProperties, "links" | "readOnly" | "conflicts">;
+  readonly properties: Pick<BucketProperties, "links" | "impliedLinks" | "readOnly" | "conflicts">;
   readonly links: readonly LinkSummary[];
 }
 
@@ -65,18 +67,25 @@ export const entryOf = ({ addresses }: Named): string => addresses.join(",");
 
 export const nameOf = (named: Named): string => visible(`${named.cluster} (${entryOf(named)})`);
 
+interface LinkOptions {
+  readonly merge: boolean;
+  readonly follow: boolean;
+  /** The name of the requested link, if this is another one (`implied-links.ts`). */
+  readonly impliedBy?: string;
+}
+
 export async function linkPair(
   here: Side,
   there: Side,
-  { merge, follow }: { readonly merge: boolean; readonly follow: boolean },
+  { merge, follow, impliedBy }: LinkOptions,
 ): Promise<void> {
   expectCompatible(here, there);
   // The first cluster checks a new link for both. Its other links then restart, which would mislead a second check.
   const isChecked = !here.links.some((link) => isSameCluster(link, there));
-  await change(here, { links: withLink(here, there), merge });
+  await addLink(here, there, impliedBy, { merge });
   try {
     const readOnly = follow ? { readOnly: true } : {};
-    await change(there, { links: withLink(there, here), merge: merge || isChecked, ...readOnly });
+    await addLink(there, here, impliedBy, { merge: merge || isChecked, ...readOnly });
   } catch (thrown) {
     // A one-sided link would never come up, and would keep the bucket's tombstones.
     await undo(here);
@@ -115,7 +124,32 @@ function expectCompatible(here: Side, there: Side): void {
     );
 }
 
-async function change({ client, bucket }: Side, properties: object): Promise<void> {
+async function addLink(
+  side: Side,
+  other: Side,
+  impliedBy: string | undefined,
+  more: object,
+): Promise<void> {
+  const links = withLink(side, other);
+  // A link that was there before does not belong to the requested one.
+  const pair = side.links.some((link) => isSameCluster(link, other)) ? undefined : impliedBy;
+  try {
+    await change(side, {
+      ...linksChange(side.properties, links, { entry: links.at(-1)!, pair }),
+      ...more,
+    });
+  } catch (thrown) {
+    if (pair === undefined || !(thrown instanceof HutchError && thrown.code === "unknown-field"))
+      throw thrown;
+    await change(side, { links, ...more });
+    note(
+      `hutch: warning: ${nameOf(side)} is older than 0.4.0, so its link to ${nameOf(other)} needs ` +
+        "a `hutch unlink` of its own",
+    );
+  }
+}
+
+export async function change({ client, bucket }: Side, properties: object): Promise<void> {
   await client.ask("PATCH", `/v1/buckets/${bucket}`, properties);
 }
 

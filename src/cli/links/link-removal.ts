@@ -7,7 +7,7 @@ import { type Named, entryOf, isSameCluster, nameOf } from "./link-pair.ts";
 type Link = Named & Pick<LinkSummary, "state">;
 
 export interface Removal {
-  readonly found: Named;
+  readonly found: Link;
   /** Entries of the bucket property `links`. */
   readonly gone: readonly string[];
   /** Replaces the entry that is gone, if that only loses addresses. */

@@ -40,6 +40,8 @@ export const INVARIANTS: Readonly<Record<string, string>> = {
   L7: "slow nodes, slow disks, a cut link and a flood never stop the cluster",
   L8: "after the faults no node stays slow or overloaded, and each takes writes",
   "healthy majority": "one faulty node does not take the other nodes out of service",
+  "automatic removal": "a host that is cut off acknowledges no write that its removal destroys",
+  "full disks": "a full node serves reads, and expired values give its space back",
   rest: "the cluster forms, follows each change, and comes to rest in time",
   healing: "data lost to disk damage is fetched from other replicas",
   "a node ended": "no node ends by itself",

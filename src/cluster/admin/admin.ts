@@ -150,11 +150,13 @@ export class Admin {
     return names.length > 0 ? { recallWaitsFor: names } : {};
   }
 
-  removalFacts(): Pick<SelfFacts, "removeDeadAfterMs" | "removal"> {
+  removalFacts(): Pick<SelfFacts, "removeDeadAfterMs" | "removal" | "pastRemovals"> {
     const { removeDeadAfterMs } = this.#node.config;
-    if (removeDeadAfterMs === 0) return {};
+    const pastRemovals = this.#cluster?.removal.log.recent() ?? [];
+    const past = pastRemovals.length > 0 ? { pastRemovals } : {};
+    if (removeDeadAfterMs === 0) return past;
     const removal = this.#cluster?.removal.pending();
-    return { removeDeadAfterMs, ...(removal && { removal }) };
+    return { removeDeadAfterMs, ...(removal && { removal }), ...past };
   }
 
   storage(): StoreStats {

@@ -20,6 +20,8 @@ export const CACHE_BYTES_MAX = 2048 * MIB;
 /** The maximum number of linked clusters of a bucket, and the maximum length of the address list of one cluster. */
 export const LINKS_MAX = 8;
 export const LINK_CHARACTERS_MAX = 320;
+/** With the longest `links`, the entry of a bucket still has at most 4 KiB. */
+const IMPLIED_CHARACTERS_MAX = 1024;
 /** An origin: no user, no path. */
 const ORIGIN = /^https?:\/\/[^\s/?#@,"\\]+$/;
 /** The maximum length of a value that a message quotes. */
@@ -72,6 +74,8 @@ function checkLinks(properties: BucketProperties): void {
     links.every((link: unknown) => typeof link === "string" && isLink(link));
   if (!areLinks)
     throw badProperty("links", `at most ${LINKS_MAX} clusters, each as http://HOST:PORT or https`);
+  if (JSON.stringify(properties.impliedLinks ?? {}).length > IMPLIED_CHARACTERS_MAX)
+    throw badProperty("impliedLinks", `at most ${IMPLIED_CHARACTERS_MAX} characters as JSON`);
   if (strong && (links.length > 0 || readOnly))
     throw badProperty("links", "none: the keys of a strong bucket have one order, in one cluster");
   if (cache !== null && (links.length > 0 || readOnly))

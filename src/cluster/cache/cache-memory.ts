@@ -87,6 +87,22 @@ export class CacheMemory {
     return this.bytesOf(this.memory.committedCount);
   }
 
+  /** The part of `bytesMax` that may be committed. */
+  get allowedBytes(): number {
+    return this.bytesOf(this.allowedBlocks);
+  }
+
+  get mayEvict(): boolean {
+    return this.policy !== "no-eviction";
+  }
+
+  /** The bytes that have to be allowed so that an entry of this size evicts nothing, as far as `bytesMax` permits. */
+  lackingBytes(keyBytes: number, recordBytes: number): number {
+    const { usedCount, blockCount } = this.memory;
+    const blocks = Math.min(blockCount, usedCount + blocksOf(keyBytes, recordBytes));
+    return blocks > this.allowedBlocks ? this.bytesOf(blocks - this.allowedBlocks + 1) : 0;
+  }
+
   private bytesOf(blocks: number): number {
     return Math.round((this.bytesMax * blocks) / this.memory.blockCount);
   }
@@ -154,10 +170,9 @@ export class CacheMemory {
     return this.cursor.read(this.wordOf(entry, RECORD_BYTES));
   }
 
-  /** Would an entry of this size fit into an empty cache? */
+  /** Would an entry of this size fit into an empty cache that has all its memory? */
   fits(keyBytes: number, recordBytes: number): boolean {
-    const blocksMax = Math.min(this.allowedBlocks, this.memory.blockCount / ENTRY_SHARE);
-    return blocksOf(keyBytes, recordBytes) <= blocksMax;
+    return blocksOf(keyBytes, recordBytes) <= this.memory.blockCount / ENTRY_SHARE;
   }
 
   /**
@@ -176,7 +191,7 @@ export class CacheMemory {
     const nowSeconds = secondsOf(nowMs);
     this.dropExpired(nowSeconds);
     const blocks = blocksOf(key.length, record.length);
-    if (!this.makeRoom(blocks, key, hash, nowSeconds)) {
+    if (blocks > this.allowedBlocks || !this.makeRoom(blocks, key, hash, nowSeconds)) {
       this.refusedBlocks = blocks;
       return false;
     }

@@ -61,13 +61,15 @@ export class CacheReports {
     if (known.length === 0) return { caches: [], silent: [] };
     const [heard] = await Promise.all([this.askAll(others, EMPTY_BYTES), this.sweep()]);
     const counts = [this.caches.counts(), ...heard.values()].flat();
-    const ceilingBytes = this.caches.ceilingBytes();
     const caches = known.map(({ name, explicit }): CacheSummary => {
       const { bytesMax, policy } = explicit.cache!; // `known` has no others
       const own = counts.filter(({ bucket }) => bucket === name);
       const sum = sumOf(own);
       // This is exact if all nodes have the same memory limit.
-      const roomBytes = Math.max(sum.bytes, Math.min(bytesMax, ceilingBytes) * (1 + heard.size));
+      const roomBytes = Math.max(
+        sum.bytes,
+        this.caches.roomBytesOf(name, bytesMax) * (1 + heard.size),
+      );
       return { bucket: name, policy, ...sum, roomBytes };
     });
     const silent = others.filter((node) => !heard.has(node)).map((node) => view.nameOf(node));

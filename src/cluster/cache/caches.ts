@@ -2,7 +2,7 @@
  * The caches for which this node has allocated memory. Each is created at its first write, and is freed when its bucket
  * is deleted, recreated, or given another size or policy.
  *
- * Invariant: together they stay within `cache-bytes`, and commit at most their share of the memory limit.
+ * Invariant: together they stay within `cache-bytes`, and commit what `cache-budget.ts` allows.
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -16,11 +16,10 @@ import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import { CACHE_BYTES_MIN } from "../buckets/property-rules.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { encodedSingle } from "../strong/strong-copy.ts";
+import { CacheBudget } from "./cache-budget.ts";
 import { CacheMemory } from "./cache-memory.ts";
 import { type CacheCounts, CACHES_MAX } from "./cache-counts.ts";
 import { CachePrimary } from "./cache-primary.ts";
-import { bucketShareBytes } from "../../ports/memory-shares.ts";
-import { isCache } from "../buckets/bucket-entry.ts";
 import { Routine } from "../pacing/routine.ts";
 
 /** One sweep takes this many steps, and the next one continues there. */
@@ -29,6 +28,8 @@ const COUNTED = ["hits", "misses", "evictions"] as const;
 /** The background sweep visits this many MiB of full caches in each round, which takes a few milliseconds. */
 const TRIM_STEPS_MAX = 4;
 const TRIM_EVERY_MS = 250;
+/** No cache can get more than this share of the memory limit. */
+const REACHABLE_SHARE = 3 / 4;
 
 /** The cache of one bucket. */
 interface Cache {
@@ -48,6 +49,7 @@ export class Caches {
   readonly line: CachePrimary;
   private readonly node: LocalNode;
   private readonly byBucket = new Map<string, Cache>();
+  private readonly budget: CacheBudget;
   /** The counts of caches that have been freed. */
   private readonly past = { hits: 0, misses: 0, evictions: 0 };
   /** Starts with the first cache. */
@@ -58,6 +60,9 @@ export class Caches {
   constructor(node: LocalNode) {
     this.node = node;
     this.line = new CachePrimary(node);
+    this.budget = new CacheBudget(node.memory, node.clock, () =>
+      [...this.byBucket.values()].map(({ memory }) => memory),
+    );
     node.events.bucketsChanged.on(() => this.letGo());
     node.events.hybridClockSetBack.on(() => {
       for (const name of this.byBucket.keys()) this.flush(name);
@@ -104,8 +109,15 @@ export class Caches {
         "value-too-large",
         `Cannot cache ${single.payload.value.length} bytes: one value may take an eighth of the cache`,
       );
+    const lackingBytes = memory.lackingBytes(key.length, record.length);
+    if (lackingBytes > 0) this.budget.grow(memory, lackingBytes);
     const { expiresAtMs } = single.payload;
     if (memory.write(key, place.hashHigh, record, expiresAtMs, this.node.nowMs())) return record;
+    if (memory.allowedBytes < memory.bytesMax)
+      throw cacheFull(
+        `the node has memory for ${formatSizeBytes(memory.allowedBytes)} of bucket "${bucket.name}"; ` +
+          "raise memory-limit, or delete another cache",
+      );
     throw cacheFull(`bucket "${bucket.name}" is full, and its policy allows no eviction`);
   }
 
@@ -125,11 +137,12 @@ export class Caches {
         `the others of this node take all of cache-bytes, ${formatSizeBytes(cacheBytes)}`,
       );
     // The runtime allows garbage in proportion to its arrays, even to the parts that are never used.
-    const shareBytes = Math.max(CACHE_BYTES_MIN, bucketShareBytes(this.node.memory));
-    const memory = new CacheMemory(Math.min(bytes, shareBytes), wanted.policy, this.node.memory);
+    const reachableBytes = Math.floor(REACHABLE_SHARE * (this.node.memory?.limitBytes ?? Infinity));
+    const bytesMax = Math.min(bytes, Math.max(CACHE_BYTES_MIN, reachableBytes));
+    const memory = new CacheMemory(bytesMax, wanted.policy, this.node.memory);
+    memory.limitTo(CACHE_BYTES_MIN);
     const cache = { memory, properties: wanted };
     this.byBucket.set(name, cache);
-    this.applyCeiling();
     if (this.trimming === undefined) {
       this.trimming = new Routine(this.node.clock, TRIM_EVERY_MS, () => this.trim());
       this.trimming.start();
@@ -154,25 +167,11 @@ export class Caches {
     this.trimming?.stop();
   }
 
-  /** The size to which the largest caches are reduced, so that all fit into their share of the memory limit. */
-  ceilingBytes(): number {
-    const entries = [...this.node.buckets.table.where(isCache).values()];
-    const sizes = entries
-      .map(({ explicit }) => explicit.cache?.bytesMax ?? 0)
-      .sort((a, b) => a - b);
-    let leftBytes = bucketShareBytes(this.node.memory);
-    for (const [at, bytes] of sizes.entries()) {
-      const evenBytes = Math.floor(leftBytes / (sizes.length - at));
-      if (bytes > evenBytes) return Math.max(CACHE_BYTES_MIN, evenBytes);
-      leftBytes -= bytes;
-    }
-    return Infinity;
-  }
-
-  private applyCeiling(): void {
-    if (this.byBucket.size === 0) return;
-    const bytes = this.ceilingBytes();
-    for (const { memory } of this.byBucket.values()) memory.limitTo(bytes);
+  /** The memory that a cache can have now: its size, unless the node has none left for it. */
+  roomBytesOf(name: string, bytesMax: number): number {
+    const memory = this.byBucket.get(name)?.memory;
+    if (memory === undefined) return bytesMax;
+    return this.budget.isExhausted ? memory.allowedBytes : memory.bytesMax;
   }
 
   /** Frees expired entries that no request visits. At most one cache moves its entries in a round. */
@@ -180,7 +179,10 @@ export class Caches {
     for (let step = 0; step < TRIM_STEPS_MAX; step++) {
       const cache =
         this.untrimmed.next().value ?? (this.untrimmed = this.byBucket.values()).next().value;
-      if (cache === undefined || cache.memory.trim(this.node.nowMs())) return;
+      if (cache === undefined) return;
+      if (!cache.memory.trim(this.node.nowMs())) continue;
+      cache.memory.limitTo(cache.memory.committedBytes + CACHE_BYTES_MIN);
+      return this.budget.noteFreed();
     }
   }
 
@@ -195,6 +197,7 @@ export class Caches {
     if (cache === undefined) return;
     this.byBucket.delete(name);
     cache.memory.release();
+    this.budget.noteFreed();
     for (const count of COUNTED) this.past[count] += cache.memory.counters[count];
   }
 
@@ -205,7 +208,6 @@ export class Caches {
         continue;
       this.flush(name);
     }
-    this.applyCeiling();
   }
 
   /** The counts of the caches that were written to since they got their current properties. */

@@ -4,7 +4,7 @@
  *   its wall clock is within drift-max     the clock is confirmed, also after a step in either direction
  *   it is further off                      the node is outvoted: `TrustedClock` runs on the majority's time, and the
  *                                          node stays `syncing` and refuses clients until its clock is right
- *   no majority agrees on a time           nothing changes, and a difference is reported
+ *   no majority agrees on a time           nothing changes, and a difference is reported; a tie ends a verdict
  *
  *   its hybrid clock alone is far ahead    the node takes a new actor and sets the hybrid clock back
  *   the cluster's hybrid clocks are        all continue from the highest, at half speed, until the wall clocks arrive
@@ -33,7 +33,12 @@ import {
   sentWallMs,
 } from "./clock-messages.ts";
 import { ClockSample } from "./clock-sample.ts";
-import { type HybridVerdict, hybridVerdict, majorityReading } from "./majority-time.ts";
+import {
+  type HybridVerdict,
+  hybridVerdict,
+  isBackedByHalf,
+  majorityReading,
+} from "./majority-time.ts";
 
 /** The interval at which a node with a confirmed clock reads one member. It is also the longest pause of retries. */
 export const SPOT_CHECK_MS = 30_000;
@@ -55,6 +60,8 @@ interface Verdict {
   readonly majority: ClockReading | undefined;
   readonly hybrid: HybridVerdict | undefined;
   readonly isRight: boolean;
+  /** No majority agrees on a time, and half of the hosts have that of this node. */
+  readonly isTie?: boolean;
 }
 
 export class ClockCheck implements Mechanism {
@@ -233,7 +240,10 @@ export class ClockCheck implements Mechanism {
     const { clock, config, replica, trusted } = this.#node;
     const own = { baseMs: this.#ownBaseMs, errorMs: 0, hlc: replica.clock.last };
     const majority = majorityReading(own, readings, memberCount, config.driftMaxMs);
-    if (majority === undefined) return { majority, hybrid: undefined, isRight: false };
+    if (majority === undefined) {
+      const isTie = isBackedByHalf(own, readings, memberCount, config.driftMaxMs);
+      return { majority, hybrid: undefined, isRight: false, isTie };
+    }
     const hlcs = [own, ...readings].flatMap(({ hlc }) => hlc ?? []);
     const majorityMs = majority.baseMs + clock.monoMs();
     const hybrid = hybridVerdict(hlcs, memberCount, majorityMs, config.driftMaxMs);
@@ -242,7 +252,10 @@ export class ClockCheck implements Mechanism {
     return { majority, hybrid, isRight: !this.#differs(judged, own.baseMs) };
   }
 
-  #carryOut({ majority, hybrid, isRight }: Verdict, readings: readonly ClockReading[]): void {
+  #carryOut(
+    { majority, hybrid, isRight, isTie }: Verdict,
+    readings: readonly ClockReading[],
+  ): void {
     const { clock, config, events, logger, replica, trusted } = this.#node;
     const wasOutvoted = trusted.isOutvoted;
     this.#majorityBaseMs = majority?.baseMs;
@@ -250,6 +263,8 @@ export class ClockCheck implements Mechanism {
     else if (majority !== undefined) trusted.overrule(majority.baseMs + clock.monoMs());
     // The majority is gone, but its time has been carried on.
     else if (wasOutvoted && Math.abs(trusted.offsetMs) <= config.driftMaxMs) trusted.confirm();
+    // The half that has outvoted this node did so only because the rest was not heard.
+    else if (wasOutvoted && isTie === true) trusted.confirm();
     else if (!wasOutvoted)
       for (const { name, offsetMs } of this.skewed())
         logger.warn("clocks_differ", { node: name, offsetMs });

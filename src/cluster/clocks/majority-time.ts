@@ -31,6 +31,17 @@ export function majorityReading(
   );
 }
 
+/** True if half of the nodes, and at least two, agree with `own`. No other time can then have a majority. */
+export function isBackedByHalf(
+  own: ClockReading,
+  others: readonly ClockReading[],
+  memberCount: number,
+  driftMaxMs: number,
+): boolean {
+  const agreeing = others.filter(({ baseMs }) => Math.abs(baseMs - own.baseMs) <= driftMaxMs);
+  return agreeing.length > 0 && 2 * (agreeing.length + 1) >= memberCount;
+}
+
 function agreedReading(
   own: ClockReading,
   readings: readonly ClockReading[],

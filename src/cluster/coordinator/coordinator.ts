@@ -64,7 +64,7 @@ import type { NearlyFullCollection } from "../../quorum/findings.ts";
 import type { BucketKindName } from "../../quorum/bucket-kind.ts";
 import { ReplicatedKeys } from "../replicated/replicated-keys.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
-import { RequestGate } from "../request/request-gate.ts";
+import { RequestGate, type WriteCheck } from "../request/request-gate.ts";
 import { BucketSizes } from "../sizes/bucket-sizes.ts";
 import { Quota } from "../sizes/quota.ts";
 import { BoundedReads } from "./bounded-reads.ts";
@@ -105,17 +105,18 @@ export class Coordinator implements Mechanism {
 
   /**
    * @param guard checked before each request, because a node that was just paused may have missed writes
-   * @param layouts omitted on a single node, as is `guard`
+   * @param layouts omitted on a single node, as are `guard` and `lease`
    */
   constructor(
     node: LocalNode,
     exchange: BucketExchange,
     guard?: PauseGuard,
     layouts?: LayoutManager,
+    lease?: WriteCheck,
   ) {
     this.node = node;
     this.nodeId = node.config.self.name;
-    this.gate = new RequestGate(node, guard);
+    this.gate = new RequestGate(node, guard, lease);
     this.shared = new Coordination(node);
     this.repairs = this.shared.repairs;
     this.replicated = new ReplicatedKeys(this.shared);
@@ -413,13 +414,13 @@ export class Coordinator implements Mechanism {
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
   ): Promise<BucketProperties> {
-    this.gate.admit();
+    this.gate.admitChange();
     await this.bucketAdmin.set(bucketName, mode, properties);
     return this.bucket(bucketName);
   }
 
   async deleteBucket(bucketName: string): Promise<void> {
-    this.gate.admit();
+    this.gate.admitChange();
     await this.bucketAdmin.delete(bucketName);
   }
 

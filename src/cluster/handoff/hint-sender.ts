@@ -31,8 +31,6 @@ import {
   type SideEntry,
 } from "../peers/peer-messages.ts";
 import { deathOf } from "../../causality/retention.ts";
-import { decodeStored } from "../keyspace/replica-store.ts";
-import { isDeletion } from "../node/disk-reserve.ts";
 
 /** The rate to one serving target, from all nodes together. */
 const BYTES_PER_SECOND = 1024 * 1024;
@@ -242,20 +240,18 @@ export class HintSender {
 
   /**
    * Gives an old hint to the other replicas, from which anti-entropy delivers it. It would otherwise hold up the
-   * collection that frees the target's disk. One copy is enough for a value that has expired.
+   * collection that frees the target's disk. A value that has expired needs its majority too, because it may replace
+   * one that has not.
    */
   private async bypassTarget(stored: StoredHint): Promise<void> {
     const { node, counters } = this.shared;
-    const { record } = stored.hint;
     const owners = this.shared.ownersOf(stored.internalKey);
     const others = owners.filter((owner) => owner !== this.target);
     const outcomes = await this.window.carry(stored.value.length, () =>
       Promise.all(others.map((other) => this.sendHint(other, stored))),
     );
     if (this.isStopped) return;
-    const hasExpired =
-      deathOf(record) < node.nowMs() - node.config.driftMaxMs && !isDeletion(decodeStored(record));
-    const needed = !node.view.isChanging && hasExpired ? 1 : Math.floor(owners.length / 2) + 1;
+    const needed = Math.floor(owners.length / 2) + 1;
     if (outcomes.filter((outcome) => outcome === "stored").length < needed) {
       counters.failed++;
       this.isBusy = true;

@@ -5,17 +5,16 @@
  *   the first one    collects the reports, checks `removal-conditions.ts`, and proposes the next layout
  *   any voter        completes a removal that it has accepted, if the vote was interrupted
  *
- * Without the setting, a node only responds that it lacks it.
+ * `write-lease.ts` keeps the removed side from acknowledging writes. Without the setting, a node only responds that it
+ * lacks it.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PendingRemoval } from "../../quorum/findings.ts";
-import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { layoutHash } from "../../ring/layout.ts";
 import { nextLayout } from "../../ring/next-layout.ts";
-import { copiesIn } from "../buckets/replica-count.ts";
 import { readClock } from "../clocks/clock-messages.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
@@ -30,6 +29,7 @@ import {
   OUTAGE_REPORT,
   type OutageReport,
   type OutageReports,
+  factorsOf,
   majorityLeftMs,
   membershipObstacle,
   remainingIn,
@@ -37,6 +37,7 @@ import {
   reportObstacle,
   spaceObstacle,
 } from "./removal-conditions.ts";
+import { PAST_REMOVALS, PAST_REMOVALS_MAX, RemovalLog } from "./removal-log.ts";
 
 const CHECKS_PER_DELAY = 20;
 const CHECK_EVERY_MS_MIN = 500;
@@ -55,7 +56,8 @@ interface Verdict {
 }
 
 export class AutomaticRemoval implements Mechanism {
-  readonly topics: Topics = { outage: async () => OUTAGE_REPORT.encode(this.#report()) };
+  readonly topics: Topics = { outage: (body) => this.#answer(body) };
+  readonly log: RemovalLog;
   readonly #node: LocalNode;
   readonly #peers: PeerClient;
   readonly #layouts: LayoutManager;
@@ -72,6 +74,7 @@ export class AutomaticRemoval implements Mechanism {
 
   constructor(node: LocalNode, peers: PeerClient, layouts: LayoutManager) {
     this.#node = node;
+    this.log = new RemovalLog(node);
     this.#peers = peers;
     this.#layouts = layouts;
     this.#afterMs = node.config.removeDeadAfterMs;
@@ -119,6 +122,11 @@ export class AutomaticRemoval implements Mechanism {
   #isProposer(): boolean {
     const { view } = this.#node;
     return this.#outage.down.length > 0 && remainingIn(view)[0] === view.self;
+  }
+
+  async #answer(body: Uint8Array): Promise<Uint8Array> {
+    if (body.length > 0) await this.log.add(PAST_REMOVALS.decode(body));
+    return OUTAGE_REPORT.encode(this.#report());
   }
 
   #report(): OutageReport {
@@ -177,7 +185,7 @@ export class AutomaticRemoval implements Mechanism {
     const obstacle =
       reportObstacle(view, own, reports) || spaceObstacle(view, proposal.layout, reports);
     if (obstacle !== "") return this.#note(outage, obstacle);
-    const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view.layout, reports));
+    const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view, reports));
     if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");
     this.#note(outage, "", leftMs);
     if (leftMs > 0 || this.#checking.isStopped) return;
@@ -188,8 +196,9 @@ export class AutomaticRemoval implements Mechanism {
   }
 
   #localObstacle(): string {
-    const { view } = this.#node;
-    return membershipObstacle(view) || replicaObstacle(view, this.#factors());
+    const { view, config } = this.#node;
+    const passesOver = config.passOverAfterMs > 0;
+    return membershipObstacle(view, passesOver) || replicaObstacle(view, factorsOf(this.#node));
   }
 
   /** With a cluster key, a member with a wrong clock seems down, but it shows its clock when it refuses a link. */
@@ -213,17 +222,12 @@ export class AutomaticRemoval implements Mechanism {
     return Math.max(calledMs, this.#respondedMs + this.#afterMs) - nowMs;
   }
 
-  /** A cache has no stored keys to lose. */
-  #factors(): number[] {
-    const { view, copies, buckets } = this.#node;
-    const factors = new Set([DEFAULT_BUCKET_PROPERTIES.n]);
-    for (const [name, count] of copies.unusual())
-      if (buckets.get(name).properties.cache === null) factors.add(copiesIn(view.layout, count));
-    return [...factors];
-  }
-
-  #survey(view: ClusterView, own: OutageReport): Promise<OutageReports> {
-    const question = { topic: "outage", body: EMPTY_BYTES } as const;
+  #survey(
+    view: ClusterView,
+    own: OutageReport,
+    body: Uint8Array = EMPTY_BYTES,
+  ): Promise<OutageReports> {
+    const question = { topic: "outage", body } as const;
     const turns = new Semaphore(REQUESTS_MAX);
     const askOne = (id: NodeId): Promise<OutageReport | undefined> =>
       hear(this.#node.peers, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client");
@@ -255,5 +259,9 @@ export class AutomaticRemoval implements Mechanism {
     const { version } = await this.#layouts.propose(proposal, confirm);
     logger.warn("dead_members_removed", { version, nodes: nodes.join() });
     events.deadRemoved.tell(nodes);
+    const atMs = this.#node.nowMs();
+    const removals = nodes.slice(0, PAST_REMOVALS_MAX).map((name) => ({ name, atMs }));
+    await this.log.add(removals);
+    await this.#survey(this.#node.view, this.#report(), PAST_REMOVALS.encode(removals));
   }
 }

@@ -14,9 +14,12 @@ import {
 } from "../../base/message-table.ts";
 import { hostOfAddress } from "../../base/this-machine.ts";
 import type { NodeId } from "../../gossip/member.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../ring/layout.ts";
 import { ownedCounts, planTransfers } from "../../ring/transfer-plan.ts";
 import { zoneLevels } from "../../ring/zones.ts";
+import { copiesIn } from "../buckets/replica-count.ts";
+import type { LocalNode } from "../node/local-node.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 
 /** The label of a node without the setting `host`. */
@@ -35,7 +38,7 @@ const REPORT = struct({
   storedBytes: whole,
   spareBytes: whole,
 });
-/** What one member has seen of an outage. The request for it has no body. */
+/** What one member has seen of an outage. The request for it has no body, or tells of a removal (`removal-log.ts`). */
 export type OutageReport = ValueOf<typeof REPORT>;
 export const OUTAGE_REPORT = message(REPORT, 1);
 
@@ -45,20 +48,41 @@ export function remainingIn(view: ClusterView): NodeId[] {
   return view.layout.members.map(({ id }) => id).filter((id) => view.isUp(id));
 }
 
-export function membershipObstacle(view: ClusterView): string {
+/** @param passesOver whether a layout change goes on without the members that are down and stay */
+export function membershipObstacle(view: ClusterView, passesOver = true): string {
   const { staged, conflicts, absences } = view.state;
-  if (view.isChanging || conflicts.size > 0) return "the layout is changing";
+  if (conflicts.size > 0 || (view.isChanging && !isStuck(view, passesOver)))
+    return "the layout is changing";
   if (staged.size > 0) return "changes of the layout are staged";
-  const affected = hostsOf(view.layout).filter((ids) => ids.some((id) => !view.isUp(id)));
+  const affected = hostsOf(view.planned).filter((ids) => ids.some((id) => !view.isUp(id)));
   if (affected.length > 1) return "nodes of more than one host are down";
   const behind = remainingIn(view).find((id) => !view.isServing(id) || absences.has(id));
   return behind === undefined ? "" : `${view.nameOf(behind)} has not caught up`;
 }
 
-/** @param factors the replication factors of the stored buckets */
-export function replicaObstacle(view: ClusterView, factors: readonly number[]): string {
+/** The running change waits for a member that is down, and only its return or its removal ends that. */
+function isStuck(view: ClusterView, passesOver: boolean): boolean {
+  const awaited = view.state.trackers.behind("syncAck", view.layout.version);
+  const isNeverPassedOver = !passesOver || view.down.some((id) => !view.isStaying(id));
+  return isNeverPassedOver && awaited.some((id) => !view.isUp(id));
+}
+
+/** The replication factors of the stored buckets. A cache has no stored keys to lose. */
+export function factorsOf({ view, copies, buckets }: LocalNode): number[] {
+  const factors = new Set([DEFAULT_BUCKET_PROPERTIES.n]);
+  for (const [name, count] of copies.unusual())
+    if (buckets.get(name).properties.cache === null) factors.add(copiesIn(view.layout, count));
+  return [...factors];
+}
+
+/** @param remains tells the members that would remain */
+export function replicaObstacle(
+  view: ClusterView,
+  factors: readonly number[],
+  remains = (id: NodeId): boolean => view.isUp(id),
+): string {
   const { members, q } = view.layout;
-  const remaining = members.filter(({ id }) => view.isUp(id));
+  const remaining = members.filter(({ id }) => remains(id));
   const most = Math.max(...factors);
   if (remaining.length < most) return `too few nodes would remain for ${most} replicas`;
   const [before, after] = [zoneLevels(members), zoneLevels(remaining)];
@@ -67,7 +91,7 @@ export function replicaObstacle(view: ClusterView, factors: readonly number[]): 
       return `the replicas of a key would be spread over fewer ${name}`;
   for (const n of factors)
     for (let partition = 0; partition < q; partition++)
-      if (view.owners(partition, n).filter((id) => view.isUp(id)).length * 2 <= n)
+      if (view.ownerSets(partition, n).some((ids) => ids.filter(remains).length * 2 <= n))
         return `buckets with n = ${n} lack a majority of their replicas`;
   return "";
 }
@@ -105,16 +129,27 @@ export function spaceObstacle(view: ClusterView, next: Layout, reports: OutageRe
 }
 
 /** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */
-export function majorityLeftMs(layout: Layout, reports: OutageReports): number {
-  const votes = hostsOf(layout).map((ids) => {
+export function majorityLeftMs(view: ClusterView, reports: OutageReports): number {
+  const votes = hostsOf(view.planned).map((ids) => {
     const times = ids.flatMap((id) => reports.get(id)?.leftMs ?? []);
     return times.length === 0 ? Infinity : Math.max(...times);
   });
   return Float64Array.from(votes).sort()[Math.floor(votes.length / 2)]!;
 }
 
+/** The members that share a host with this node, including itself. */
+export function ownHostIn({ planned, self }: ClusterView): ReadonlySet<NodeId> {
+  return new Set(hostsOf(planned).find((ids) => ids.includes(self)));
+}
+
 /** The members by host. In a cluster on one host, each member counts as a host. */
-function hostsOf({ members }: Layout): NodeId[][] {
+function hostsOf(planned: ClusterView["planned"]): readonly NodeId[][] {
+  return hostsOfMembers.getOrInsertComputed(planned, () => groupByHost([...planned.values()]));
+}
+
+const hostsOfMembers = new WeakMap<ClusterView["planned"], readonly NodeId[][]>();
+
+function groupByHost(members: readonly LayoutMember[]): NodeId[][] {
   const hosts = [...Map.groupBy(members, hostOf).values()];
   if (hosts.length === 1) return members.map(({ id }) => [id]);
   return hosts.map((nodes) => nodes.map(({ id }) => id));

@@ -14,6 +14,9 @@
  *
  * A node that cannot call this one reports a hint, so a node that cannot be called stays syncing.
  *
+ * A node without room for puts would refuse what it waits for, and misses writes while it serves too. So it waits for
+ * the responses only, unless it has to fetch its partitions for one of the reasons below.
+ *
  * After the verdict of a single member, the node asks in the same way, but keeps serving. It stops serving if any other
  * host holds hints for it, because that confirms the verdict.
  *
@@ -67,6 +70,8 @@ class SyncSession {
   lastGeneration = 0;
   /** A node had to drop hints for this one. */
   wereHintsLost = false;
+  /** The hints that other nodes report may only say that they cannot call this one. */
+  areLinksBroken = false;
   pauseMs = FIRST_PAUSE_MS;
   timer: Timer | undefined = undefined;
   isOver = false;
@@ -155,6 +160,7 @@ export class Syncing {
     this.node.state.fallBehind();
     this.gossip.setSelf({ phase: "syncing" });
     this.session = new SyncSession();
+    this.session.areLinksBroken = reason === "links_broken";
     this.askAfter(0, this.session);
   }
 
@@ -210,13 +216,26 @@ export class Syncing {
     });
     if (session.isOver) return;
     if (this.isConfirmed(session)) return this.enter("declared_down");
-    const isAsked = awaited.length === 0 || this.givesUpOn(awaited, session);
-    const isChecked = isAsked && (await askForHorizon(this.node, session.done));
-    const isThrough = isChecked && !session.isOver && (await this.pullIfNeeded(session));
+    const isFull = this.isTooFull(session);
+    const needed = awaited.filter((id) => !(isFull && session.held.has(id)));
+    const isAsked = needed.length === 0 || this.givesUpOn(needed, session);
+    const isChecked =
+      isAsked && (await askForHorizon(this.node, isFull ? session.held.keys() : session.done));
+    const isThrough =
+      isChecked &&
+      !session.isOver &&
+      (this.isTooFull(session) || (await this.pullIfNeeded(session)));
     if (!isThrough) return this.askAgain(session);
     if (session.isOver) return;
     if (session.accuser === undefined) this.leave(session.lastGeneration);
     else this.session = undefined;
+  }
+
+  /** True if the node cannot store the writes that it has missed, and may serve without them. */
+  private isTooFull({ areLinksBroken }: SyncSession): boolean {
+    const { store, state } = this.node;
+    const mustFetch = state.owesComparison || this.absentIn > 0;
+    return !store.hasRoomFor("put") && !mustFetch && !areLinksBroken;
   }
 
   /** True if the responses confirm the verdict of a single member. */
@@ -243,11 +262,14 @@ export class Syncing {
 
   /** Returns true if there is nothing to wait for from this node. */
   private async ask(node: NodeId, session: SyncSession): Promise<boolean> {
-    const { peers, clock } = this.node;
-    session.progressMs.getOrInsert(node, clock.monoMs());
+    const { peers, clock, events } = this.node;
+    const askedMs = clock.monoMs();
+    session.progressMs.getOrInsert(node, askedMs);
     try {
       const reply = await peers.call(node, this.question(false), ASK_TIMEOUT_MS, "replica");
-      return reply.kind === "hints-held" && this.heard(node, reply, session);
+      if (reply.kind !== "hints-held") return false;
+      events.responded.tell({ member: node, askedMs });
+      return this.heard(node, reply, session);
     } catch {
       // No response: either the node is down, or the next round reaches it.
       return !this.node.view.isUp(node) || peers.isConnectionRefused(node);

@@ -16,15 +16,22 @@ export interface PauseCheck {
   check(): void;
 }
 
+/** A node that is cut off may have to refuse writes that are meant to last. */
+export interface WriteCheck {
+  expectWritable(): void;
+}
+
 export class RequestGate {
   isClosed = false;
   readonly #node: LocalNode;
   readonly #guard: PauseCheck | undefined;
+  readonly #lease: WriteCheck | undefined;
 
-  /** @param guard omitted by a standalone node */
-  constructor(node: LocalNode, guard?: PauseCheck) {
+  /** @param guard omitted by a standalone node, as is `lease` */
+  constructor(node: LocalNode, guard?: PauseCheck, lease?: WriteCheck) {
     this.#node = node;
     this.#guard = guard;
+    this.#lease = lease;
   }
 
   /** Runs before every client request. */
@@ -36,6 +43,12 @@ export class RequestGate {
     // A layout change does not wait for the requests of a node that is no member.
     if (!this.#node.view.isMember)
       throw new HutchError("unavailable", "Cannot take the request: the node is not a member yet");
+  }
+
+  /** Runs before a change of a bucket's properties. */
+  admitChange(): void {
+    this.admit();
+    this.#lease?.expectWritable();
   }
 
   /** Admits a write, which is in flight until `leave` is called with the result. */
@@ -73,6 +86,7 @@ export class RequestGate {
     node.fences.expectWritable(bucketName);
     const bucket = node.bucket(bucketName);
     if (bucket.kind.name !== kind) throw kindIsChanging(bucketName);
+    if (kind === "replicated") this.#lease?.expectWritable();
     return node.placeOf(bucket, key);
   }
 
@@ -87,6 +101,8 @@ export class RequestGate {
     node.fences.expectWritable(bucketName);
     const bucket = node.bucket(bucketName);
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
+    // A strong write needs a majority of the replicas in any case, and a cache may lose its entries.
+    if (bucket.kind.name === "replicated") this.#lease?.expectWritable();
     return pendingWrite(node.clock, node.placeOf(bucket, key), key, request, mintWithinMs);
   }
 }

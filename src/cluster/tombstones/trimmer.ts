@@ -30,6 +30,7 @@ import { isExpected } from "../peers/topics.ts";
 import { encodeState } from "../replica/join-states.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
 import { isLinked } from "./collect-answers.ts";
+import { ExpiredSearch } from "./expired-search.ts";
 import type { QuietMark } from "./quiet-mark.ts";
 
 const LOOK_MS = 1000;
@@ -38,6 +39,8 @@ const LOOKS_PER_PASS = 10;
 const PAGE_KEYS = 256;
 /** One turn of the event loop reads this much, and one record more. */
 const SLICE_BYTES = 1024 * 1024;
+/** A search of all partitions is followed by a rest of so many times its length. */
+const SEARCH_REST_FACTOR = 4;
 
 export class Trimmer implements RecordObserver {
   /** For the metrics. */
@@ -50,6 +53,8 @@ export class Trimmer implements RecordObserver {
   /** Follows the size of the records, so that little more than one slice is fetched from the disk. */
   #sliceKeys = 1;
   #isFailing = false;
+  #search: { readonly pages: ExpiredSearch; spentMs: number } | undefined;
+  #searchDueMs = 0;
 
   constructor(node: LocalNode, ages: QuietMark) {
     this.#node = node;
@@ -74,6 +79,7 @@ export class Trimmer implements RecordObserver {
     this.#ages.note().catch((thrown: unknown) => store.reportDamage(thrown));
     try {
       await this.#sweep();
+      await this.#searchWhileFull();
       this.#isFailing = false;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
@@ -87,25 +93,54 @@ export class Trimmer implements RecordObserver {
 
   /** It is not paced, because each entry stands for one write that the node has accepted. */
   async #sweep(): Promise<void> {
-    const { store, clock, config, trusted, versions } = this.#node;
+    const { store, clock, config } = this.#node;
     const expiredByMs = this.#node.nowMs() - config.driftMaxMs;
     let after: Uint8Array | undefined = encodeReminder({ atMs: this.#doneMs, key: EMPTY_BYTES });
     while (after !== undefined && !this.looks.isStopped) {
       await EXPIRIES.whenCached(store, PAGE_KEYS, SLICE_BYTES, after);
       const due: Reminder[] = [];
       after = this.#readPage(after, expiredByMs, due);
-      if (due.length > 0 && (trusted.isWrong || !versions.allSpeak(TRIMMING_VERSION))) return;
-      while (due.length > 0 && !this.looks.isStopped) {
-        await admitted(store, "delete");
-        const slice = due.slice(0, this.#sliceKeys);
-        await store.whenAllCached(slice.map(({ key }) => key));
-        const doneCount = await this.#trimSlice(slice, expiredByMs);
-        due.splice(0, doneCount);
-        this.#sliceKeys = 2 * doneCount;
-      }
+      if (due.length > 0 && !this.#mayTrim) return;
+      await this.#trimAll(due, expiredByMs);
       if (after !== undefined) await clock.sleep(0);
     }
     this.#doneMs = Math.max(0, expiredByMs);
+  }
+
+  get #mayTrim(): boolean {
+    const { trusted, versions } = this.#node;
+    return !trusted.isWrong && versions.allSpeak(TRIMMING_VERSION);
+  }
+
+  /**
+   * Collection may wait for this node to store what it has missed, so a node that refuses puts trims small values too.
+   * A search takes a part of each look.
+   */
+  async #searchWhileFull(): Promise<void> {
+    const { store, clock, config } = this.#node;
+    if (store.hasRoomFor("put") || !this.#mayTrim || clock.monoMs() < this.#searchDueMs) return;
+    const search = (this.#search ??= { pages: new ExpiredSearch(this.#node), spentMs: 0 });
+    const startMs = clock.monoMs();
+    while (!search.pages.isOver && !this.looks.isStopped) {
+      if (clock.monoMs() - startMs >= LOOK_MS) return void (search.spentMs += LOOK_MS);
+      const expiredByMs = this.#node.nowMs() - config.driftMaxMs;
+      await this.#trimAll(await search.pages.next(expiredByMs), expiredByMs);
+      await clock.sleep(0);
+    }
+    this.#searchDueMs = clock.monoMs() + SEARCH_REST_FACTOR * Math.max(LOOK_MS, search.spentMs);
+    this.#search = undefined;
+  }
+
+  async #trimAll(due: Reminder[], expiredByMs: number): Promise<void> {
+    const { store } = this.#node;
+    while (due.length > 0 && !this.looks.isStopped) {
+      await admitted(store, "delete");
+      const slice = due.slice(0, this.#sliceKeys);
+      await store.whenAllCached(slice.map(({ key }) => key));
+      const doneCount = await this.#trimSlice(slice, expiredByMs);
+      due.splice(0, doneCount);
+      this.#sliceKeys = 2 * doneCount;
+    }
   }
 
   /** Fills `due`, and returns the position of the next page. */

@@ -72,6 +72,10 @@ export const BUCKET_BODY = z.strictObject({
     .array(z.string())
     .optional()
     .describe("clusters that replicate the bucket, each as https://HOST:PORT"),
+  impliedLinks: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe("the notes of hutch link on the links that it has added by itself"),
   readOnly: spelledSwitch().optional().describe("only linked clusters write to it"),
   quotaBytes: spelledSize(z.number().int().min(0))
     .optional()

@@ -77,6 +77,7 @@ const PROPERTIES: Members<BucketProperties> = {
   siblingsMax: INTEGER,
   valueBytesMax: INTEGER,
   links: TEXTS,
+  impliedLinks: optional(about("The notes of `hutch link` for `hutch unlink`.", dictionary(TEXT))),
   readOnly: BOOLEAN,
   quotaBytes: optional(about("The soft quota; absent or 0 for none.", INTEGER)),
 };

@@ -38,6 +38,7 @@ export function findingsOf(
   const findings = [
     ...uncheckedFindings(unchecked),
     ...removalFindings(checked),
+    ...pastRemovalFindings(checked, nowMs),
     ...unreachableFindings(checked),
     ...clockFindings(checked),
     ...differenceFindings(checked),
@@ -147,6 +148,27 @@ function removalFindings(nodes: readonly CheckedNode[]): Finding[] {
       (names) => `Automatic removal needs all nodes, but is off on ${names}.`,
     ),
   ];
+}
+
+/** One finding for each removal, which may have taken several nodes of a host. */
+function pastRemovalFindings(nodes: readonly CheckedNode[], nowMs: number): Finding[] {
+  const all = nodes.flatMap(({ pastRemovals = [] }) => pastRemovals);
+  const distinct = new Map(all.map((removal) => [removal.name, removal])).values();
+  return [...Map.groupBy(distinct, ({ atMs }) => atMs)].flatMap(([atMs, removed]) =>
+    about(
+      removed,
+      {
+        code: "removed-automatically",
+        severity: "warning",
+        remedy:
+          "Check that the remaining nodes have enough capacity. " +
+          "This is reported for a week, or until a node of the same name has joined.",
+      },
+      (names) =>
+        `${names} ${removed.length === 1 ? "was" : "were"} removed automatically ` +
+        `${countdownText(Math.max(0, nowMs - atMs))} ago.`,
+    ),
+  );
 }
 
 function countdownText(ms: number): string {

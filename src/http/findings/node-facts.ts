@@ -62,6 +62,10 @@ export const NODE_FACTS = z.object({
     .object({ nodes: z.array(z.string()), leftMs: z.number(), obstacle: z.string() })
     .optional()
     .describe("the automatic removal that this node is waiting to propose"),
+  pastRemovals: z
+    .array(z.object({ name: z.string(), atMs: z.number() }))
+    .optional()
+    .describe("the members that were removed automatically in the last week"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

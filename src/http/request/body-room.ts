@@ -145,7 +145,8 @@ export class BodyRoom {
   }
 
   #has(bytes: number): boolean {
-    return this.#memory?.hasRoomFor?.(this.#takenBytes + bytes) ?? true;
+    const [memory, allBytes] = [this.#memory, this.#takenBytes + bytes];
+    return memory?.makeRoomFor?.(allBytes) ?? memory?.hasRoomFor?.(allBytes) ?? true;
   }
 }
 

@@ -1,6 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
-import { anotherRing, givenUp, littleMemory } from "../../support/scenarios/cache-scenarios.ts";
+import {
+  anotherRing,
+  givenUp,
+  littleMemory,
+  roomAndShortage,
+} from "../../support/scenarios/cache-scenarios.ts";
 import { runCaches } from "../../support/scenarios/cache-run.ts";
 import { sliced } from "../../support/long-run.ts";
 
@@ -28,4 +33,8 @@ describe("what was replaced is not shown again", () => {
 
 test("caches evict within their share of the memory limit, and return it after expiry", () => {
   expect(littleMemory("little memory")).toBe("");
+});
+
+test("caches reach their size while the node has room, and give way only in a shortage", () => {
+  expect(roomAndShortage("room")).toBe("");
 });

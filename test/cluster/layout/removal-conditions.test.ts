@@ -63,7 +63,7 @@ test.each([
   ["a a a b-", [0, 0, 0], Infinity],
 ])("majorityLeftMs() gives each host of %s one vote", (hosts, times, wanted) => {
   const reports = new Map(times.map((leftMs, at) => [idOf(at), { ...REPORT, leftMs }]));
-  expect(majorityLeftMs(viewOf(hosts).layout, reports)).toBe(wanted);
+  expect(majorityLeftMs(viewOf(hosts), reports)).toBe(wanted);
 });
 
 test.each([

@@ -59,6 +59,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
   ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
+  ["removed-automatically", { pastRemovals: [{ name: "b", atMs: NOW - HOUR }] }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clocks-apart", { distantClock: { name: "n9", offsetMs: 9000 } }],
   ["clock-stepped", { clockStepMs: HOUR }],

@@ -28,6 +28,7 @@ export const FEATURES: Record<string, Feature> = {
   links: keys.links,
   shipments: keys.shipments,
   "backup times": node.backupTimes,
+  "past removals": node.pastRemovals,
   horizon: node.horizon,
   "clock ceiling": keys.clockCeiling,
   "fallback actors": keys.fallbackActors,

@@ -250,6 +250,30 @@ export const backupTimes: Feature = {
   },
 };
 
+/** Every member has the report of an automatic removal, so one that loses it changes nothing. */
+export const pastRemovals: Feature = {
+  tables: ["removals"],
+  steps({ cluster }) {
+    const tell = (name: string) => {
+      for (const index of [VICTIM, WITNESS]) {
+        const { removal, local } = cluster.clusterOf(index);
+        cluster.world.runUntil(removal.log.add([{ name, atMs: local.nowMs() }]));
+      }
+    };
+    return {
+      before: () => tell("early"),
+      lately: () => tell("late"),
+      check() {
+        const { text } = cluster.request(VICTIM, "/v1/cluster/findings");
+        demand(
+          /early.* removed/.test(text) && /late.* removed/.test(text),
+          "a removal is forgotten",
+        );
+      },
+    };
+  },
+};
+
 /** The horizon passes no write that a replica lacks, and it advances again. */
 export const horizon: Feature = {
   tables: ["horizon"],

@@ -1,9 +1,12 @@
 /** Moments in the life of a cache that random runs seldom meet, each made by hand. Each says what is wrong, "" for nothing. */
 import { utf8 } from "../../../src/base/bytes.ts";
+import type { CacheReport } from "../../../src/quorum/administration.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 
 const BUCKET = "c";
+const MIB = 1024 * 1024;
+const SHARE_BYTES = 4 * MIB;
 /** By then all have heard who is first in line, and let go of what was written before. */
 const NEWS_MS = 8000;
 /** That far apart they hear of a new ring, each write is decided before. */
@@ -122,39 +125,105 @@ export function anotherRing(name: string): string {
   return scene.judge([...replaced]);
 }
 
-/** Caches that are larger than their share of the memory fill one after the other, and then expire. */
-export function littleMemory(name: string): string {
-  const shareBytes = 4 * 1024 * 1024;
-  const memory = { isOver: false, limitBytes: 16 * shareBytes };
-  const cluster = new SimCluster(name, { nodes: 1, ports: () => ({ memory }) }).form();
-  const put = (path: string, body: string, headers = {}): void => {
-    const { status, text } = cluster.request(0, path, { method: "PUT", body, headers });
-    if (status >= 300) throw cluster.broken(`${path} cannot be written: ${text}`);
-  };
-  const committedBytes = (): number =>
-    Number(/^hutch_cache_committed_bytes\S* (\d+)/m.exec(cluster.request(0, "/metrics").text)![1]);
-  cluster.world.run(NEWS_MS);
-  put("/v1/buckets/small", `{"cache":{"bytesMax":"64KiB"}}`);
-  put("/v1/kv/small/kept", "v");
-  for (const bucket of ["first", "second"]) {
-    put(`/v1/buckets/${bucket}`, `{"cache":{"bytesMax":"8MiB"}}`);
-    for (const key of NAMES) put(`/v1/kv/${bucket}/${key}`, "v".repeat(20_000), { "X-TTL": "20s" });
-    const bytes = committedBytes();
-    if (bytes > shareBytes || bytes < 0.45 * shareBytes) return `full caches hold ${bytes} bytes`;
+/** A node with a limit of 64 MiB, whose caches have a share of 4 MiB. The rest of the process holds `otherBytes`. */
+class SmallNode {
+  otherBytes = 20 * MIB;
+  readonly cluster: SimCluster;
+  readonly #releases: (() => void)[] = [];
+
+  constructor(name: string) {
+    const memory = {
+      isOver: false,
+      limitBytes: 16 * SHARE_BYTES,
+      onShortage: (release: () => void) => void this.#releases.push(release),
+      hasRoomFor: (bytes: number) =>
+        this.otherBytes + this.committedBytes + bytes <= 0.8 * memory.limitBytes,
+    };
+    this.cluster = new SimCluster(name, { nodes: 1, ports: () => ({ memory }) }).form();
+    this.cluster.world.run(NEWS_MS);
   }
-  put("/v1/kv/second/kept", "v");
-  cluster.world.run(30_000);
+
+  get committedBytes(): number {
+    return this.cluster.node(0).inside.cluster!.coordinator.cacheCommittedBytes();
+  }
+
+  put(path: string, body: string, headers = {}): number {
+    return this.cluster.request(0, `/v1/${path}`, { method: "PUT", body, headers }).status;
+  }
+
+  create(bucket: string, bytesMax: string, policy = "lru"): void {
+    const status = this.put(`buckets/${bucket}`, JSON.stringify({ cache: { bytesMax, policy } }));
+    if (status >= 300) throw this.cluster.broken(`${bucket} cannot be created`);
+  }
+
+  /** Writes 6 MB, and returns the number of values that were taken. */
+  fill(bucket: string, headers = {}): number {
+    const value = "v".repeat(20_000);
+    return NAMES.filter((key) => this.put(`kv/${bucket}/${key}`, value, headers) === 204).length;
+  }
+
+  countIn(bucket: string, keys = NAMES): number {
+    return keys.filter((key) => this.cluster.request(0, `/v1/kv/${bucket}/${key}`).status === 200)
+      .length;
+  }
+
+  runShort(): void {
+    this.otherBytes = 41 * MIB;
+    for (const release of this.#releases) release();
+  }
+}
+
+/** Caches on a node without spare memory fill one after the other, and then expire. */
+export function littleMemory(name: string): string {
+  const node = new SmallNode(name);
+  node.otherBytes = 41 * MIB;
+  node.create("small", "64KiB");
+  node.put("kv/small/kept", "v");
+  for (const bucket of ["first", "second"]) {
+    node.create(bucket, "8MiB");
+    if (node.fill(bucket, { "X-TTL": "20s" }) < NAMES.length) return `${bucket} refuses writes`;
+    const bytes = node.committedBytes;
+    // Each cache has the smallest size in any case.
+    if (bytes > SHARE_BYTES + 64 * 1024 || bytes < 0.9 * SHARE_BYTES)
+      return `full caches hold ${bytes} bytes`;
+  }
+  node.put("kv/second/kept", "v");
+  node.cluster.world.run(30_000);
   // A cache does not move its entries to return less than 1 MiB.
-  if (committedBytes() > 1.01 * 1024 * 1024)
-    return `expired entries hold ${committedBytes()} bytes`;
-  const isKept = (bucket: string): boolean =>
-    cluster.request(0, `/v1/kv/${bucket}/kept`).text === "v";
-  return isKept("small") && isKept("second") ? "" : "a live entry is lost";
+  if (node.committedBytes > 1.01 * MIB) return `expired entries hold ${node.committedBytes} bytes`;
+  if (node.countIn("small", ["kept"]) + node.countIn("second", ["kept"]) < 2)
+    return "a live entry is lost";
+  node.fill("second");
+  return node.committedBytes > 0.9 * SHARE_BYTES
+    ? ""
+    : "a cache does not get the memory that another has returned";
+}
+
+/** Caches exceed their share while the node has room, take nothing from each other, and give way in a shortage. */
+export function roomAndShortage(name: string): string {
+  const node = new SmallNode(name);
+  node.create("kept", "8MiB", "no-eviction");
+  if (node.fill("kept") < NAMES.length) return "a cache does not reach its size";
+  node.create("other", "8MiB");
+  node.fill("other");
+  if (node.countIn("kept") + node.countIn("other") < 2 * NAMES.length)
+    return "a cache takes entries from another";
+  node.runShort();
+  if (node.committedBytes > SHARE_BYTES)
+    return `caches hold ${node.committedBytes} bytes in a shortage`;
+  if (node.fill("kept") === NAMES.length) return "a cache exceeds its share in a shortage";
+  const { caches } = node.cluster.json<CacheReport>(0, "/v1/caches");
+  return caches.every(({ roomBytes }) => roomBytes <= SHARE_BYTES)
+    ? ""
+    : "the report hides that caches are reduced";
 }
 
 /** "" for nothing wrong. */
 export function runCacheScenarios(seed: number | string): string {
   return (
-    littleMemory(`memory/${seed}`) || givenUp(`given up/${seed}`) || anotherRing(`ring/${seed}`)
+    littleMemory(`memory/${seed}`) ||
+    roomAndShortage(`room/${seed}`) ||
+    givenUp(`given up/${seed}`) ||
+    anotherRing(`ring/${seed}`)
   );
 }

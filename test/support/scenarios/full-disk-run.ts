@@ -1,6 +1,8 @@
 /** Disks that stay below their reserve: deletes work, and expired or deleted data lets writes resume by itself. */
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { checkFullDisks } from "../../../src/simulator/full-disks.ts";
 import { SimRedis } from "../sim-redis.ts";
-import { GC_DELAY_MS, SmallDisks } from "../small-disks.ts";
+import { FLAGS, GC_DELAY_MS, SmallDisks } from "../small-disks.ts";
 import { firstFailure } from "./first-failure.ts";
 
 const ALL = { "X-Consistency": "ALL" };
@@ -170,6 +172,43 @@ export function nodesAreAdded(seed: number): void {
   run.expectRecovery();
 }
 
+function expectHeld([violation]: readonly { message: string }[]): void {
+  if (violation !== undefined) throw new Error(violation.message);
+}
+
+/** Without the files of `SmallDisks`, which `checkFullDisks` adds itself. */
+const roomyCluster = (seed: number) =>
+  new SimCluster(`disks/${seed}`, { nodes: 3, flags: FLAGS }).form();
+
+/** Two full nodes refuse the hints that they would wait for. */
+export function fullNodesServeAgain(seed: number): void {
+  const after = seed % 2 === 0 ? "restart" : "pause";
+  expectHeld(checkFullDisks(roomyCluster(seed), { node: seed, valueBytes: 2000, after }));
+}
+
+/** The full node misses overwrites, so the horizon waits for it, and nothing is collected. */
+export function smallValuesExpire(seed: number): void {
+  const valueBytes = seed % 2 === 0 ? 300 : 900;
+  expectHeld(checkFullDisks(roomyCluster(seed), { node: seed, valueBytes, after: "expiry" }));
+}
+
+/** Two replicas are full. The third and a fallback node acknowledge a PUT that expires, and the third is lost. */
+export function expiredHintReplacesValue(seed: number): void {
+  const run = new SmallDisks(seed, 4);
+  const { cluster } = run;
+  const [roomy, ...full] = cluster.ownersOf("lww", "k") as [number, number, number];
+  run.expect(204, "PUT kv/lww/k", { body: "old", headers: ALL });
+  run.shrink((index) => (full.includes(index) ? 0.4 : ROOMY));
+  run.expect(204, "PUT kv/lww/k", { body: "new", headers: EXPIRING }, roomy);
+  cluster.world.run(3 * GC_DELAY_MS);
+  cluster.powerLoss(roomy);
+  cluster.machines[roomy]!.replaceDisk();
+  run.shrink(() => ROOMY);
+  cluster.restart(roomy, { replace: cluster.names[roomy]! });
+  cluster.quiesce();
+  run.expect(404, "GET kv/lww/k", { headers: ALL });
+}
+
 export const FULL_DISK_SCENARIOS = [
   deletesOfEveryKind,
   missedDelete,
@@ -179,6 +218,9 @@ export const FULL_DISK_SCENARIOS = [
   writesGoOnBesideFullNode,
   nodesAreAdded,
   burstExpires,
+  fullNodesServeAgain,
+  smallValuesExpire,
+  expiredHintReplacesValue,
 ];
 
 /** Returns what is wrong, "" for nothing. */

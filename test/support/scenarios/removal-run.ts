@@ -5,6 +5,8 @@
 import { Prng } from "../../../src/base/prng.ts";
 import type { FindingsReport } from "../../../src/quorum/findings.ts";
 import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
+import { checkCutOffHost } from "../../../src/simulator/cut-off-host.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
 import { fileClass } from "../../../src/simulator/happenings.ts";
 import { expectStatus } from "../outage-cluster.ts";
 
@@ -34,7 +36,7 @@ class RemovalRun {
     const cluster = new SimCluster(`removal/${seed}`, {
       ...options,
       ...(this.prng.pick([true, false]) && { key: CLUSTER_KEY }),
-      flags: { removeDeadAfterMs: `${AFTER_MS}ms` },
+      flags: { removeDeadAfterMs: `${AFTER_MS}ms`, ...options.flags },
       ports: () => ({ auditSink: (_, { who, act }) => void this.audited.push(`${who}: ${act}`) }),
     }).form();
     this.cluster = cluster;
@@ -148,6 +150,12 @@ function deadHost(run: RemovalRun): void {
   run.removes(host);
   const acts = host.map((node) => `remove-dead-after: remove ${cluster.names[node]}`);
   run.expect(run.audited.join() === acts.join(), `the audit has ${acts}, not ${run.audited}`);
+  // The report outlives a restart of every node, and the member that has led the vote.
+  for (const node of cluster.present) cluster.crash(node);
+  for (const node of cluster.present) if (node !== via) cluster.restart(node);
+  cluster.world.run(NOTICE_MS);
+  const asked = cluster.present.find((node) => node !== via)!;
+  run.finds("removed-automatically", "were removed automatically", asked);
 }
 
 function oneCutOff(run: RemovalRun): void {
@@ -334,6 +342,82 @@ function lastOfRack(run: RemovalRun): void {
   run.ends();
 }
 
+/** The host restarts halfway, and knows only its own nodes then. */
+function clientsOfCutOffHost(run: RemovalRun): void {
+  const { cluster, victim } = run;
+  const [lost] = checkCutOffHost(cluster, victim, (sinceMs, host) => {
+    for (const node of host)
+      if (sinceMs === 7000) cluster.crash(node);
+      else if (sinceMs === 7500) cluster.restart(node);
+  });
+  run.expect(lost === undefined, `no write is lost: ${lost?.message}`);
+  run.expect(run.removed() !== "", "the host is removed");
+}
+
+/** Returns the status of a write through the victim, once its host has been cut off for a while. */
+function writeBehindPartition(run: RemovalRun, bucket = "app"): number {
+  const { cluster, victim } = run;
+  cluster.cutOff(cluster.onHostOf(victim));
+  run.keepsAll(7000);
+  const init = { method: "PUT", body: "v", headers: { "X-Consistency": "ONE" } };
+  return cluster.request(victim, `/v1/kv/${bucket}/parted`, init).status;
+}
+
+function refusesUntilBack(run: RemovalRun): void {
+  const { cluster, victim } = run;
+  run.send("PUT", "/v1/buckets/cache", { cache: { bytesMax: "1MiB" } });
+  run.expect(writeBehindPartition(run) === 503, "the write is refused");
+  const statusOf = (method: string, path: string, body?: string): number =>
+    cluster.request(victim, `/v1/${path}`, { method, body, headers: { "X-Consistency": "ONE" } })
+      .status;
+  const batch = JSON.stringify({ ops: [{ op: "put", bucket: "app", key: "b", value: "v" }] });
+  const { text } = cluster.request(victim, "/v1/batch", { method: "POST", body: batch });
+  run.expect(text.includes("remove-dead-after"), `a batch is refused: ${text}`);
+  run.expect(statusOf("DELETE", "kv/app/k0") === 503, "a delete is refused");
+  run.expect(statusOf("PATCH", "kv/app/n", '{"increment":1}') === 503, "an increment is refused");
+  const change = { method: "PATCH", body: '{"ttl":5}' };
+  run.expect(cluster.request(victim, "/v1/buckets/app", change).status === 503, "a bucket stays");
+  run.expect(statusOf("PUT", "kv/cache/k", "v") === 204, "a cache takes writes");
+  const keys = Array.from({ length: KEYS_PER_ROUND }, (_, at) => `kv/app/k${at}`);
+  run.expect(
+    keys.some((key) => statusOf("GET", key) === 200),
+    "reads go on",
+  );
+  cluster.heal();
+  run.ends();
+  run.write(victim);
+}
+
+function staysWritable(run: RemovalRun): void {
+  run.expect(writeBehindPartition(run) === 204, "the write is taken");
+  run.cluster.heal();
+  run.ends();
+}
+
+function diesWhileLeaving(run: RemovalRun): void {
+  const { cluster, victim, others } = run;
+  const { local } = cluster.clusterOf(others[0]);
+  local.events.layoutsChanged.on(() =>
+    cluster.after(0, () => cluster.isUp(victim) && cluster.powerLoss(victim)),
+  );
+  void new SimOperator(cluster).leave(victim);
+  run.keepsAll(AFTER_MS - 1000);
+  run.expect(local.view.isChanging, "the change waits for the node");
+  run.write(others[0]);
+  run.removes([victim]);
+  run.finds("removed-automatically", `${cluster.names[victim]} was removed`);
+}
+
+function diesDuringChange(run: RemovalRun): void {
+  const { cluster, victim, others } = run;
+  cluster.powerLoss(victim);
+  run.keepsAll(NOTICE_MS);
+  void new SimOperator(cluster).reweigh(others[0], 2);
+  run.keepsAll(2000);
+  run.expect(cluster.clusterOf(others[0]).view.isChanging, "the change waits for the node");
+  run.removes([victim]);
+}
+
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
 /** Planted bugs name their scenario by its place, which counts from 1. */
@@ -357,6 +441,26 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
     oneAfterAnother,
   ],
   ["the last node of a third rack stays", { nodes: 5, racks: 3 }, lastOfRack],
+  ["a host that is cut off loses no write", { nodes: 8, nodesPerHost: 2 }, clientsOfCutOffHost],
+  ["a node that is cut off loses no write", { nodes: 4 }, clientsOfCutOffHost],
+  [
+    "a node that is cut off refuses durable writes until it is back",
+    { nodes: 4 },
+    refusesUntilBack,
+  ],
+  ["a node that cannot be removed stays writable", { nodes: 3 }, staysWritable],
+  ["a host that cannot be removed stays writable", { nodes: 6, nodesPerHost: 2 }, staysWritable],
+  [
+    "a node without the setting stays writable",
+    { nodes: 4, flags: { removeDeadAfterMs: "0" } },
+    staysWritable,
+  ],
+  ["a node that dies while it leaves is removed", { nodes: 5 }, diesWhileLeaving],
+  [
+    "a node for which a change waits for ever is removed",
+    { nodes: 5, flags: { passOverAfterMs: "0" } },
+    diesDuringChange,
+  ],
 ];
 
 /** Throws if an expectation fails. */

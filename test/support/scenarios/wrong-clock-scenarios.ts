@@ -98,6 +98,24 @@ function twoAgainstTwo(): void {
     ensure(!cluster.logged(index, "clock_wrong"), `n${index + 1} is outvoted in a tie`);
 }
 
+/** The two wrong clocks are half of the nodes, and outvote a right one for as long as the other is down. */
+function tieReturns(): void {
+  for (const offsetMs of [2 * HOUR_MS, -2 * HOUR_MS]) {
+    const cluster = new ClockedCluster("tie returns", { nodes: 4 });
+    cluster.sim.crash(0);
+    for (const index of [2, 3]) cluster.setClock(index, offsetMs);
+    cluster.run(35_000);
+    ensure(cluster.logged(1, "clock_wrong"), "the right node is not outvoted");
+    cluster.sim.restart(0);
+    cluster.run(3 * NOTICED_MS);
+    ensure(cluster.isReady(1), "the right node stays out of service");
+    for (const index of [2, 3]) cluster.setClock(index, 0);
+    cluster.rest();
+    for (const via of cluster.sim.present) cluster.writeAll(via, "k");
+    expectInService(cluster);
+  }
+}
+
 function correctedByRestart(): void {
   const cluster = new ClockedCluster("restart");
   cluster.reboot([2], 2 * HOUR_MS);
@@ -371,4 +389,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "the node of a deletion by prefix is 3 s ahead": deletionOnNodeAhead,
   "the node of a deletion by prefix is 3 s behind": deletionOnNodeBehind,
   "a node with a wrong clock dates its hints by the majority's time": hintsOnWrongNode,
+  "a node that half of the nodes have outvoted serves again in a tie": tieReturns,
 };
