@@ -103,7 +103,10 @@ test("a burst takes few requests, and a few calls stay plain ones", async () => 
   const { bucket, urls } = await setUp();
   await times(1000, (key) => bucket.put(`${key}`, key));
   expect(await times(1000, (key) => bucket.get(`${key}`))).toEqual([...Array(1000).keys()]);
-  expect(urls.length).toBeLessThan(250);
+  // Calls that wait for a place are batched as places become free, which depends on the node's pace. These do not wait.
+  urls.length = 0;
+  await times(128, (key) => bucket.get(`${key}`));
+  expect([urls.length, urls.filter(isBatch).length]).toEqual([6, 2]);
   urls.length = 0;
   await times(4, (key) => bucket.get(`${key}`));
   expect(urls.filter(isBatch)).toEqual([]);

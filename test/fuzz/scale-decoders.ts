@@ -4,6 +4,7 @@ import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/admin/other-nod
 import { SCRIPT_NEWS } from "../../src/cluster/broadcast/shared-scripts.ts";
 import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared-cursors.ts";
 import { OUTAGE_REPORT } from "../../src/cluster/layout/removal-conditions.ts";
+import { PAST_REMOVALS } from "../../src/cluster/layout/removal-log.ts";
 import { REMEMBERED } from "../../src/cluster/node/remembered-versions.ts";
 import * as message from "../../src/cluster/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
@@ -67,6 +68,16 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: body.map(CURSOR_ANSWER.encode),
     decode: CURSOR_ANSWER.decode,
     encode: CURSOR_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "members that were removed automatically",
+    covers: ["cluster/layout/removal-log.ts PAST_REMOVALS"],
+    valid: fc
+      .array(fc.record({ name: fc.string(), atMs: whole }), { maxLength: 4 })
+      .map(PAST_REMOVALS.encode),
+    decode: PAST_REMOVALS.decode,
+    encode: PAST_REMOVALS.encode,
     refusals: ["decode"],
   }),
   decoder({
