@@ -135,7 +135,8 @@ export const scenes = {
   async "increments do not wait for each other, and other patches keep their order"(given) {
     let sentCount = 0;
     const together = async (url, init) => {
-      sentCount++;
+      // Several may travel in one request.
+      sentCount += Buffer.from(init.body).toString().split('"increment"').length - 1;
       await until("ten increments are in flight", () => sentCount >= 10);
       return fetch(url, init);
     };
