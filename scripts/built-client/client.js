@@ -26,22 +26,23 @@ function joinBytes(parts) {
 }
 
 // src/base/errors.ts
-var RETRIES = {
-  "body-timeout": "safe",
-  "rate-limited": "safe",
-  unavailable: "safe",
-  "absence-unproven": "safe",
-  "session-unsatisfied": "safe",
-  overloaded: "safe",
-  "shutting-down": "safe",
-  "clock-skew": "safe",
-  "write-indeterminate": "safe-with-idempotency-key",
-  "read-timeout": "safe",
-  "disk-full": "safe",
-  "cache-full": "safe"
-};
+var SAFE_CODES = [
+  "body-timeout",
+  "rate-limited",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "read-timeout",
+  "disk-full",
+  "cache-full"
+];
 function retryOf(code) {
-  return RETRIES[code] ?? "no";
+  if (code === "write-indeterminate")
+    return "safe-with-idempotency-key";
+  return SAFE_CODES.includes(code) ? "safe" : "no";
 }
 
 class HutchError extends Error {
@@ -105,54 +106,6 @@ class ValueError extends HutchError {
     super("bad-value", message, { cause });
     this.issues = issues;
   }
-}
-
-// src/client/values/arguments.ts
-var INHERITED_OPTIONS = [
-  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
-  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"],
-  ...["touch", "onError"]
-];
-function takeOptions(options) {
-  const taken = { ...options };
-  if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype) {
-    for (const name of INHERITED_OPTIONS)
-      if (name in options)
-        taken[name] = Reflect.get(options, name);
-  }
-  const { metadata, range } = taken;
-  if (metadata)
-    taken["metadata"] = { ...metadata };
-  if (Array.isArray(range))
-    taken["range"] = [...range];
-  return taken;
-}
-function takeBytes(value) {
-  if (ArrayBuffer.isView(value))
-    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
-  return isBuffer ? new Uint8Array(value).slice() : undefined;
-}
-async function takeBody(body) {
-  if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
-    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
-  try {
-    return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
-  } catch (cause) {
-    throw new ValueError("Cannot read the bytes of the value", [], cause);
-  }
-}
-function wellFormed(text) {
-  if (text.isWellFormed())
-    return text;
-  throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
-}
-var FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
-function warnOfForeignTtl(options, platform) {
-  for (const name in options)
-    if (FOREIGN_TTL.test(name) && !(("ttl" in options) || ("expiresAt" in options)))
-      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
 }
 
 // src/client/values/content-encoding.ts
@@ -227,6 +180,65 @@ function streamed(value) {
 }
 async function collected(stream) {
   return new Uint8Array(await new Response(stream).arrayBuffer());
+}
+
+// src/client/values/arguments.ts
+var INHERITED_OPTIONS = [
+  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
+  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
+  ...[
+    "ttl",
+    "expiresAt",
+    "range",
+    "dot",
+    "onProgress",
+    "since",
+    "onReady",
+    "onMarker",
+    "resizeCaches",
+    "wait"
+  ],
+  ...["touch", "onError"]
+];
+function takeOptions(options) {
+  const taken = { ...options };
+  if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype) {
+    for (const name of INHERITED_OPTIONS)
+      if (name in options)
+        taken[name] = Reflect.get(options, name);
+  }
+  const { metadata, range } = taken;
+  if (metadata)
+    taken["metadata"] = { ...metadata };
+  if (Array.isArray(range))
+    taken["range"] = [...range];
+  return taken;
+}
+function takeBytes(value) {
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
+  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  return isBuffer ? new Uint8Array(value).slice() : undefined;
+}
+async function takeBody(body) {
+  if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
+    throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  try {
+    return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
+  } catch (cause) {
+    throw new ValueError("Cannot read the bytes of the value", [], cause);
+  }
+}
+function wellFormed(text) {
+  if (text.isWellFormed())
+    return text;
+  throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
+}
+var FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
+function warnOfForeignTtl(options, platform) {
+  for (const name in options)
+    if (FOREIGN_TTL.test(name) && !(("ttl" in options) || ("expiresAt" in options)))
+      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
 }
 
 // src/client/values/codecs.ts
@@ -372,16 +384,16 @@ function socketUrl(path) {
 // src/client/wire/wire.ts
 var CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
 var CODE_OF_STATUS = {
-  401: ["unauthenticated", "no"],
-  403: ["forbidden", "no"],
-  404: ["key-not-found", "no"],
-  408: ["body-timeout", "safe"],
-  412: ["precondition-failed", "no"],
-  413: ["value-too-large", "no"],
-  429: ["rate-limited", "safe"],
-  502: ["unavailable", "safe-with-idempotency-key"],
-  503: ["unavailable", "safe-with-idempotency-key"],
-  504: ["write-indeterminate", "safe-with-idempotency-key"]
+  401: "unauthenticated",
+  403: "forbidden",
+  404: "key-not-found",
+  408: "body-timeout",
+  412: "precondition-failed",
+  413: "value-too-large",
+  429: "rate-limited",
+  502: "unavailable",
+  503: "unavailable",
+  504: "write-indeterminate"
 };
 function bucketPath(route, bucket) {
   const mistake = bucketNameMistake(bucket);
@@ -476,7 +488,8 @@ async function problemOf(response) {
   const problem = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
   const { code, retry, detail } = problem;
-  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
+  const assumed = CODE_OF_STATUS[status] ?? "internal";
+  const assumedRetry = retryOf(assumed === "unavailable" ? "write-indeterminate" : assumed);
   const isNode = headers.has("X-Node");
   const isProblem = typeof code === "string" && (isNode || isRetry(retry));
   const isAssumed = isNode ? text === "" : status === 503 || status === 429 || status === 408;
@@ -759,6 +772,39 @@ async function resultOf(result, { op, key }, codec) {
   return entryIn(result, key, codec);
 }
 
+// src/client/values/kept.ts
+var UNTYPED = "application/octet-stream";
+var METADATA_BYTES_MAX = 4096;
+function keeping(kept, options) {
+  const { contentType, contentEncoding, metadata } = kept;
+  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
+  return {
+    ...options,
+    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
+    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
+    metadata: options.metadata ?? metadata,
+    ttl: hasEnd ? options.ttl : "keep"
+  };
+}
+function keptOf(siblings) {
+  const values = siblings.filter(({ isDeleted }) => !isDeleted);
+  const [newest] = values;
+  const metadata = new Map;
+  let leftBytes = METADATA_BYTES_MAX;
+  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
+    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
+    if (leftBytes < 0)
+      break;
+    if (!metadata.has(name))
+      metadata.set(name, text);
+  }
+  return {
+    contentType: newest?.contentType ?? UNTYPED,
+    contentEncoding: newest?.contentEncoding,
+    metadata: Object.fromEntries(metadata)
+  };
+}
+
 // src/client/values/recent-map.ts
 var RECENT_COUNT_MAX = 1024;
 
@@ -1002,39 +1048,6 @@ async function getOrSet(handle, calls, codec, key, compute, options) {
     if (--round.callCount === 0)
       close();
   }
-}
-
-// src/client/values/kept.ts
-var UNTYPED = "application/octet-stream";
-var METADATA_BYTES_MAX = 4096;
-function keeping(kept, options) {
-  const { contentType, contentEncoding, metadata } = kept;
-  const hasEnd = (options.ttl ?? options.expiresAt) !== undefined;
-  return {
-    ...options,
-    contentType: options.contentType ?? (contentType === UNTYPED ? undefined : contentType),
-    contentEncoding: options.contentEncoding ?? (canEncode(contentEncoding) ? contentEncoding : undefined),
-    metadata: options.metadata ?? metadata,
-    ttl: hasEnd ? options.ttl : "keep"
-  };
-}
-function keptOf(siblings) {
-  const values = siblings.filter(({ isDeleted }) => !isDeleted);
-  const [newest] = values;
-  const metadata = new Map;
-  let leftBytes = METADATA_BYTES_MAX;
-  for (const [name, text] of values.flatMap((value) => Object.entries(value.metadata))) {
-    leftBytes -= metadata.has(name) ? 0 : utf8(name + text).length;
-    if (leftBytes < 0)
-      break;
-    if (!metadata.has(name))
-      metadata.set(name, text);
-  }
-  return {
-    contentType: newest?.contentType ?? UNTYPED,
-    contentEncoding: newest?.contentEncoding,
-    metadata: Object.fromEntries(metadata)
-  };
 }
 
 // src/client/platform/certificate-errors.ts
@@ -1347,55 +1360,6 @@ class KeyWrites {
     warnOfForeignTtl(options, this.#calls.platform);
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }
-}
-
-// src/client/wire/listing.ts
-function listQuery(options, withValues) {
-  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
-  return {
-    prefix,
-    start,
-    end,
-    limit,
-    cursor,
-    delimiter,
-    reverse: isReverse ? 1 : undefined,
-    values: withValues ? 1 : undefined
-  };
-}
-function listedPage({ keys, prefixes = [], cursor = "", partial }) {
-  return {
-    keys: keys.map(listedKey),
-    prefixes: prefixes.map(groupOf),
-    cursor,
-    isPartial: partial
-  };
-}
-function groupOf(prefix) {
-  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
-  if (text !== undefined)
-    return text;
-  throw unreadable("it names a group that is none");
-}
-function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
-  return {
-    key: key ?? keyB64 ?? "",
-    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
-    etag,
-    sizeBytes: size,
-    expiresAt: expiresAt ?? undefined,
-    siblingCount: typeof siblings === "number" ? siblings : siblings.length
-  };
-}
-async function readPage(response, isWhole) {
-  const page = await readJson(response);
-  const keys = listIn(page, "keys");
-  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
-  if (!keys.every(isKnown))
-    throw unreadable("it does not say how many siblings a key has");
-  if (!isWhole || !page.partial)
-    return page;
-  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
 }
 
 // src/base/spellings.ts
@@ -1856,6 +1820,55 @@ async function* piecesOf(bytes) {
     yield bytes.subarray(start, start + PIECE_BYTES);
 }
 
+// src/client/wire/listing.ts
+function listQuery(options, withValues) {
+  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  return {
+    prefix,
+    start,
+    end,
+    limit,
+    cursor,
+    delimiter,
+    reverse: isReverse ? 1 : undefined,
+    values: withValues ? 1 : undefined
+  };
+}
+function listedPage({ keys, prefixes = [], cursor = "", partial }) {
+  return {
+    keys: keys.map(listedKey),
+    prefixes: prefixes.map(groupOf),
+    cursor,
+    isPartial: partial
+  };
+}
+function groupOf(prefix) {
+  const text = typeof prefix === "string" ? prefix : prefix?.prefixB64;
+  if (text !== undefined)
+    return text;
+  throw unreadable("it names a group that is none");
+}
+function listedKey({ key, keyB64, etag, size, expiresAt, siblings }) {
+  return {
+    key: key ?? keyB64 ?? "",
+    keyBytes: keyB64 === undefined ? undefined : bytesOfBase64url(keyB64),
+    etag,
+    sizeBytes: size,
+    expiresAt: expiresAt ?? undefined,
+    siblingCount: typeof siblings === "number" ? siblings : siblings.length
+  };
+}
+async function readPage(response, isWhole) {
+  const page = await readJson(response);
+  const keys = listIn(page, "keys");
+  const isKnown = ({ siblings }) => typeof siblings === "number" || isList(siblings);
+  if (!keys.every(isKnown))
+    throw unreadable("it does not say how many siblings a key has");
+  if (!isWhole || !page.partial)
+    return page;
+  throw new RequestError("unavailable", "Cannot list all keys: a part of the bucket cannot be read just now", { status: response.status, retry: "safe" });
+}
+
 // src/client/operations/prefix-deletion.ts
 var POLL_MS_MIN = 20;
 var POLL_MS_MAX = 1000;
@@ -2119,13 +2132,14 @@ class Bucket {
     return this.#watch(takeOptions(options));
   }
   async* #watch(options) {
-    const { since = "", onReady } = options;
+    const { since = "", onReady, onMarker } = options;
     let marker = since;
     for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
-      if (line.id !== undefined)
+      if (line.id !== undefined) {
         marker = line.id;
-      else if (line.ready === true)
-        onReady?.();
+        onMarker?.(marker);
+      } else if (line.ready === true)
+        onReady?.(marker);
       else
         yield { ...await changedOf(line, (key) => this.#codecOf(key)), marker };
     }
@@ -2559,129 +2573,6 @@ function sendWith(runtime, ca) {
   return (url, request) => (url.startsWith("https:") ? send : webPlatform.send)(url, request);
 }
 
-// src/client/operations/ensure.ts
-var ENSURE_ATTEMPTS_MAX = 6;
-var PAUSE_MS_MIN = 100;
-var EMPTIES = "another size or policy empties the cache";
-async function ensureBuckets(calls, buckets, options) {
-  calls = calls.with({ awaitsNode: true });
-  const differing = [];
-  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
-  for (const bucket of all)
-    if (await bucket.settle(false))
-      differing.push(bucket);
-  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
-  for (const bucket of unsettled) {
-    unsettled.delete(bucket);
-    await bucket.settle(true).catch((error) => {
-      if (error instanceof RequestError)
-        for (const other of unsettled) {
-          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
-          error.message += `
-Bucket "${other.name}" differs too${warning}: ${other.command()}`;
-        }
-      throw error;
-    });
-  }
-  return differing.map(({ name }) => name);
-}
-
-class DeclaredBucket {
-  isResizeRefused = false;
-  #declared;
-  #calls;
-  #options;
-  constructor(name, declared, calls, options) {
-    this.name = name;
-    this.#calls = calls;
-    this.#options = takeOptions(options);
-    if (!isObject(declared))
-      throw this.#refusal("want an object of properties");
-    this.#declared = JSON.parse(JSON.stringify(declared));
-  }
-  async settle(isSetting) {
-    const { platform } = this.#calls;
-    let refusal;
-    for (let attempt = 1;; attempt++) {
-      try {
-        const differs = this.#differsFrom(await this.#send("GET"));
-        if (!differs || !isSetting)
-          return differs;
-        if (this.isResizeRefused)
-          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
-        if (refusal !== undefined)
-          throw refusal;
-        await this.#send("PATCH", JSON.stringify(this.#declared));
-        return true;
-      } catch (thrown) {
-        if (!(thrown instanceof RequestError) || thrown.status === 0)
-          throw thrown;
-        const isFinal = thrown.retry === "no";
-        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
-          throw this.#withCommand(thrown);
-        if (isFinal)
-          refusal = thrown;
-      }
-      await sleep(platform, platform.random() * PAUSE_MS_MIN * 2 ** attempt, this.#options.signal);
-    }
-  }
-  async #send(method, body) {
-    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
-    const request = { method, path: bucketPath("buckets", this.name), ...json };
-    return await this.#calls.any(request, false, this.#options, readJson);
-  }
-  #differsFrom(actual) {
-    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
-    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
-    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
-    return names.length > 0;
-  }
-  #differences(declared, actual) {
-    return Object.keys(declared).filter((name) => {
-      const [wanted, found] = [declared[name], actual[name]];
-      if (isObject(wanted) && isObject(found))
-        return this.#differences(wanted, found).length > 0;
-      return wanted !== undefined && !isSame(name, wanted, found);
-    });
-  }
-  #refusal(why) {
-    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
-  }
-  #withCommand(cause) {
-    const { code, status, retry, requestId, message } = cause;
-    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
-    const hasRemedy = code === "bucket-not-empty" || status === 403;
-    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
-    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
-    return new RequestError(code, detail, { status, retry, requestId, cause });
-  }
-  command() {
-    const { cache, links, ...rest } = this.#declared;
-    const cacheFlags = isObject(cache) ? {
-      cache: cache["bytesMax"],
-      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
-    } : { cache: cache === null ? "none" : cache };
-    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
-    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
-  }
-}
-function isObject(value) {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-function isSame(name, wanted, found) {
-  if (typeof wanted === "string" && typeof found === "boolean")
-    return parseSwitch(wanted) === found;
-  if (typeof wanted === "string" && typeof found === "number")
-    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
-  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
-}
-function flagOf([name, value]) {
-  if (value === undefined)
-    return "";
-  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
-  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
-}
-
 // src/client/transport/retry.ts
 var BUSY = new Set([
   "overloaded",
@@ -2701,17 +2592,17 @@ function isAwayOrBusy(thrown) {
 
 // src/client/operations/watching.ts
 var SILENT_MS = 1e4;
-var PAUSE_MS_MIN2 = 100;
+var PAUSE_MS_MIN = 100;
 var PAUSE_MS_MAX = 5000;
 async function* watchLines(open, platform, since, signal) {
   const beginning = new Beginning;
   let marker = since;
   let hasHeard = false;
-  for (let pauseMs = PAUSE_MS_MIN2;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (let pauseMs = PAUSE_MS_MIN;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
     try {
       for await (const line of linesIn(await open(marker), platform, signal)) {
         hasHeard = true;
-        pauseMs = PAUSE_MS_MIN2;
+        pauseMs = PAUSE_MS_MIN;
         if (marker === "0")
           yield* beginning.hear(line);
         marker = line.id ?? marker;
@@ -2827,33 +2718,6 @@ class CallQueue {
     }
     this.runningCount--;
   }
-}
-
-// src/client/transport/fetch-room.ts
-var CALLS_SHARE = 3 / 4;
-var calls = new CallQueue;
-var watchCounts = new Map;
-async function inRoom({ fetchLimit }, request) {
-  if (!fetchLimit || fetchLimit.isPerNode)
-    return request();
-  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
-    await new Promise((resolve) => calls.wait(resolve, false));
-  try {
-    return await request();
-  } finally {
-    calls.leave();
-  }
-}
-function countWatch({ platform, pool }) {
-  const { fetchLimit } = platform;
-  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
-  if (!fetchLimit || place.startsWith("https:"))
-    return;
-  const count = watchCounts.get(place) ?? 0;
-  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
-    throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`);
-  watchCounts.set(place, count + 1);
-  return () => void watchCounts.set(place, watchCounts.get(place) - 1);
 }
 
 // src/client/transport/write-order.ts
@@ -3012,9 +2876,36 @@ class Turn {
   }
 }
 
+// src/client/transport/fetch-room.ts
+var CALLS_SHARE = 3 / 4;
+var calls = new CallQueue;
+var watchCounts = new Map;
+async function inRoom({ fetchLimit }, request) {
+  if (!fetchLimit || fetchLimit.isPerNode)
+    return request();
+  if (!calls.enter(CALLS_SHARE * (fetchLimit.count - (watchCounts.get("") ?? 0))))
+    await new Promise((resolve) => calls.wait(resolve, false));
+  try {
+    return await request();
+  } finally {
+    calls.leave();
+  }
+}
+function countWatch({ platform, pool }) {
+  const { fetchLimit } = platform;
+  const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
+  if (!fetchLimit || place.startsWith("https:"))
+    return;
+  const count = watchCounts.get(place) ?? 0;
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
+    throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`);
+  watchCounts.set(place, count + 1);
+  return () => void watchCounts.set(place, watchCounts.get(place) - 1);
+}
+
 // src/client/operations/download.ts
 var SILENT_MS2 = 1e4;
-var PAUSE_MS_MIN3 = 100;
+var PAUSE_MS_MIN2 = 100;
 var PAUSE_MS_MAX2 = 5000;
 var FAILURES_MAX = 8;
 async function openDownload(open, transport, options) {
@@ -3156,7 +3047,7 @@ class Incoming {
       throw thrown;
     if (isHopeless)
       throw new RequestError("node-unreachable", `Cannot read the value beyond byte ${this.#place}: ${messageOf(thrown)}`, { retry: "safe", cause: thrown });
-    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN3 * 2 ** (this.#failures - 2);
+    const pauseMs = this.#failures === 1 ? 0 : PAUSE_MS_MIN2 * 2 ** (this.#failures - 2);
     if (pauseMs > 0)
       await sleep(platform, Math.min(pauseMs, PAUSE_MS_MAX2), this.#options.signal);
   }
@@ -3362,6 +3253,129 @@ async function readLoaded(response) {
   return { result, bytes, ageMs, lifeMs: ageMs === Infinity ? 0 : msOf("X-Expires-In") };
 }
 
+// src/client/operations/ensure.ts
+var ENSURE_ATTEMPTS_MAX = 6;
+var PAUSE_MS_MIN3 = 100;
+var EMPTIES = "another size or policy empties the cache";
+async function ensureBuckets(calls, buckets, options) {
+  calls = calls.with({ awaitsNode: true });
+  const differing = [];
+  const all = Object.entries(buckets).map(([name, declared]) => new DeclaredBucket(name, declared, calls, options));
+  for (const bucket of all)
+    if (await bucket.settle(false))
+      differing.push(bucket);
+  const unsettled = new Set([...differing.filter((each) => each.isResizeRefused), ...differing]);
+  for (const bucket of unsettled) {
+    unsettled.delete(bucket);
+    await bucket.settle(true).catch((error) => {
+      if (error instanceof RequestError)
+        for (const other of unsettled) {
+          const warning = other.isResizeRefused ? `, and ${EMPTIES}` : "";
+          error.message += `
+Bucket "${other.name}" differs too${warning}: ${other.command()}`;
+        }
+      throw error;
+    });
+  }
+  return differing.map(({ name }) => name);
+}
+
+class DeclaredBucket {
+  isResizeRefused = false;
+  #declared;
+  #calls;
+  #options;
+  constructor(name, declared, calls, options) {
+    this.name = name;
+    this.#calls = calls;
+    this.#options = takeOptions(options);
+    if (!isObject(declared))
+      throw this.#refusal("want an object of properties");
+    this.#declared = JSON.parse(JSON.stringify(declared));
+  }
+  async settle(isSetting) {
+    const { platform } = this.#calls;
+    let refusal;
+    for (let attempt = 1;; attempt++) {
+      try {
+        const differs = this.#differsFrom(await this.#send("GET"));
+        if (!differs || !isSetting)
+          return differs;
+        if (this.isResizeRefused)
+          throw this.#refusal(`${EMPTIES}; pass "resizeCaches", or run: ${this.command()}`);
+        if (refusal !== undefined)
+          throw refusal;
+        await this.#send("PATCH", JSON.stringify(this.#declared));
+        return true;
+      } catch (thrown) {
+        if (!(thrown instanceof RequestError) || thrown.status === 0)
+          throw thrown;
+        const isFinal = thrown.retry === "no";
+        if (attempt >= ENSURE_ATTEMPTS_MAX || isFinal && (!isSetting || refusal !== undefined))
+          throw this.#withCommand(thrown);
+        if (isFinal)
+          refusal = thrown;
+      }
+      await sleep(platform, platform.random() * PAUSE_MS_MIN3 * 2 ** attempt, this.#options.signal);
+    }
+  }
+  async #send(method, body) {
+    const json = body !== undefined && { headers: { "Content-Type": "application/json" }, body };
+    const request = { method, path: bucketPath("buckets", this.name), ...json };
+    return await this.#calls.any(request, false, this.#options, readJson);
+  }
+  #differsFrom(actual) {
+    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
+    this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
+    return names.length > 0;
+  }
+  #differences(declared, actual) {
+    return Object.keys(declared).filter((name) => {
+      const [wanted, found] = [declared[name], actual[name]];
+      if (isObject(wanted) && isObject(found))
+        return this.#differences(wanted, found).length > 0;
+      return wanted !== undefined && !isSame(name, wanted, found);
+    });
+  }
+  #refusal(why) {
+    return new RequestError("bad-property", `Cannot ensure bucket "${this.name}": ${why}`);
+  }
+  #withCommand(cause) {
+    const { code, status, retry, requestId, message } = cause;
+    const who = code === "bucket-not-empty" ? "On an empty bucket" : "As an admin";
+    const hasRemedy = code === "bucket-not-empty" || status === 403;
+    const remedy = hasRemedy ? `. ${who}, run: ${this.command()}` : "";
+    const detail = `Cannot ensure bucket "${this.name}": ${message}${remedy}`;
+    return new RequestError(code, detail, { status, retry, requestId, cause });
+  }
+  command() {
+    const { cache, links, ...rest } = this.#declared;
+    const cacheFlags = isObject(cache) ? {
+      cache: cache["bytesMax"],
+      cachePolicy: cache["policy"] ?? (cache["bytesMax"] ? undefined : "lru")
+    } : { cache: cache === null ? "none" : cache };
+    const flags = Object.entries({ ...cacheFlags, ...rest }).map(flagOf);
+    return `hutch buckets set ${this.name}${flags.join("")}${links ? " (and hutch link)" : ""}`;
+  }
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+function isSame(name, wanted, found) {
+  if (typeof wanted === "string" && typeof found === "boolean")
+    return parseSwitch(wanted) === found;
+  if (typeof wanted === "string" && typeof found === "number")
+    return name === "ttl" ? parseDurationMs(wanted, 1000) === found * 1000 : parseSizeBytes(wanted) === found;
+  return JSON.stringify(wanted).toLowerCase() === JSON.stringify(found)?.toLowerCase();
+}
+function flagOf([name, value]) {
+  if (value === undefined)
+    return "";
+  const flag = name.replace(/[A-Z]/g, "-$&").toLowerCase();
+  return ` --${flag} ${String(value).replace(/.*\s.*/, "'$&'")}`;
+}
+
 // src/client/transport/retry-policy.ts
 var OUTAGE_MS_MAX = 4000;
 var OVERLOADS_MAX = 60;
@@ -3405,6 +3419,32 @@ function pauseOf(failure, call, isWait) {
     return 0;
   const jitterMs = isWait ? PAUSE_MS_MIN4 * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
   return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
+}
+
+// src/client/transport/retry-budget.ts
+var SHARE = 0.2;
+var PER_SECOND = 10;
+var BALANCE_MAX = 2000;
+
+class RetryBudget {
+  #balance = PER_SECOND;
+  #paidMs;
+  constructor(nowMs) {
+    this.#paidMs = nowMs;
+  }
+  pay() {
+    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
+  }
+  take(nowMs) {
+    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
+    if (this.#balance < PER_SECOND)
+      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
+    this.#paidMs = nowMs;
+    if (this.#balance < 1)
+      return false;
+    this.#balance--;
+    return true;
+  }
 }
 
 // src/client/transport/outbox.ts
@@ -3486,32 +3526,6 @@ class Outbox {
       return itemResponse(response, body);
     this.#options.isCoalescing = false;
     return;
-  }
-}
-
-// src/client/transport/retry-budget.ts
-var SHARE = 0.2;
-var PER_SECOND = 10;
-var BALANCE_MAX = 2000;
-
-class RetryBudget {
-  #balance = PER_SECOND;
-  #paidMs;
-  constructor(nowMs) {
-    this.#paidMs = nowMs;
-  }
-  pay() {
-    this.#balance = Math.min(this.#balance + SHARE, BALANCE_MAX);
-  }
-  take(nowMs) {
-    const owed = (nowMs - this.#paidMs) / 1000 * PER_SECOND;
-    if (this.#balance < PER_SECOND)
-      this.#balance = Math.min(this.#balance + owed, PER_SECOND);
-    this.#paidMs = nowMs;
-    if (this.#balance < 1)
-      return false;
-    this.#balance--;
-    return true;
   }
 }
 

@@ -6,22 +6,23 @@ import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 
 // src/base/errors.ts
-var RETRIES = {
-  "body-timeout": "safe",
-  "rate-limited": "safe",
-  unavailable: "safe",
-  "absence-unproven": "safe",
-  "session-unsatisfied": "safe",
-  overloaded: "safe",
-  "shutting-down": "safe",
-  "clock-skew": "safe",
-  "write-indeterminate": "safe-with-idempotency-key",
-  "read-timeout": "safe",
-  "disk-full": "safe",
-  "cache-full": "safe"
-};
+var SAFE_CODES = [
+  "body-timeout",
+  "rate-limited",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "read-timeout",
+  "disk-full",
+  "cache-full"
+];
 function retryOf(code) {
-  return RETRIES[code] ?? "no";
+  if (code === "write-indeterminate")
+    return "safe-with-idempotency-key";
+  return SAFE_CODES.includes(code) ? "safe" : "no";
 }
 
 class HutchError extends Error {

@@ -95,3 +95,6 @@ function instantOf(parts: Readonly<Record<string, string>>, nowMs: number): numb
   if (dayMs === undefined || hour > 23 || minute > 59 || second > 60) return undefined;
   return dayMs + ((hour * 60 + minute) * 60 + second) * 1000;
 }
+
+/** The first instant that RFC 3339 cannot spell. */
+export const YEAR_10000_MS = 253_402_300_800_000;

@@ -140,21 +140,20 @@ export const PROBLEM_KINDS = {
   "quota-exceeded": { status: 507, title: "Bucket quota exceeded" },
 } as const;
 
-/** The codes whose default `retry` is not `no`. */
-const RETRIES: Readonly<Partial<Record<ErrorCode, Retry>>> = {
-  "body-timeout": "safe",
-  "rate-limited": "safe",
-  unavailable: "safe",
-  "absence-unproven": "safe",
-  "session-unsatisfied": "safe",
-  overloaded: "safe",
-  "shutting-down": "safe",
-  "clock-skew": "safe",
-  "write-indeterminate": "safe-with-idempotency-key",
-  "read-timeout": "safe",
-  "disk-full": "safe",
-  "cache-full": "safe",
-};
+/** The codes whose default `retry` is `safe`. */
+const SAFE_CODES: readonly ErrorCode[] = [
+  "body-timeout",
+  "rate-limited",
+  "unavailable",
+  "absence-unproven",
+  "session-unsatisfied",
+  "overloaded",
+  "shutting-down",
+  "clock-skew",
+  "read-timeout",
+  "disk-full",
+  "cache-full",
+];
 
 /** Codes that end a start or stop a running process; each has an exit code. */
 export const PROCESS_CODES = [
@@ -184,7 +183,8 @@ export type ErrorCode = RestCode | ProcessCode | ClientCode | PeerCode;
 
 /** The default `retry` of a code; `no` for codes that REST clients never see. */
 export function retryOf(code: ErrorCode): Retry {
-  return RETRIES[code] ?? "no";
+  if (code === "write-indeterminate") return "safe-with-idempotency-key";
+  return SAFE_CODES.includes(code) ? "safe" : "no";
 }
 
 export interface HutchErrorOptions {

@@ -15,17 +15,16 @@
 
 import { utf8 } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
-import { takeBytes, takeOptions, warnOfForeignTtl } from "./values/arguments.ts";
 import { encodeContent } from "./values/content-encoding.ts";
-import type { Calls } from "./operations/calls.ts";
 import { batchBodies, batchResults } from "./wire/batch.ts";
+import type { Calls } from "./operations/calls.ts";
 import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
+import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { getOrSet } from "./operations/get-or-set.ts";
-import { keeping, keptOf } from "./values/kept.ts";
+import { takeBytes, takeOptions, warnOfForeignTtl } from "./values/arguments.ts";
 import { KeyWrites } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
-import { type PageJson, listedPage, listQuery, readPage } from "./wire/listing.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import {
   type RawEntry,
@@ -43,6 +42,7 @@ import {
   unreadable,
 } from "./wire/readings.ts";
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
+import { type PageJson, listedPage, listQuery, readPage } from "./wire/listing.ts";
 import { sleep } from "./platform/platform.ts";
 import type {
   AbsentEntry,
@@ -471,11 +471,13 @@ export class Bucket<Value, Input = Value> {
   }
 
   async *#watch(options: WatchOptions): AsyncGenerator<Changed<Value>, void, undefined> {
-    const { since = "", onReady } = options;
+    const { since = "", onReady, onMarker } = options;
     let marker = since;
     for await (const line of this.#calls.watch(this.name, { ...options, withValues: true })) {
-      if (line.id !== undefined) marker = line.id;
-      else if (line.ready === true) onReady?.();
+      if (line.id !== undefined) {
+        marker = line.id;
+        onMarker?.(marker);
+      } else if (line.ready === true) onReady?.(marker);
       else yield { ...(await changedOf(line, (key) => this.#codecOf(key))), marker };
     }
   }

@@ -93,6 +93,8 @@ export interface ListAnswer extends PageJson {
 export interface ImportAnswer {
   readonly imported: number;
   readonly failed: number;
+  /** Records that were left out because their expiry has passed. */
+  readonly expired?: number;
   readonly errors: readonly {
     readonly line: number;
     readonly code: string;

@@ -281,9 +281,14 @@ function noSuchRoute(exchange: Exchange): never {
   const allowed = [
     ...new Set(methods.flatMap((method) => (method === "GET" ? ["GET", "HEAD"] : [method]))),
   ];
+  const [, lone] = /^\/v1\/kv\/([^/]{1,48})$/.exec(path) ?? [];
+  const remedy =
+    lone !== undefined && /^(?:PUT|PATCH|DELETE)$/.test(request.method)
+      ? `a key needs a bucket, as in /v1/kv/demo/${lone}`
+      : `want ${allowed.join(", ")}`;
   throw new HutchError(
     "method-not-allowed",
-    `Cannot ${request.method} "${path.slice(0, 64)}": want ${allowed.join(", ")}`,
+    `Cannot ${request.method} "${path.slice(0, 64)}": ${remedy}`,
     { data: { allow: allowed.join(", ") } },
   );
 }

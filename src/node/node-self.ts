@@ -38,6 +38,7 @@ export function selfOf(
       ...admin.fenceFacts(),
       ...admin.strongFacts(),
       ...admin.removalFacts(),
+      ...admin.snapshots.facts(),
     }),
     settings: () => shownSettings(config),
   };

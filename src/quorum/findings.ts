@@ -26,6 +26,7 @@ export const FINDING_CODES = [
   "open-files-exhausted",
   "open-files-limit-low",
   "writes-refused",
+  "snapshots-keep-space",
   "bucket-full",
   "bucket-nearly-full",
   "value-nearly-full",
@@ -141,4 +142,5 @@ export interface SelfFacts {
   readonly removeDeadAfterMs?: number;
   readonly removal?: PendingRemoval;
   readonly pastRemovals?: PastRemoval[];
+  readonly snapshotBytes?: number;
 }

@@ -1,7 +1,7 @@
 /**
  * Rows that have their key among their fields: the row as a whole becomes the value.
  *
- *   by "_id.$oid"   {"_id":{"$oid":"507f"},"age":42}          ->   {"key":"507f","value":{"_id":...,"age":42}}
+ *   by "_id"        {"_id":{"$oid":"507f"},"age":42}          ->   {"key":"507f","value":{"_id":...,"age":42}}
  *   by "id"         {"Item":{"id":{"S":"7"},"n":{"N":"1"}}}   ->   {"key":"7","value":{"id":"7","n":1}}, of DynamoDB
  *   by "user,day"   {"user":"ann","day":3}                    ->   {"key":"ann/3","value":{"user":"ann","day":3}}
  *
@@ -14,6 +14,7 @@ import { literalAt, numberText } from "./number-text.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { SeenKeys } from "./seen-keys.ts";
 
+const MONGO_WRAPPERS: readonly string[] = ["$oid", "$numberInt", "$numberLong", "$uuid"];
 const SHOWN_MAX = 64;
 const FIELDS_SHOWN_MAX = 8;
 /** In an object with more fields, only the exact name is looked for. */
@@ -34,7 +35,7 @@ export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
   for (const field of namesIn(fields, ",", parsed)) {
     const path = spelledPath(parsed, namesIn(field, ".", parsed));
     const found = path.reduce(memberOf, parsed);
-    const part = typeof found === "number" ? numberAt(json, path) : found;
+    const part = typeof found === "number" ? numberAt(json, path) : unwrapped(found);
     if (typeof part !== "string") return withoutKey(row, field, found, parsed);
     parts.push(part);
   }
@@ -87,6 +88,12 @@ function fieldsOf(value: unknown): readonly string[] {
 function memberOf(value: unknown, name: string): unknown {
   if (typeof value !== "object" || value === null || !Object.hasOwn(value, name)) return undefined;
   return (value as Readonly<Record<string, unknown>>)[name];
+}
+
+/** The text inside a wrapper of MongoDB's extended JSON, or else the value itself. */
+function unwrapped(value: unknown): unknown {
+  const [name = "", ...others] = fieldsOf(value);
+  return others.length === 0 && MONGO_WRAPPERS.includes(name) ? memberOf(value, name) : value;
 }
 
 function numberAt(json: string, path: readonly string[]): string | undefined {

@@ -13,7 +13,7 @@
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
 import { type Steps, atOnce, longString, shortString } from "./json-walk.ts";
 import { memberTexts } from "./member-texts.ts";
-import { inOwnWords } from "./other-stores.ts";
+import { inOwnWords, isReadAsConsuls } from "./other-stores.ts";
 import type { Row } from "./row.ts";
 
 /** The strings as given. They are validated when they are written. */
@@ -71,6 +71,11 @@ export function* memberSteps(json: string): Steps<Members> {
 /** Runs `memberSteps` without yielding, for callers that block no other work. */
 export function readMembers(json: string): Members {
   return atOnce(memberSteps(json));
+}
+
+export function isConsulRecord({ json }: Row): boolean {
+  if (!json.includes('"flags"')) return false;
+  return attempt(HutchError, () => isReadAsConsuls(atOnce(memberTexts(json)))) === true;
 }
 
 /** The same record on one line, for senders of lines. */

@@ -60,12 +60,22 @@ const STRING_OR_SPACES = /("(?:[^"\\]|\\.)*")|\s+/g;
  * @throws HutchError `unknown-field`, `bad-request`, `bad-ttl`
  */
 export function inOwnWords(texts: Texts): Texts {
+  const mark = markOf(texts);
+  return mark === undefined ? texts : translated(texts, mark, MARKS.get(mark)!);
+}
+
+/** A record of the user's own may have this mark too, and its value is then decoded as base64. */
+export function isReadAsConsuls(texts: Texts): boolean {
+  return markOf(texts) === "flags";
+}
+
+function markOf(texts: Texts): string | undefined {
   for (const [name, text] of texts) {
     const store = MARKS.get(name);
     if (store !== undefined && (text !== "null" || foreignMember(texts, store) === undefined))
-      return translated(texts, name, store);
+      return name;
   }
-  return texts;
+  return undefined;
 }
 
 function foreignMember(texts: Texts, store: Store): string | undefined {

@@ -6,6 +6,7 @@ import { HutchError } from "../base/errors.ts";
 import { isDump } from "../redis/dump/rdb.ts";
 import { dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
+import { EscapedRows } from "./escaped-rows.ts";
 import { JsonRows } from "./json-rows.ts";
 import { keyedRow } from "./keyed-rows.ts";
 import { ROW_LENGTH_MAX, type Row, type RowReader } from "./row.ts";
@@ -21,6 +22,8 @@ export interface RowOptions {
   readonly format?: "" | "csv" | "ndjson";
   /** Label of the character set of a text without a byte-order mark; "" for UTF-8. */
   readonly encoding?: string;
+  /** A table escapes with backslashes. */
+  readonly isEscaped?: boolean;
   /** Columns of a table to leave out. */
   readonly skipColumns?: readonly string[];
   /** Where a row has its key, such as `id` or `_id.$oid` or `user,day`; "" where it has one of its own. */
@@ -72,7 +75,13 @@ async function* textRows(bytes: Headed, options: RowOptions): AsyncGenerator<rea
 
 function readerFor(
   text: string,
-  { format = "", skipColumns = [], lengthMax = ROW_LENGTH_MAX, keyField = "" }: RowOptions,
+  {
+    format = "",
+    skipColumns = [],
+    lengthMax = ROW_LENGTH_MAX,
+    keyField = "",
+    isEscaped,
+  }: RowOptions,
 ): RowReader {
   const [line = ""] = text.trimStart().split(/[\r\n]/, 1);
   // Text without JSON on any line is a table that lacks its heading, and is refused as such.
@@ -81,5 +90,6 @@ function readerFor(
       ? !/^[{[]/.test(line)
       : format === "" && line !== "" && (beginsTable(line) || !/^[ \t,\ufeff]*[{[]/m.test(text));
   if (!isTable) return new JsonRows(lengthMax);
-  return new TableRows(skipColumns, lengthMax, keyField !== "");
+  const table = new TableRows(skipColumns, lengthMax, keyField !== "");
+  return isEscaped === true ? new EscapedRows(table) : table;
 }

@@ -29,13 +29,13 @@ export class TableRecords {
       return refusedRow(
         quoteLine,
         "bad-request",
-        `text stands behind the closing quote in ${cell}`,
+        `text stands behind the closing quote in ${cell}${escapeAdvice(raw)}`,
       );
     }
     const why = this.#whyNone(cells, raw);
     return why === undefined
       ? { line, json: this.#jsonOf(cells), refusal: undefined }
-      : refusedRow(line, "bad-request", why);
+      : refusedRow(line, "bad-request", why + escapeAdvice(raw));
   }
 
   /** Why the row cannot be taken; `undefined` where it can. */
@@ -91,6 +91,12 @@ export class TableRecords {
  */
 function isQuotedIn(raw: Buffer, cell: string): boolean {
   return raw.includes(`"${cell.replaceAll('"', '""')}"`);
+}
+
+function escapeAdvice(raw: Buffer): string {
+  return raw.includes('\\"')
+    ? "; if backslashes escape its quotes, pass --escape (in a request ?escape=backslash)"
+    : "";
 }
 
 function hasOddQuotes(raw: Buffer): boolean {

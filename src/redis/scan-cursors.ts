@@ -17,7 +17,7 @@ const START = new Uint8Array(0);
 export const INVALID_CURSOR = "ERR invalid cursor";
 /**
  * The limit on scans in progress. One more evicts the one that has been idle longest, which has to
- * start over.
+ * start over. As many cursors that have been continued stay valid, for a client that repeats a call.
  */
 export const CURSORS_MAX = 10_000;
 /** A key has at most 1,024 bytes, and each three digits at most. */
@@ -35,7 +35,8 @@ export const KEY_CURSORS: ScanCursors = {
 };
 
 export class NumberedCursors implements ScanCursors {
-  readonly #keys = new Map<string, Uint8Array>();
+  readonly #open = new Map<string, Uint8Array>();
+  readonly #continued = new Map<string, Uint8Array>();
   readonly #step: number;
   #next: number;
 
@@ -47,10 +48,9 @@ export class NumberedCursors implements ScanCursors {
 
   cursorOf(key: Uint8Array): string {
     if (key.length === 0) return "0";
-    if (this.#keys.size >= CURSORS_MAX) this.#keys.delete(this.#keys.keys().next().value!);
     const cursor = String(this.#next);
     this.#next += this.#step;
-    this.#keys.set(cursor, key);
+    keep(this.#open, cursor, key);
     return cursor;
   }
 
@@ -61,6 +61,16 @@ export class NumberedCursors implements ScanCursors {
   }
 
   find(cursor: string): Uint8Array | undefined {
-    return cursor === "0" ? START : this.#keys.get(cursor);
+    if (cursor === "0") return START;
+    const key = this.#open.get(cursor);
+    if (key === undefined) return this.#continued.get(cursor);
+    this.#open.delete(cursor);
+    keep(this.#continued, cursor, key);
+    return key;
   }
+}
+
+function keep(keys: Map<string, Uint8Array>, cursor: string, key: Uint8Array): void {
+  if (keys.size >= CURSORS_MAX) keys.delete(keys.keys().next().value!);
+  keys.set(cursor, key);
 }

@@ -12,7 +12,7 @@
  *   snapshot.
  * - A full disk aborts the snapshot and leaves nothing of it. No failure here stops the store, except a failed sync.
  */
-import { HutchError, messageOf } from "../base/errors.ts";
+import { HutchError, attempt, messageOf } from "../base/errors.ts";
 import { OneByOne } from "../base/one-by-one.ts";
 import { DiskError } from "../ports/disk.ts";
 import { CURRENT_FILE, IDENTITY_FILE, SNAPSHOT_FILE, SNAPSHOTS_DIRECTORY } from "./file-names.ts";
@@ -34,6 +34,7 @@ import {
   writeWhole,
 } from "./snapshot-files.ts";
 import { SnapshotFileSource } from "./snapshot-file-source.ts";
+import { SnapshotSpace } from "./snapshot-space.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import { dataBytesOf } from "./table/table-metadata.ts";
 import type { TableSet } from "./table-set.ts";
@@ -50,6 +51,7 @@ export class DiskSnapshots {
   private readonly space: SpaceGuard;
   /** Serialises the taking and removal of snapshots. */
   private readonly turns = new OneByOne();
+  private readonly kept: SnapshotSpace;
   private isStopped = false;
 
   constructor(
@@ -60,6 +62,7 @@ export class DiskSnapshots {
     space: SpaceGuard,
   ) {
     this.source = new SnapshotFileSource(tables.ports.disk, tables.ports.clock);
+    this.kept = new SnapshotSpace(tables.ports.disk);
     this.tables = tables;
     this.owner = owner;
     this.writePath = writePath;
@@ -71,6 +74,11 @@ export class DiskSnapshots {
   stop(): void {
     this.isStopped = true;
     void this.tables.changes.run(() => this.turns.ended);
+  }
+
+  /** The bytes that the removal of all snapshots would free, or `NaN` while the directories cannot be read. */
+  get keptBytes(): number {
+    return attempt(DiskError, () => this.kept.bytesBeside(this.tables.manifest.state)) ?? NaN;
   }
 
   list(): SnapshotSummary[] {
@@ -152,6 +160,7 @@ export class DiskSnapshots {
       this.refuseStopped(name);
       ports.disk.rename(unfinishedPath(name), snapshotPath(name));
       isNamed = true;
+      this.kept.forget();
       await ports.disk.syncDirectorySoon(SNAPSHOTS_DIRECTORY);
       return summary;
     } catch (error) {
@@ -225,6 +234,7 @@ export class DiskSnapshots {
     const { disk } = this.tables.ports;
     await this.clear(unfinishedPath(name));
     disk.rename(snapshotPath(name), unfinishedPath(name));
+    this.kept.forget();
     await disk.syncDirectorySoon(SNAPSHOTS_DIRECTORY);
   }
 

@@ -213,6 +213,34 @@ describe.each(["container", "web identity"])("the credentials of a %s", (kind) =
     await expect(used()).rejects.toThrow(`no credentials from ${issuer.url}: AccessDenied`);
   });
 
+  test("outlast a refused token, but not a token that stays refused", async () => {
+    const { issuer, used } = role();
+    issuer.next.push(refusal(400, "InvalidIdentityToken"));
+    expect(await used()).toBe("key1 session1");
+    const other = role();
+    other.issuer.next.push(...[1, 2, 3].map(() => refusal(400, "InvalidIdentityToken")));
+    await expect(other.used()).rejects.toMatchObject({ code: "permission-denied" });
+  });
+
+  test("say why the issuer has refused in JSON", async () => {
+    const { issuer, used } = role();
+    issuer.next.push(
+      Response.json({ code: "NoRole", message: "The task has no role" }, { status: 400 }),
+    );
+    await expect(used()).rejects.toThrow("NoRole: The task has no role");
+  });
+
+  test("outlast an issuer that throttles for 12 s or leaves a request unanswered", async () => {
+    const [throttled, silent] = [role(), role()];
+    const untilMs = performance.now() + 12_000;
+    throttled.issuer.next.shift = () =>
+      performance.now() < untilMs ? refusal(400, "Throttling") : undefined;
+    silent.issuer.next.push(new Promise(() => undefined));
+    expect(await Promise.all([throttled.used(), silent.used()])).toEqual(
+      Array(2).fill("key1 session1"),
+    );
+  }, 60_000);
+
   test("follow no redirect, name a missing file, and yield to fixed keys", async () => {
     const { issuer, storage, file, used } = role();
     issuer.next.push(Response.redirect(storage.url, 307));

@@ -3,9 +3,11 @@
  * others. A proxy that is not installed is named on standard error (`apt-get install nginx haproxy caddy`).
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect } from "node:tls";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { ClusterProcess } from "../harness/node-process.ts";
 import { freePort } from "../harness/free-port.ts";
@@ -247,6 +249,48 @@ describe.skipIf(installed.length === 0)(
         for (const answer of await Promise.all(others)) expect(answer.status).toBe(200);
       });
     });
+
+    test.if(installed.includes("nginx"))(
+      "nginx passes a refusal on before the upload has arrived (needs nginx)",
+      async () => {
+        const socket = connect({
+          host: "127.0.0.1",
+          port: ports.get("nginx"),
+          rejectUnauthorized: false,
+        });
+        try {
+          socket.write(
+            `PUT /v1/kv/demo/huge HTTP/1.1\r\nHost: ${NAME}\r\nContent-Length: ${100 * 2 ** 30}\r\n\r\nbegin`,
+          );
+          const [head] = await once(socket, "data", { signal: AbortSignal.timeout(20_000) });
+          expect(String(head)).toStartWith("HTTP/1.1 413");
+        } finally {
+          socket.destroy();
+        }
+      },
+    );
+
+    test.if(installed.includes("nginx"))(
+      "nginx sends few requests to a node that hangs (needs nginx)",
+      async () => {
+        const { child } = cluster.node(2);
+        const reads: Promise<unknown>[] = [];
+        let hangingCount = 0;
+        child.kill("SIGSTOP");
+        try {
+          for (let at = 0; at < 30; at++) {
+            const read = sendTo("nginx")("/healthz").then((response) => response.text());
+            reads.push(read);
+            if ((await Promise.race([read, Bun.sleep(700)])) === undefined) hangingCount++;
+          }
+        } finally {
+          child.kill("SIGCONT");
+        }
+        await Promise.all(reads);
+        await untilAllUp(cluster);
+        expect(hangingCount).toBeLessThan(4);
+      },
+    );
 
     test("a session goes on while a node dies and comes back", async () => {
       const sessions = new Map(

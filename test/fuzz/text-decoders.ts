@@ -89,9 +89,9 @@ const headers: readonly Decoder[] = [
   decoder({
     name: "X-TTL",
     covers: ["http/request/header-values.ts parseTtl"],
-    valid: oneOf("60", "60s", "5m", "2h", "7d", "keep"),
+    valid: oneOf("60", "60s", "5m", "2h", "7d", "keep", "1199.999", "2900000d"),
     decode: (input) => {
-      const expiry = parseTtl(latin1(input));
+      const expiry = parseTtl(latin1(input), NOW_MS);
       if (expiry.kind === "after") withinYears(NOW_MS + expiry.ttlMs);
       return expiry;
     },

@@ -307,15 +307,16 @@ describe("HTTP and headers", () => {
     }
   });
 
-  test("a TTL of 0, below, no number or above 10 years is refused", async () => {
+  test("a TTL of 0, below, no number or beyond the year 9999 is refused", async () => {
     const f = fixture();
     for (const ttl of [
       "0",
       "-1",
       "NaN",
-      "3651d",
-      "315360001",
-      "1.5",
+      "3000000d",
+      "253402300800",
+      "0.999",
+      "3.600",
       "1e3",
       "5y",
       "",
@@ -330,7 +331,7 @@ describe("HTTP and headers", () => {
       "yesterday",
       "2026-11-21",
       "2020-01-01T00:00:00Z",
-      "2046-01-01T00:00:00Z",
+      "9999-12-31T23:59:59-01:00",
       "2027-02-30T00:00:00Z",
     ]) {
       await refused(f, "PUT /v1/kv/demo/a", 400, "bad-ttl", { "X-Expires-At": at }, "x");

@@ -558,3 +558,50 @@ test("a long text in small pieces takes time that grows with it, not with its sq
     expect(second).toEndWith("b=2");
   }
 }, 30_000);
+
+describe("a table that escapes with backslashes", () => {
+  const table = String.raw`key,value
+a,"say \"hi\", twice"
+b,C:\\dir\\0041
+c,5\" pipe\, bent
+d,"end\\"
+e,one\ntwo \"
+f,last\ `.trimEnd();
+
+  test("is read with the option", async () => {
+    const expected = [
+      '2 a=say "hi", twice',
+      "3 b=C:\\dir\\0041",
+      '4 c=5" pipe, bent',
+      "5 d=end\\",
+      '6 e=one\ntwo "',
+      "7 f=last\\",
+    ];
+    await expectRead(table, expected, { isEscaped: true });
+  });
+
+  test("is refused without it, and the refusal names it", async () => {
+    const [first] = (await Array.fromAsync(readRows(pieces(bytesOf(table))))).flat();
+    expect(first.refusal.message).toContain("--escape");
+  });
+});
+
+test("the ids of a MongoDB export may be of several types", async () => {
+  const ids = [
+    "7",
+    '"x"',
+    '{"$oid":"507f"}',
+    '{"$numberLong":"9007199254740993"}',
+    '{"$oid":"a","b":1}',
+  ];
+  const said = await read([bytesOf(ids.map((id) => `{"_id":${id}}`).join("\n"))], {
+    keyField: "_id",
+  });
+  expect(said.map((one) => one.split("=")[0])).toEqual([
+    "1 7",
+    "2 x",
+    "3 507f",
+    "4 9007199254740993",
+    "5! bad-request",
+  ]);
+});

@@ -99,6 +99,41 @@ describeUnless(lacking("redis-server"))("beside redis-server", () => {
     }
   });
 
+  test.each(BUCKETS)(
+    "rare forms get the same reply, byte for byte, in bucket %j",
+    async (properties) => {
+      const own = (await RedisServer.start())!;
+      const cluster = new SimCluster("rare forms", {
+        nodes: 3,
+        flags: { redisBuckets: "app" },
+      }).form();
+      cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+      cluster.world.run(10_000);
+      const client = new SimRedis(cluster, 0);
+      const script = `SET k 1|EXPIRE k 100 XX LT|EXPIRE k 200 NX NX|EXPIRE k 100 XX LT|EXPIRE k 50 gt xx|EXPIRE k 9 NX XX
+      |EXPIRE k 9 GT LT|EXPIRE none x foo|SET k v EX 2147483647|GET k|SETEX k 630720000 w|GET k
+      |CLIENT GETNAME|CLIENT SETNAME ann|CLIENT GETNAME|CLIENT SETNAME|CLIENT ID 1|RESET|CLIENT GETNAME
+      |MULTI|WATCH k|SET k 2|EXEC`;
+      const errors = ["RATE_LIMITED slow down", "oops", "-E1 x", "my error", "-x"].flatMap(
+        (text) => [
+          ["EVAL", "return redis.error_reply(ARGV[1])", "0", text],
+          ["EVAL", "return {err=ARGV[1]}", "0", text],
+        ],
+      );
+      try {
+        for (const words of [
+          ...script.split("|").map((line) => line.trim().split(" ")),
+          ...errors,
+        ]) {
+          client.ask(words);
+          expect([words, client.raw.at(-1)]).toEqual([words, await own.ask(words)]);
+        }
+      } finally {
+        await own.stop();
+      }
+    },
+  );
+
   test.each(cases)(
     "RESP%d, bucket %j, seed %d",
     async (protocol, properties, seed) => {

@@ -6,7 +6,7 @@ import { byteText } from "../../src/redis/byte-text.ts";
 import { commandNamed } from "../../src/redis/commands/command-table.ts";
 import { OpenRuns } from "../../src/redis/connection/open-runs.ts";
 import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
-import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
+import { CURSORS_MAX, NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../src/redis/scripts.ts";
 import { SERVER_COMMANDS } from "../../src/redis/connection/server-commands.ts";
 import { TurnEnd } from "../../src/redis/connection/turn-end.ts";
@@ -276,7 +276,8 @@ test("each command of a pipeline has its own name, however like the last one it 
 });
 
 test("no command of the connection has a name in the table, which is asked first", () => {
-  const own = "HELLO AUTH SELECT QUIT RESET MULTI EXEC DISCARD WATCH UNWATCH FLUSHALL POST HOST:";
+  const own =
+    "HELLO AUTH CLIENT SELECT QUIT RESET MULTI EXEC DISCARD WATCH UNWATCH FLUSHALL POST HOST:";
   const channels = "SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE PING";
   const names = [...`${own} ${channels}`.split(" "), ...Object.keys(SERVER_COMMANDS)];
   expect(names.filter((name) => commandNamed(name) !== undefined)).toEqual([]);
@@ -290,4 +291,22 @@ test("a read waits for the write before it, and needs no wait once that has ende
   client.order = [];
   await client.ask("SET c 1\r\nGET a\r\n");
   expect(client.order).toEqual(["read", "written"]);
+});
+
+test("each connection has an id of its own, which HELLO reports too", async () => {
+  const [one, other] = [new TestClient(), new TestClient()];
+  const id = await one.ask("CLIENT ID\r\n");
+  expect(await other.ask("CLIENT ID\r\n")).not.toBe(id);
+  expect(await one.ask("HELLO 2\r\n")).toContain(`id\r\n${id}`);
+});
+
+test("a paused scan outlasts any number of pages of scans that go on, and a call may be repeated", () => {
+  const cursors = new NumberedCursors();
+  const paused = cursors.cursorOf(utf8("k"));
+  for (let page = 0; page < 3 * CURSORS_MAX; page++)
+    cursors.keyOf(cursors.cursorOf(utf8(`${page}`)));
+  expect([cursors.keyOf(paused), cursors.keyOf(paused)]).toEqual([utf8("k"), utf8("k")]);
+  const abandoned = cursors.cursorOf(utf8("k"));
+  for (let scan = 0; scan < CURSORS_MAX; scan++) cursors.cursorOf(utf8("k"));
+  expect(() => cursors.keyOf(abandoned)).toThrow("invalid cursor");
 });

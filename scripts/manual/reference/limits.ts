@@ -95,7 +95,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["metadata of a value, names included", size(http.metadataBytesMax), problem("metadata-too-large")],
     ["siblings of a key", `${bucket.siblingsMax}; up to ${count(properties.SIBLINGS_MAX_MAX)} with the property \`siblingsMax\``, problem("too-many-siblings")],
     ["all siblings of a key together, without large values", size(storage.VALUE_BYTES_MAX), problem("too-many-siblings")],
-    ["TTL", `${duration(headers.TTL_MS_MIN)} to ${duration(headers.TTL_MS_MAX)}`, problem("bad-ttl")],
+    ["TTL", `at least ${duration(headers.TTL_MS_MIN)}, in whole milliseconds, and ends before the year 10000`, problem("bad-ttl")],
     ["changes in one `PATCH`", count(CHANGES_MAX), TOO_LARGE],
     ["counters, members and fields of one CRDT", count(PARTS_MAX), TOO_LARGE],
   ],

@@ -1,5 +1,6 @@
 /** The output of `hutch top`: a summary of the cluster, a row for each node, and the hot keys. */
 
+import { provenCount, writePercent } from "../../http/api/proven-count.ts";
 import { percentText } from "../../base/percent-text.ts";
 import type { NodeSummary } from "../../quorum/administration.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";
@@ -116,10 +117,12 @@ function changeLines({ change, repair }: LiveSample): string[] {
 
 function hotLines(samples: readonly LiveSample[], width: number): string[] {
   const total = sumOf(samples, ({ hotKeys }) => hotKeys.samples);
-  const keys = hottest(samples).filter(({ count }) => count >= HOT_COUNT_MIN);
+  const keys = hottest(samples).filter((key) => provenCount(key) >= HOT_COUNT_MIN);
   if (total === 0 || keys.length === 0) return [];
-  const share = ({ count }: HotKey): string =>
-    `${bar(count / total, BAR_PLACES)} ${((count / total) * 100).toFixed(1).padStart(5)} %`;
+  const share = (key: HotKey): string => {
+    const part = provenCount(key) / total;
+    return `${bar(part, BAR_PLACES)} ${(part * 100).toFixed(1).padStart(5)} %`;
+  };
   const columns: readonly Column<HotKey>[] = [
     {
       title: "hottest keys",
@@ -132,8 +135,8 @@ function hotLines(samples: readonly LiveSample[], width: number): string[] {
   return ["", ...tableLines(columns, keys, width)];
 }
 
-function writesText({ count, writes }: HotKey): string {
-  return `${Math.round((writes / count) * 100)} %`;
+function writesText(key: HotKey): string {
+  return `${writePercent(key)} %`;
 }
 
 /** The same key may be hot on several nodes. */
@@ -151,7 +154,7 @@ export function hottest(samples: readonly LiveSample[]): HotKey[] {
         writes: key.writes + writes,
       });
     }
-  return [...byKey.values()].sort((a, b) => b.count - a.count).slice(0, HOT_KEYS_MAX);
+  return [...byKey.values()].sort((a, b) => provenCount(b) - provenCount(a)).slice(0, HOT_KEYS_MAX);
 }
 
 function rateText(rate: number): string {

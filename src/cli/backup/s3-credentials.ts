@@ -11,6 +11,12 @@ import { type S3Failure, failureOfNetwork, isTransient, wordsOf } from "./s3-fai
 import type { S3Settings } from "./s3-settings.ts";
 
 const RESPONSE_MS_MAX = 10_000;
+/** An issuer that throttles or is silent has the right address, so it gets longer than one that refuses connections. */
+const ISSUER_PATIENCE_MS = 30_000;
+/** STS refuses a valid token now and then, when it cannot fetch the keys of the identity provider. */
+const TOKEN_ATTEMPTS_MAX = 3;
+const TOKEN_PAUSE_MS = 300;
+const SAID_CHARACTERS_MAX = 300;
 /** The life of credentials that state none. It is the shortest that STS issues. */
 const UNSTATED_LIFE_MS = 900_000;
 
@@ -50,7 +56,11 @@ export class S3Credentials {
 
   /** If the renewal fails, the old credentials serve until they expire. */
   async #renew(source: RoleSource): Promise<Credentials | S3Failure> {
-    const outcome = await issue(source, this.#settings);
+    let outcome = await issue(source, this.#settings);
+    for (let attempts = 1; attempts < TOKEN_ATTEMPTS_MAX && isTokenRefused(outcome); attempts++) {
+      await Bun.sleep(attempts * TOKEN_PAUSE_MS);
+      outcome = await issue(source, this.#settings);
+    }
     if ("keys" in outcome) this.#issued = outcome;
     else if (this.#issued === undefined || Date.now() >= this.#issued.expiresAtMs)
       return { ...outcome, said: `no credentials from ${source.url.origin}: ${outcome.said}` };
@@ -82,18 +92,39 @@ async function issue(
     });
     bytes = await response.bytes();
   } catch (thrown) {
-    return failureOfNetwork(thrown, bundleFault);
+    const isSilent = thrown instanceof Error && thrown.name === "TimeoutError";
+    return {
+      ...failureOfNetwork(thrown, bundleFault),
+      patienceMs: isSilent ? ISSUER_PATIENCE_MS : 0,
+    };
   }
   if (response.ok)
     return (
       issuedIn(bytes, source) ?? { code: "unavailable", said: "the response has none", advice }
     );
-  const refusal = refusalIn({ status: response.status, headers: response.headers, bytes });
+  const refusal = {
+    ...refusalIn({ status: response.status, headers: response.headers, bytes }),
+    ...agentsWordsIn(bytes),
+  };
   return {
     code: isTransient(refusal) ? "unavailable" : "permission-denied",
     said: wordsOf(refusal),
     advice,
+    patienceMs: ISSUER_PATIENCE_MS,
   };
+}
+
+function isTokenRefused(outcome: Issued | S3Failure): boolean {
+  return "said" in outcome && outcome.said.startsWith("InvalidIdentityToken");
+}
+
+/** The agent of a container refuses in JSON. */
+function agentsWordsIn(bytes: Uint8Array): { name: string; message: string } | undefined {
+  const fields = Object(attempt(SyntaxError, () => JSON.parse(utf8Text(bytes) ?? "")));
+  const cut = (text: unknown): string =>
+    typeof text === "string" ? text.slice(0, SAID_CHARACTERS_MAX) : "";
+  const [name, message] = [cut(fields.code ?? fields.Code), cut(fields.message ?? fields.Message)];
+  return name + message === "" ? undefined : { name, message };
 }
 
 /** Reads the token's file each time, because Kubernetes rotates it. */

@@ -9,6 +9,8 @@ export interface S3Failure {
   readonly advice: string;
   /** Newer credentials may be accepted. */
   readonly isExpired?: boolean;
+  /** The retries go on at least this long, even if the storage has never responded. */
+  readonly patienceMs?: number;
 }
 
 /** An error response. `name` is the code in its document, and is empty if it has none. */

@@ -84,7 +84,11 @@ export class S3Requests {
       if (attempts === 1 && this.#patienceMs === S3_PATIENCE_MS) startMs = performance.now();
       const forMs = performance.now() - startMs;
       if (outcome.code !== "unavailable") throw this.#errorOf(request, outcome);
-      if (forMs >= this.#patienceMs || attempts >= this.#settings.attemptsMax) {
+      const patienceMs = Math.max(
+        this.#patienceMs,
+        this.#hasGivenUp ? 0 : (outcome.patienceMs ?? 0),
+      );
+      if (forMs >= patienceMs || attempts >= this.#settings.attemptsMax) {
         this.#hasGivenUp = true;
         this.#patienceMs = SHORT_PATIENCE_MS;
         const said = `${attempts} attempts in ${Math.round(forMs / 1000)} s have failed (${outcome.said})`;

@@ -9,7 +9,7 @@ import type { Client } from "../../client/client.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
-import { nodeStyle, note, styled } from "../console/terminal.ts";
+import { asCalled, nodeStyle, note, styled } from "../console/terminal.ts";
 import { type NodePlan, numberOf } from "./cluster-plan.ts";
 import { clusterCommand, showScreen } from "./cluster-screen.ts";
 import { ChildNode, Crew, type NodeEnd, setAside } from "./crew.ts";
@@ -181,7 +181,8 @@ export class LocalCluster extends Crew {
     note(
       `hutch: node ${id} (${listen}, peers ${peer}) ${how} before it was ready; stopping the others`,
     );
-    if (exitCode === EXIT.bind) note("try: hutch cluster --base-port 8001 --peer-base-port 8101");
+    if (exitCode === EXIT.bind)
+      note(`try: ${asCalled("hutch cluster --base-port 8001 --peer-base-port 8101")}`);
     this.stop(exitCode);
   }
 

@@ -179,8 +179,9 @@ export const KEY_COMMANDS: Commands = {
       )
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
+      .option("--escape", "the CSV escapes with backslashes, as cqlsh writes it")
       .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas")
-      .option("--key <FIELD>", "the field with the key: id, _id.$oid or user,day")
+      .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
       .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")
       .addOption(
         new Option("--mode <MODE>", "merge: only exported records; write: only values")

@@ -20,12 +20,15 @@ export async function sendChunk(
 ): Promise<ImportAnswer> {
   const errors = new Map<number, LineError>();
   let unlistedCount = 0;
+  let expired = 0;
   let open = rows.map((_, at) => at + 1);
   const sendOpen = async (): Promise<void> => {
     const sent = open;
     const lines = sent.map((line) => `${rows[line - 1]!.json}\n`).join("");
     const answer = await client.importOnce(bucket, lines, mode);
     unlistedCount += answer.failed - answer.errors.length;
+    // A retry repeats records that were left out before.
+    if (sent.length === rows.length) expired = answer.expired ?? 0;
     for (const line of sent) errors.delete(line);
     for (const error of answer.errors) {
       const line = sent[error.line - 1]!;
@@ -41,7 +44,12 @@ export async function sendChunk(
   const next = mayDouble ? "trying again (a lost response repeats increments)" : "trying again";
   if (rows.length > 0) await withRetries(sendOpen, next);
   const failed = errors.size + unlistedCount;
-  return { imported: rows.length - failed, failed, errors: [...errors.values()] };
+  return {
+    imported: rows.length - failed - expired,
+    failed,
+    expired,
+    errors: [...errors.values()],
+  };
 }
 
 /**

@@ -14,7 +14,7 @@ import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client, ImportAnswer } from "../../client/client.ts";
 import { LeftOut } from "../../records/left-out.ts";
-import { onOneLine } from "../../records/members.ts";
+import { isConsulRecord, onOneLine } from "../../records/members.ts";
 import { type RowOptions, readRows } from "../../records/read-rows.ts";
 import { type Row, refusedRow } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
@@ -53,7 +53,7 @@ interface Place {
   readonly line: number;
   /** Records before it that were refused. */
   readonly failed?: number;
-  /** Keys of a dump before it that were left out. */
+  /** Keys before it that were left out. */
   readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
 }
 
@@ -98,6 +98,8 @@ export async function importFile(bucket: string, file: string, options: Options)
   const { expired, otherDatabases } = report.leftOut;
   if (expired > 0) note(`left out ${counted(expired, "key")} that had expired`);
   if (otherDatabases > 0) note(`left out ${counted(otherDatabases, "key")} of other databases`);
+  if (report.hasConsulRecords)
+    note('read the records with "flags" as those of Consul, and decoded their values from base64');
   const { uncheckedCount } = reading.seenKeys;
   if (uncheckedCount > 0)
     note(
@@ -146,11 +148,12 @@ function rowOptionsOf(
   file: string,
   options: Options,
 ): Required<Omit<RowOptions, "lengthMax" | "valueBytesMax">> {
-  const { format, encoding, skipColumns, key } = options;
+  const { format, encoding, escape, skipColumns, key } = options;
   const isTable = format === "csv" || (format === undefined && TABLE_NAME.test(file));
   return {
     format: isTable ? "csv" : format === "ndjson" ? "ndjson" : "",
     encoding: String(encoding ?? ""),
+    isEscaped: escape === true,
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
     database: numberIfGiven(options, "database", undefined, 0),
@@ -163,14 +166,15 @@ async function bookmarkOf(
   client: Client,
   bucket: string,
   { path, stats }: ImportSource,
-  { format, mode, encoding, skipColumns, key, database }: Options,
+  { format, mode, encoding, escape, skipColumns, key, database }: Options,
 ): Promise<Bookmark> {
   if (stats === undefined)
     return new Bookmark(
       "",
       "a pipe cannot be read again, and the files of a folder may have changed",
     );
-  const way = [format, mode, encoding, skipColumns, key, ...(database ? [database] : [])].join(" ");
+  const further = [database, escape && "escape"].filter(Boolean);
+  const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
   // The ctime also changes with the content, and cannot be set by a user.
   const work = { import: bucket, size: stats.size, ctimeMs: stats.ctimeMs, way };
   return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
@@ -232,6 +236,7 @@ async function* chunksOf(
 class Report {
   imported = 0;
   failed = 0;
+  hasConsulRecords = false;
   readonly leftOut = new LeftOut();
   readonly #source: ImportSource;
 
@@ -254,6 +259,8 @@ class Report {
       note(`${visible(this.#source.nameOf(line))}: ${code}: ${visible(detail)}`);
     if (room > 0 && errors.length > room) note("more bad records are counted, not shown");
     this.imported += answer.imported;
+    this.leftOut.expired += answer.expired ?? 0;
+    this.hasConsulRecords ||= sent.some(isConsulRecord);
     this.failed += errors.length + answer.failed - answered.length;
   }
 }

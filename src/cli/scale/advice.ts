@@ -23,10 +23,13 @@ export function questionFrom(
   { min, max }: Pick<ScaleLimits, "min" | "max">,
 ): ScaleQuestion {
   const perNode = numberIfGiven(options, "perNode", REQUESTS_MAX) ?? 0;
-  const windowMs =
-    durationIfGiven(options, "window", WINDOW_MS.min, WINDOW_MS.max) ?? WINDOW_MS.usual;
+  const windowMs = windowFrom(options);
   const changeMsMax = durationIfGiven(options, "maxChangeTime", CHANGE_MS.min, CHANGE_MS.max);
   return { min, max, perNode, windowMs, ...(changeMsMax !== undefined && { changeMsMax }) };
+}
+
+export function windowFrom(options: Options): number {
+  return durationIfGiven(options, "window", WINDOW_MS.min, WINDOW_MS.max) ?? WINDOW_MS.usual;
 }
 
 export async function askAdvice(client: Client, question: ScaleQuestion): Promise<ScaleSummary> {

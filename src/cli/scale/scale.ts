@@ -16,6 +16,7 @@ import {
   type Hand,
   NODES_MAX,
   questionFrom,
+  windowFrom,
 } from "./advice.ts";
 import { CommandHand } from "./command-hand.ts";
 import { StatefulSet } from "./kubernetes-api.ts";
@@ -76,5 +77,5 @@ function kubernetesHand(options: Options): Hand {
   if (!URL.canParse(String(api)) || !/^https?:/.test(String(api)))
     throw refusedOption(options, "kubernetesApi", "an address such as http://127.0.0.1:8001");
   const set = new StatefulSet({ api: String(api), name, namespace: String(namespace) });
-  return new KubernetesHand(connect(options, ANSWER_TIMEOUT_MS), set);
+  return new KubernetesHand(connect(options, ANSWER_TIMEOUT_MS), set, windowFrom(options));
 }

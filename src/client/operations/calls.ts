@@ -7,8 +7,8 @@ import type { Loaded, Recent, RecentReads } from "../../base/recent-reads.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
 import { RequestError } from "../values/errors.ts";
-import { countWatch } from "../transport/fetch-room.ts";
 import { type Turn, WriteOrder } from "../transport/write-order.ts";
+import { countWatch } from "../transport/fetch-room.ts";
 import { type Incoming, openDownload } from "./download.ts";
 import type { RingView } from "../transport/ring-view.ts";
 import type { CallKind, TransportCall } from "../transport/running-call.ts";
@@ -59,7 +59,7 @@ export interface CallsOptions {
   readonly awaitsNode?: boolean;
 }
 
-export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
+export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady" | "onMarker"> {
   readonly prefix?: string | Uint8Array | undefined;
   readonly withValues?: boolean | undefined;
 }

@@ -13,12 +13,12 @@
 import { BATCH_HEADER, BATCH_VERSION } from "../../base/batch-groups.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { RequestError } from "../values/errors.ts";
-import { inRoom } from "./fetch-room.ts";
+import { RetryBudget } from "./retry-budget.ts";
 import type { PoolNode } from "./node-pool.ts";
+import { inRoom } from "./fetch-room.ts";
 import { type Cancellable, Outbox } from "./outbox.ts";
 import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
 import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
-import { RetryBudget } from "./retry-budget.ts";
 
 /** A request is slow after this many times the usual latency, but not before `SLOW_MS_MIN`. */
 const SLOW_FACTOR = 4;

@@ -10,7 +10,18 @@ import { ValueError } from "./errors.ts";
 const INHERITED_OPTIONS = [
   ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
   ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...["ttl", "expiresAt", "range", "dot", "onProgress", "since", "onReady", "resizeCaches", "wait"],
+  ...[
+    "ttl",
+    "expiresAt",
+    "range",
+    "dot",
+    "onProgress",
+    "since",
+    "onReady",
+    "onMarker",
+    "resizeCaches",
+    "wait",
+  ],
   ...["touch", "onError"],
 ];
 

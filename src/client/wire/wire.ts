@@ -6,7 +6,7 @@
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { ErrorCode, Retry } from "../../base/errors.ts";
-import { attempt } from "../../base/errors.ts";
+import { attempt, retryOf } from "../../base/errors.ts";
 import { wellFormed } from "../values/arguments.ts";
 import { toBase64url } from "../values/base64.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
@@ -52,17 +52,17 @@ export interface WireRequest {
 const CONTROL = /[\x00-\x08\n-\x1f\x7f]/;
 
 /** Responses without a problem document: to HEAD, and those of a proxy between us and the node. */
-const CODE_OF_STATUS: Readonly<Record<number, readonly [ErrorCode, Retry]>> = {
-  401: ["unauthenticated", "no"],
-  403: ["forbidden", "no"],
-  404: ["key-not-found", "no"],
-  408: ["body-timeout", "safe"],
-  412: ["precondition-failed", "no"],
-  413: ["value-too-large", "no"],
-  429: ["rate-limited", "safe"],
-  502: ["unavailable", "safe-with-idempotency-key"],
-  503: ["unavailable", "safe-with-idempotency-key"],
-  504: ["write-indeterminate", "safe-with-idempotency-key"],
+const CODE_OF_STATUS: Readonly<Record<number, ErrorCode>> = {
+  401: "unauthenticated",
+  403: "forbidden",
+  404: "key-not-found",
+  408: "body-timeout",
+  412: "precondition-failed",
+  413: "value-too-large",
+  429: "rate-limited",
+  502: "unavailable",
+  503: "unavailable",
+  504: "write-indeterminate",
 };
 
 /**
@@ -205,7 +205,9 @@ export async function problemOf(response: Response): Promise<RequestError> {
   const problem: Readonly<Record<string, unknown>> = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
   const { code, retry, detail } = problem;
-  const [assumed, assumedRetry] = CODE_OF_STATUS[status] ?? ["internal", "no"];
+  const assumed = CODE_OF_STATUS[status] ?? "internal";
+  // A proxy may have passed the request on before it gave up.
+  const assumedRetry = retryOf(assumed === "unavailable" ? "write-indeterminate" : assumed);
   const isNode = headers.has("X-Node");
   // A later release may have further codes. A proxy's own JSON does not say whether a retry is safe.
   const isProblem = typeof code === "string" && (isNode || isRetry(retry));

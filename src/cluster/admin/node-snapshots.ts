@@ -6,8 +6,12 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import type { Job, SnapshotFiles, SnapshotSummary } from "../../quorum/administration.ts";
+import type { SelfFacts } from "../../quorum/findings.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { AdminJobs } from "./admin-jobs.ts";
+
+/** Less is not worth a finding, and neither is less than the store itself has. */
+const REPORTED_BYTES_MIN = 16 * 1024 * 1024;
 
 export class NodeSnapshots {
   readonly #node: LocalNode;
@@ -22,6 +26,13 @@ export class NodeSnapshots {
 
   get source(): SnapshotFiles {
     return this.#node.store.diskSnapshots.source;
+  }
+
+  facts(): Pick<SelfFacts, "snapshotBytes"> {
+    const { store } = this.#node;
+    const snapshotBytes = store.diskSnapshots.keptBytes;
+    const isMuch = snapshotBytes >= REPORTED_BYTES_MIN && snapshotBytes > store.stats().tableBytes;
+    return isMuch ? { snapshotBytes } : {};
   }
 
   list(): readonly SnapshotSummary[] {

@@ -64,6 +64,11 @@ export function defineStoreMetrics(metrics: Metrics, store: Store): void {
     return tableBytes + walBytes;
   });
   metrics.gauge(
+    "hutch_store_snapshot_bytes",
+    "Bytes that only node snapshots keep",
+    () => store.diskSnapshots.keptBytes,
+  );
+  metrics.gauge(
     "hutch_store_failed",
     "1 when the disk could not be trusted any more and the node ends",
     () => Number(store.failure !== undefined),

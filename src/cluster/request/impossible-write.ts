@@ -6,9 +6,8 @@ import { HutchError } from "../../base/errors.ts";
 import { isManifest } from "../../causality/large-value.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../quorum/operation.ts";
 import { expectRoomFor } from "../../quorum/whole-value.ts";
+import { YEAR_10000_MS } from "../../base/dates.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
-
-const TTL_MS_MAX = 10 * 366 * 86_400_000;
 
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
@@ -37,7 +36,10 @@ export function refuseImpossibleWrite(
       'Cannot write durably to a cache: it is in memory only; omit "dw"',
     );
   if (!isExpirySane(expiry))
-    throw new HutchError("bad-ttl", "Cannot store the value: its expiry is not within 10 years");
+    throw new HutchError(
+      "bad-ttl",
+      "Cannot store the value: its expiry is not before the year 10000",
+    );
   if (consistency.dw > 0 && !isDurable)
     throw new HutchError(
       "unavailable",
@@ -53,6 +55,6 @@ export function isReadOnly(): HutchError {
 }
 
 function isExpirySane(expiry: Expiry): boolean {
-  if (expiry.kind === "after") return expiry.ttlMs > 0 && expiry.ttlMs <= TTL_MS_MAX;
+  if (expiry.kind === "after") return expiry.ttlMs > 0 && expiry.ttlMs < YEAR_10000_MS;
   return expiry.kind !== "at" || Number.isSafeInteger(expiry.wallMs);
 }

@@ -241,7 +241,7 @@ function expiryOf(exchange: Exchange): Expiry {
       "Cannot use both X-TTL and X-Expires-At; send only one of them",
     );
   }
-  if (ttl !== undefined) return parseTtl(ttl);
+  if (ttl !== undefined) return parseTtl(ttl, exchange.services.clock.wallMs());
   if (expiresAt === undefined) return DEFAULT_EXPIRY;
   return parseExpiresAt(expiresAt, exchange.services.clock.wallMs());
 }

@@ -92,7 +92,7 @@ export function httpServices(options: AppOptions) {
   const limits: HttpLimits = { ...DEFAULT_HTTP_LIMITS, ...options.limits };
   const counters = new HttpCounters(metrics);
   const requestIds = new RequestIds(random);
-  const hotKeys = new HotKeys();
+  const hotKeys = new HotKeys(clock);
   const slow = new SlowRequests(slowRequestMs, keyHash, clock, logger);
   const audit = new Audit(logger, clock, options.auditSink);
   const [room, turns] = [new BodyRoom(clock, memory), new Turns(clock)];

@@ -47,6 +47,7 @@ export function findingsOf(
     ...memoryFindings(checked),
     ...openFileFindings(checked),
     ...refusalFindings(checked),
+    ...snapshotFindings(checked),
     ...ofBuckets,
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
@@ -168,6 +169,20 @@ function pastRemovalFindings(nodes: readonly CheckedNode[], nowMs: number): Find
         `${names} ${removed.length === 1 ? "was" : "were"} removed automatically ` +
         `${countdownText(Math.max(0, nowMs - atMs))} ago.`,
     ),
+  );
+}
+
+function snapshotFindings(nodes: readonly CheckedNode[]): Finding[] {
+  return about(
+    nodes.filter(({ snapshotBytes = 0 }) => snapshotBytes > 0),
+    {
+      code: "snapshots-keep-space",
+      severity: "warning",
+      remedy: "Remove the node snapshots that you no longer need, with `hutch snapshot rm`.",
+    },
+    (names, { name, snapshotBytes = 0 }) =>
+      `Snapshots keep more disk space than the data on ${names} ` +
+      `(on ${name}: ${Math.round(snapshotBytes / 2 ** 20)} MiB).`,
   );
 }
 

@@ -62,6 +62,10 @@ export const NODE_FACTS = z.object({
     .object({ nodes: z.array(z.string()), leftMs: z.number(), obstacle: z.string() })
     .optional()
     .describe("the automatic removal that this node is waiting to propose"),
+  snapshotBytes: z
+    .number()
+    .optional()
+    .describe("the bytes that only snapshots keep, if they exceed those of the store"),
   pastRemovals: z
     .array(z.object({ name: z.string(), atMs: z.number() }))
     .optional()

@@ -191,7 +191,10 @@ function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: str
     value: valueOf(input),
     contentType: checkContentType(input.contentType ?? ""),
     context: checkContextLength(input.context ?? "", services.limits.contextBytesMax),
-    expiry: input.ttl === undefined ? DEFAULT_EXPIRY : parseTtl(String(input.ttl)),
+    expiry:
+      input.ttl === undefined
+        ? DEFAULT_EXPIRY
+        : parseTtl(String(input.ttl), services.clock.wallMs()),
     condition:
       input.ifMatch === undefined
         ? NO_CONDITION

@@ -65,7 +65,7 @@ async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promi
 
 function ttlOf(exchange: Exchange, bucketSeconds: number): number {
   const text = exchange.head.ttl ?? exchange.twin("ttl", "bad-ttl");
-  const expiry = text === undefined ? undefined : parseTtl(text);
+  const expiry = text === undefined ? undefined : parseTtl(text, exchange.services.clock.wallMs());
   if (expiry?.kind === "after") return expiry.ttlMs;
   if (expiry === undefined && bucketSeconds > 0) return 1000 * bucketSeconds;
   throw new HutchError(

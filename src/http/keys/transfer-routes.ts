@@ -65,6 +65,7 @@ export const EXPORT_QUERY = z.object({
 });
 
 const MODES = ["merge", "write"] as const;
+const ESCAPES = ["backslash"] as const;
 const FORMATS = ["csv", "ndjson"] as const;
 
 export const IMPORT_QUERY = z.object({
@@ -84,6 +85,7 @@ export const IMPORT_QUERY = z.object({
     .string()
     .optional()
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
+  escape: z.enum(ESCAPES).optional().describe("CSV escapes with backslashes, as cqlsh writes it"),
   "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
   database: z
     .string()
@@ -360,6 +362,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     format: format ?? (isTable ? "csv" : ""),
     encoding: named("encoding") || (charset ?? ""),
     skipColumns: named("skip-columns").split(","),
+    isEscaped: exchange.query.word("escape", ESCAPES) !== undefined,
     keyField: named("key"),
     database: databaseOf(named("database")),
     lengthMax: exchange.services.limits.importLineBytesMax,
@@ -375,7 +378,7 @@ function databaseOf(text: string): number | undefined {
 function expiryOf({ ttl, expiresAt }: Members, nowMs: number): Expiry {
   if (ttl !== undefined && expiresAt !== undefined)
     throw new HutchError("bad-ttl", "Cannot use both ttl and expiresAt; send only one of them");
-  if (ttl !== undefined) return parseTtl(String(ttl));
+  if (ttl !== undefined) return parseTtl(String(ttl), nowMs);
   return expiresAt === undefined ? DEFAULT_EXPIRY : parseExpiresAt(expiresAt, nowMs);
 }
 

@@ -8,7 +8,7 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
-import { FIRST_PAGE, type Sibling } from "../../quorum/operation.ts";
+import { FIRST_PAGE, type Sibling, type WriteRequest } from "../../quorum/operation.ts";
 import { wholePage } from "../../quorum/whole-page.ts";
 import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
@@ -17,6 +17,7 @@ import { bucketOf, textKeyOf } from "../exchange/key-path.ts";
 import type { Route } from "../exchange/route.ts";
 import { KEY_PROBLEMS, PUT_ANSWERS, VALUE_BODY, WRITE_PROBLEMS } from "../exchange/route-rows.ts";
 import { WRITE_HEADERS } from "../request/header-schema.ts";
+import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import { httpDate } from "../../base/dates.ts";
 import { removeKey, writeKey } from "./kv-routes.ts";
 import { largeAnswer } from "../exchange/large-answer.ts";
@@ -104,11 +105,27 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   exchange.grant?.requirePrefix(bucket, utf8(base));
   await exchange.services.audit.during(exchange, "unstorage clear", bucket, async () => {
     if (base === "" && kindOf(kv.bucket(bucket)).name === "cache") await kv.flushCache(bucket);
-    else
-      for (const name of await keysBelow(exchange, base))
-        await kv.write(bucket, utf8(name), request);
+    else await deleteBelow(exchange, base, request);
   });
   return emptyAnswer(exchange, 204);
+}
+
+/** Concurrent deletes share their syncs. The first failure ends the request, once the others have settled. */
+async function deleteBelow(exchange: Exchange, base: string, request: WriteRequest): Promise<void> {
+  const { kv, limits } = exchange.services;
+  exchange.allowSilence(0);
+  try {
+    for await (const names of pagesBelow(exchange, base))
+      while (names.length > 0) {
+        exchange.requireAllowed();
+        const some = names.splice(0, limits.concurrentWritesMax);
+        const deletes = some.map(async (name) => kv.write(exchange.bucket, utf8(name), request));
+        await Promise.allSettled(deletes);
+        await Promise.all(deletes);
+      }
+  } finally {
+    exchange.allowSilence(PATIENCE_SECONDS);
+  }
 }
 
 /** The part before `:`, where the key ends with that; `undefined` for the key of one value. */
@@ -118,21 +135,25 @@ function baseOf(key: Uint8Array): string | undefined {
 }
 
 async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
+  const names: string[] = [];
+  for await (const page of pagesBelow(exchange, base))
+    if (names.push(...page) > KEYS_MAX)
+      throw new HutchError(
+        "value-too-large",
+        `Cannot list more than ${KEYS_MAX} keys at once; use GET /v1/kv/${exchange.bucket}`,
+      );
+  return names;
+}
+
+async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<string[]> {
   const { bucket, grant, services } = exchange;
   const prefix = utf8(base);
   grant?.requirePrefix(bucket, prefix);
-  const names: string[] = [];
   let cursor = "";
   do {
     const page = await wholePage(services.kv, bucket, { ...FIRST_PAGE, prefix, cursor });
     // A key that is not text cannot have come from here.
-    names.push(...page.keys.flatMap(({ key }) => utf8Text(key) ?? []));
+    yield page.keys.flatMap(({ key }) => utf8Text(key) ?? []);
     cursor = page.cursor;
-    if (names.length > KEYS_MAX)
-      throw new HutchError(
-        "value-too-large",
-        `Cannot list more than ${KEYS_MAX} keys at once; use GET /v1/kv/${bucket}`,
-      );
   } while (cursor !== "");
-  return names;
 }

@@ -7,17 +7,22 @@
  *   else: it takes the slot of the key with the least count c, as count c + 1 of which c may be wrong
  *
  * So a key with more than 1/PLACES of all samples is always among them, and no count is more than
- * its `error` too high. Every `SAMPLES_KEPT` samples all counts are halved, so a key that was hot
- * an hour ago fades. The gaps between samples vary, or a client that asks for 32 keys in turn would
+ * its `error` too high. All counts are halved every `SAMPLES_KEPT` samples and every `HALF_LIFE_MS`,
+ * and forgotten after `IDLE_MS` without a sample. The gaps between samples vary, or a client that asks for 32 keys in turn would
  * show one. A request that is not sampled costs a subtraction and a comparison; one that is, a
  * lookup in a map of 64 and, for a key that is not there, over 64 numbers.
  */
 import { pathEndOf, pathStartOf } from "../text/query.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { HotKey, HotKeyReport } from "../api/live-api.ts";
+import { provenCount } from "../api/proven-count.ts";
 
 const PLACES = 64;
 const SAMPLE_EVERY = 32;
 const SAMPLES_KEPT = 8192;
+const HALF_LIFE_MS = 30_000;
+const IDLE_MS = 60_000;
+const COUNT_BITS = 31;
 const SHOWN = 32;
 /** A longer path is truncated, since it is kept only for display. */
 const PATH_LENGTH_MAX = 1024;
@@ -33,6 +38,14 @@ export class HotKeys {
   #samples = 0;
   #untilNext = 1;
   #seed = 0x9e3779b9 | 0;
+  readonly #clock: Pick<Clock, "monoMs">;
+  #halvedMs: number;
+  #sampledMs: number;
+
+  constructor(clock: Pick<Clock, "monoMs">) {
+    this.#clock = clock;
+    this.#halvedMs = this.#sampledMs = clock.monoMs();
+  }
 
   /** Called with every request for a single key, and with some that are not. */
   see(method: string, url: string): void {
@@ -47,13 +60,16 @@ export class HotKeys {
     // A listing or a key chosen by the server names a bucket only.
     const slash = path.indexOf("/");
     if (slash < 0 || slash === path.length - 1) return;
+    this.#fade();
+    this.#sampledMs = this.#clock.monoMs();
     this.#count(path, method !== "GET");
   }
 
-  /** The keys with the highest counts. */
+  /** The keys with the highest proven counts. */
   report(): HotKeyReport {
+    this.#fade();
     const keys = this.#paths.map((path, place) => this.#keyOf(path, place));
-    keys.sort((a, b) => b.count - a.count || (a.path < b.path ? -1 : 1));
+    keys.sort((a, b) => provenCount(b) - provenCount(a) || (a.path < b.path ? -1 : 1));
     const shown = keys.filter(({ count }) => count > 0).slice(0, SHOWN);
     return { sampleEvery: SAMPLE_EVERY, samples: this.#samples, keys: shown };
   }
@@ -73,7 +89,7 @@ export class HotKeys {
     const place = this.#places.get(path) ?? this.#placeFor(path);
     this.#counts[place]!++;
     if (isWrite) this.#writes[place]!++;
-    if (++this.#samples >= SAMPLES_KEPT) this.#halve();
+    if (++this.#samples >= SAMPLES_KEPT) this.#halve(1);
   }
 
   /** Returns a free slot, or the one with the least count, which becomes the error bound. */
@@ -90,10 +106,18 @@ export class HotKeys {
     return place;
   }
 
-  #halve(): void {
-    this.#samples >>= 1;
+  #fade(): void {
+    const nowMs = this.#clock.monoMs();
+    const times = Math.floor((nowMs - this.#halvedMs) / HALF_LIFE_MS);
+    if (times === 0) return;
+    this.#halvedMs += times * HALF_LIFE_MS;
+    this.#halve(nowMs - this.#sampledMs >= IDLE_MS ? COUNT_BITS : times);
+  }
+
+  #halve(times: number): void {
+    this.#samples >>= times;
     for (const column of [this.#counts, this.#errors, this.#writes])
-      for (let place = 0; place < PLACES; place++) column[place]! >>= 1;
+      for (let place = 0; place < PLACES; place++) column[place]! >>= times;
   }
 }
 

@@ -4,9 +4,9 @@ import { HutchError } from "../../base/errors.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
 import type { EtagCondition, Expiry, Metadata } from "../../quorum/operation.ts";
 import { parseDurationMs } from "../../base/spellings.ts";
-import { parseInstant } from "../../base/dates.ts";
+import { YEAR_10000_MS, parseInstant } from "../../base/dates.ts";
 
-/** 10 years of 365 days. */
+/** The longest default TTL of a bucket: 10 years of 365 days. */
 export const TTL_MS_MAX = 10 * 365 * 86_400_000;
 export const TTL_MS_MIN = 1000;
 export const CONTENT_TYPE_LENGTH_MAX = 256;
@@ -16,26 +16,33 @@ export const IDEMPOTENCY_KEY_LENGTH_MAX = 200;
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
 
 /** Seconds without a unit, or any other time as people write it, or `keep`. */
-export function parseTtl(text: string): Expiry {
+export function parseTtl(text: string, nowMs: number): Expiry {
   if (/^\s*keep\s*$/i.test(text)) return { kind: "keep" };
-  const ttlMs = parseDurationMs(text, 1000);
-  if (ttlMs === undefined || ttlMs < TTL_MS_MIN || ttlMs > TTL_MS_MAX) {
+  const ttlMs = parseDurationMs(text, 1000) ?? fractionalSecondsMs(text.trim());
+  if (ttlMs === undefined || ttlMs < TTL_MS_MIN || nowMs + ttlMs >= YEAR_10000_MS) {
     throw new HutchError(
       "bad-ttl",
-      `Cannot use TTL "${text.slice(0, 32)}": want 1 s to 10 years as 60, 60s, 5m, 2h or 7d, or keep`,
+      `Cannot use TTL "${text.slice(0, 32)}": want 1 s or more as 60, 60s, 5m, 2h or 7d, ` +
+        "to end before the year 10000, or keep",
     );
   }
   return { kind: "after", ttlMs };
 }
 
-/** An RFC 3339 instant, 1 s to 10 years from now. */
+/** `3.600` is left out, because a spreadsheet may mean an hour by it, and no program prints a fraction so. */
+function fractionalSecondsMs(text: string): number | undefined {
+  const isFraction = /^\d{1,15}\.\d{1,20}$/.test(text) && !/^[1-9]\d{0,2}\.\d\d0$/.test(text);
+  return isFraction ? Math.round(1000 * Number(text)) : undefined;
+}
+
+/** An RFC 3339 instant, from 1 s ahead to the end of the year 9999. */
 export function parseExpiresAt(text: string, nowMs: number): Expiry {
   const wallMs = parseInstant(text);
-  if (wallMs === undefined || wallMs < nowMs + TTL_MS_MIN || wallMs > nowMs + TTL_MS_MAX) {
+  if (wallMs === undefined || wallMs < nowMs + TTL_MS_MIN || wallMs >= YEAR_10000_MS) {
     throw new HutchError(
       "bad-ttl",
       `Cannot expire at "${text.slice(0, 64)}": want an instant with its offset, ` +
-        "such as 2030-01-31T12:00:00Z, 1 s to 10 years from now",
+        "such as 2030-01-31T12:00:00Z, from 1 s ahead to the year 9999",
     );
   }
   return { kind: "at", wallMs };

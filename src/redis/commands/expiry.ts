@@ -1,5 +1,5 @@
 /** The expiry of a key: seconds or milliseconds, from now or since 1970. */
-import { type Command, reads, writes } from "./command.ts";
+import { type Command, MANY, reads, writes } from "./command.ts";
 import { CommandError, type Reply } from "../reply.ts";
 import type { Room } from "../limits/room.ts";
 import { SYNTAX_ERROR, type Words, integerOf } from "../words.ts";
@@ -30,15 +30,17 @@ export function readExpiryOption(words: Words, at: number, command: string, nowM
   return expiryAt(unit as ExpiryUnit, words.text(at + 1), command, nowMs);
 }
 
-/** `EXPIRE key amount [NX | XX | GT | LT]` and its variants. A time in the past deletes the key. */
+/** `EXPIRE key amount [NX | XX] [GT | LT]` and its variants. A time in the past deletes the key. */
 function expire(name: string, unit: ExpiryUnit): Command {
-  return writes(name, 2, 3, (room, words) => {
+  return writes(name, 2, MANY, (room, words) => {
     const key = words.text(0);
+    const conditions = conditionsIn(words);
     const atMs = instantOf(unit, words.text(1), room.nowMs);
     if (Math.abs(atMs) > INSTANT_MAX)
       throw new CommandError(`ERR invalid expire time in '${name.toLowerCase()}' command`);
     const entry = room.entry(key);
-    if (entry === undefined || !isWanted(words.upper(2), entry.expiresAtMs, atMs)) return 0;
+    if (entry === undefined) return 0;
+    if (!conditions.every((holds) => holds(atMs, entry.expiresAtMs || Infinity))) return 0;
     if (atMs <= room.nowMs) room.remove(key);
     else room.store(key, { ...entry, expiresAtMs: atMs });
     return 1;
@@ -46,18 +48,27 @@ function expire(name: string, unit: ExpiryUnit): Command {
 }
 
 /** Whether the key gets its new expiry, given that and its current one (Infinity for none). */
-const CONDITIONS: Readonly<Record<string, (atMs: number, endsMs: number) => boolean>> = {
-  "": () => true,
+type Condition = (atMs: number, endsMs: number) => boolean;
+
+const CONDITIONS: Readonly<Record<string, Condition>> = {
   NX: (_, endsMs) => endsMs === Infinity,
   XX: (_, endsMs) => endsMs !== Infinity,
   GT: (atMs, endsMs) => atMs > endsMs,
   LT: (atMs, endsMs) => atMs < endsMs,
 };
 
-function isWanted(option: string, beforeMs: number, atMs: number): boolean {
-  const holds = CONDITIONS[option];
-  if (holds === undefined) throw new CommandError(`ERR Unsupported option ${option}`);
-  return holds(atMs, beforeMs || Infinity);
+function conditionsIn(words: Words): Condition[] {
+  const options = new Set<string>();
+  for (let at = 2; at < words.length; at++) {
+    if (!Object.hasOwn(CONDITIONS, words.upper(at)))
+      throw new CommandError(`ERR Unsupported option ${words.text(at).slice(0, 64)}`);
+    options.add(words.upper(at));
+  }
+  if (options.has("NX") && options.size > 1)
+    throw new CommandError("ERR NX and XX, GT or LT options at the same time are not compatible");
+  if (options.has("GT") && options.has("LT"))
+    throw new CommandError("ERR GT and LT options at the same time are not compatible");
+  return [...options].map((option) => CONDITIONS[option]!);
 }
 
 const NOT_THERE = -2;

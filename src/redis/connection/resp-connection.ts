@@ -9,6 +9,7 @@ import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { byteTextOf } from "../byte-text.ts";
 import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
 import { mistakeIn } from "./command-queue.ts";
+import { ClientIdentity } from "./client-identity.ts";
 import { commandNamed } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
@@ -99,6 +100,7 @@ export class RespConnection implements SocketClient {
       client.#databases.select(words);
       return OK;
     },
+    CLIENT: (client, words) => client.#identity.run(words),
     UNWATCH: (client) => client.#transaction.unwatch(),
     QUIT: (client) => {
       client.#isEnding = true;
@@ -109,6 +111,7 @@ export class RespConnection implements SocketClient {
       client.#transaction.reset();
       client.#subscriber.close();
       client.#version = 2;
+      client.#identity.rename("");
       client.#gate.logOut();
       client.#setAdmitted(!client.#node.wantsToken);
       client.#databases.reset();
@@ -125,6 +128,7 @@ export class RespConnection implements SocketClient {
   readonly #gate: ClientGate;
   readonly #databases: Databases;
   readonly #subscriber: Subscriber;
+  readonly #identity = new ClientIdentity();
   readonly #transaction = new OpenTransaction();
   #isPaused = false;
   #isAdvancing = false;
@@ -431,14 +435,21 @@ export class RespConnection implements SocketClient {
     const version = words.length === 0 ? this.#version : words.integer(0);
     if (version !== 2 && version !== 3)
       throw new CommandError("NOPROTO unsupported protocol version");
+    let { name } = this.#identity;
     for (let at = 1; at < words.length; at++) {
       if (words.upper(at) === "AUTH") this.#admit(words.text((at += 2)));
-      else if (words.upper(at) === "SETNAME") at++;
+      else if (words.upper(at) === "SETNAME") name = words.text(++at);
       else throw new CommandError(SYNTAX_ERROR);
     }
     if (!this.#isAdmitted) return NO_AUTH;
     this.#version = version;
-    const facts = { server: "redis", version: REDIS_VERSION, proto: version, id: 1 };
+    this.#identity.rename(name);
+    const facts = {
+      server: "redis",
+      version: REDIS_VERSION,
+      proto: version,
+      id: this.#identity.id,
+    };
     const more = { mode: "standalone", role: "master", modules: [] };
     return new Pairs(Object.entries({ ...facts, ...more }).flat());
   }

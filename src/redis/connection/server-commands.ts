@@ -34,24 +34,6 @@ function info(words: Words, databases: Databases): Reply {
     .join("");
 }
 
-const CLIENT_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
-  ["ID", 1],
-  ["GETNAME", null],
-  ["SETNAME", OK],
-  ["SETINFO", OK],
-  ["NO-EVICT", OK],
-  ["NO-TOUCH", OK],
-]);
-
-function client(words: Words): Reply {
-  const reply = CLIENT_REPLIES.get(words.upper(0));
-  if (reply !== undefined) return reply;
-  throw new CommandError(
-    `ERR unknown subcommand '${words.length === 0 ? "" : words.text(0).slice(0, 64)}': ` +
-      "hutch keeps no list of clients; see /metrics",
-  );
-}
-
 /** A longer pattern is not matched, which bounds the work. */
 const PATTERN_LENGTH_MAX = 64;
 
@@ -73,7 +55,6 @@ export const SERVER_COMMANDS: Readonly<
   INFO: info,
   COMMAND: (words) => (words.upper(0) === "COUNT" ? 0 : []),
   CONFIG: config,
-  CLIENT: client,
   READONLY: () => OK,
   READWRITE: () => OK,
 };

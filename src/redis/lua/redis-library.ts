@@ -39,10 +39,16 @@ function wordOf(value: LuaValue): string {
   throw new LuaError("Lua redis lib command arguments must be strings or integers");
 }
 
+/** The first word of an error is its code, unless it is the only word. */
+function withCode(given: string): string {
+  const text = given.replace(/^-/, "");
+  return text.includes(" ") ? text : `ERR ${text}`;
+}
+
 function replyTable(name: "err" | "ok"): Member {
   return (args) => {
     args.meter.pay(TABLE_WORK + ENTRY_WORK);
-    return [LuaTable.of(name, args.text(0))];
+    return [LuaTable.of(name, name === "err" ? withCode(args.text(0)) : args.text(0))];
   };
 }
 

@@ -95,7 +95,7 @@ function specialReplyOf(
   const line = isText(failure) ? failure : status;
   if (isText(line)) {
     meter.pay(2 * String(line).length);
-    return isText(failure) ? new Failure(messageOf(failure)) : new Status(String(line));
+    return isText(failure) ? new Failure(shortened(failure)) : new Status(String(line));
   }
   const [double, map, set] = [table.get("double"), table.get("map"), table.get("set")];
   if (typeof double === "number") return Number.isNaN(double) ? "nan" : new Score(double);
@@ -107,12 +107,16 @@ function specialReplyOf(
   return verbatim instanceof LuaTable ? inner(verbatim.get("string")) : undefined;
 }
 
-/** The error of a command already begins with a code. */
+/** The error of a command already begins with a code, and so does one that a script has put into a table. */
 export function messageOf(error: LuaValue): string {
   const given = error instanceof LuaTable ? error.get("err") : error;
   if (!isText(given)) return "ERR the script ended with an error that is no text";
-  const whole = String(given);
-  const text =
-    whole.length > MESSAGE_LENGTH_MAX ? `${whole.slice(0, MESSAGE_LENGTH_MAX)}...` : whole;
-  return /^-?[A-Z]+ /.test(text) ? text.replace(/^-/, "") : `ERR ${text}`;
+  const text = shortened(given);
+  const hasCode = error instanceof LuaTable || /^-?[A-Z]+ /.test(text);
+  return hasCode ? text.replace(/^-/, "") : `ERR ${text}`;
+}
+
+function shortened(message: string | number): string {
+  const whole = String(message);
+  return whole.length > MESSAGE_LENGTH_MAX ? `${whole.slice(0, MESSAGE_LENGTH_MAX)}...` : whole;
 }

@@ -1,5 +1,6 @@
 /** The hot keys of this node, from a sample of its requests. */
 import type { HotKey } from "../../http/api/live-api.ts";
+import { provenCount, writePercent } from "../../http/api/proven-count.ts";
 import { useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";
 import { Meter } from "../parts/meter.tsx";
@@ -12,14 +13,12 @@ const SHOWN_MAX = 10;
 export function HotKeys(): preact.JSX.Element | null {
   const { sample } = useLive();
   if (sample === undefined) return null;
-  const { keys, samples, sampleEvery } = sample.hotKeys;
+  const { samples, sampleEvery } = sample.hotKeys;
+  const keys = sample.hotKeys.keys.filter((key) => provenCount(key) > 0);
   const columns: readonly Column<HotKey>[] = [
     column("Key", HotName),
-    numbers("Share", ({ count }) => <Meter part={samples === 0 ? 0 : count / samples} />),
-    numbers(
-      "Writes",
-      ({ count, writes }) => `${count === 0 ? 0 : Math.round((100 * writes) / count)} %`,
-    ),
+    numbers("Share", (key) => <Meter part={samples === 0 ? 0 : provenCount(key) / samples} />),
+    numbers("Writes", (key) => `${writePercent(key)} %`),
   ];
   return (
     <Card title="Hot keys">

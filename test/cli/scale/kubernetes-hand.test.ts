@@ -1,5 +1,5 @@
 /** A StatefulSet on a server that speaks the three calls, and a cluster whose nodes come and go as its pods do. */
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,8 @@ import type { ScaleSummary } from "../../../src/quorum/scaling.ts";
 
 const SET = "/apis/apps/v1/namespaces/shop/statefulsets/hutch";
 const CLAIMS = "/api/v1/namespaces/shop/persistentvolumeclaims/";
+const WINDOW_MS = 60_000;
+let nowMs = 0;
 const podOf = (index: number): string => `hutch-${index}`;
 
 class FakeKubernetes {
@@ -98,7 +100,7 @@ beforeEach(() => {
   kubernetes = new FakeKubernetes();
   cluster = new FakeCluster();
   set = new StatefulSet({ api: kubernetes.url, name: "hutch", namespace: "shop" });
-  hand = new KubernetesHand(cluster.client, set);
+  hand = new KubernetesHand(cluster.client, set, WINDOW_MS, () => nowMs);
 });
 afterEach(() => kubernetes.stop());
 
@@ -106,6 +108,34 @@ const follow = (wanted: number, by = hand): Promise<void> =>
   by.follow({ nodes: cluster.members.length, wanted } as ScaleSummary);
 
 describe("KubernetesHand", () => {
+  test("reports a pod that does not join within a window, takes it back, and rests", async () => {
+    using written = spyOn(process.stderr, "write").mockReturnValue(true);
+    const after = async (windows: number) => {
+      nowMs += windows * WINDOW_MS;
+      await follow(5);
+      return kubernetes.replicas;
+    };
+    await follow(5);
+    cluster.members.push(podOf(3));
+    expect([await after(0), await after(0.9), await after(0.1)]).toEqual([5, 5, 4]);
+    expect(written.mock.calls.join()).toContain("hutch-4 did not join within 1m");
+    expect(kubernetes.claims.has("data-hutch-4")).toBe(true);
+    expect([await after(2.9), await after(0.1)]).toEqual([4, 5]);
+  });
+
+  test("removes no member to get at a stuck pod before it", async () => {
+    using written = spyOn(process.stderr, "write").mockReturnValue(true);
+    await follow(5);
+    cluster.members.push(podOf(4));
+    await follow(5);
+    nowMs += WINDOW_MS;
+    await follow(5);
+    expect([kubernetes.replicas, written.mock.calls.join()]).toEqual([
+      5,
+      expect.stringContaining("hutch-3 did not join"),
+    ]);
+  });
+
   test("starts pods, and waits for those that it has started", async () => {
     await follow(3);
     await follow(5);
@@ -148,7 +178,7 @@ describe("KubernetesHand", () => {
   test("finishes what another one has begun, whatever is wanted now", async () => {
     kubernetes.replicas = 4;
     cluster.left.push(podOf(3));
-    await follow(4, new KubernetesHand(cluster.client, set));
+    await follow(4, new KubernetesHand(cluster.client, set, WINDOW_MS, () => nowMs));
     expect(kubernetes.replicas).toBe(3);
   });
 

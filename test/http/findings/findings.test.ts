@@ -60,6 +60,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
   ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
   ["removed-automatically", { pastRemovals: [{ name: "b", atMs: NOW - HOUR }] }],
+  ["snapshots-keep-space", { snapshotBytes: 3e7 }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clocks-apart", { distantClock: { name: "n9", offsetMs: 9000 } }],
   ["clock-stepped", { clockStepMs: HOUR }],

@@ -1,10 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { HotKeys } from "../../../src/http/observe/hot-keys.ts";
+import { provenCount } from "../../../src/http/api/proven-count.ts";
 
+const clock = { nowMs: 0, monoMs: () => clock.nowMs };
 const URL_START = "http://localhost:7001/v1/kv/";
 
 function seen(count: number, urlOf: (index: number) => string, method = "GET"): HotKeys {
-  const hotKeys = new HotKeys();
+  const hotKeys = new HotKeys(clock);
   for (let index = 0; index < count; index++) hotKeys.see(method, URL_START + urlOf(index));
   return hotKeys;
 }
@@ -33,6 +35,21 @@ describe("HotKeys", () => {
     );
   });
 
+  test("an even load proves no hot key", () => {
+    const { keys, samples } = seen(200_000, (i) => `a/${i % 20_000}`, "PUT").report();
+    expect(keys[0].count / samples).toBeGreaterThan(0.01);
+    expect(Math.max(...keys.map(provenCount))).toBeLessThan(3);
+  });
+
+  test("the counts fade with time", () => {
+    const hotKeys = seen(32_000, () => "a/b");
+    const { count } = hotKeys.report().keys[0];
+    clock.nowMs += 30_000;
+    expect(hotKeys.report().keys[0].count).toBe(count >> 1);
+    clock.nowMs += 30_000;
+    expect(hotKeys.report()).toMatchObject({ samples: 0, keys: [] });
+  });
+
   test("a listing is no request for a key", () => {
     expect(seen(1000, (i) => (i % 2 === 0 ? "shop?prefix=a" : "shop/")).report().keys).toEqual([]);
   });
@@ -48,7 +65,7 @@ describe("HotKeys", () => {
   test("never more than 64 keys are kept, 32 shown, and other routes are not counted", () => {
     const { keys } = seen(100_000, (i) => `a/${i}`).report();
     expect(keys.length).toBe(32);
-    const other = new HotKeys();
+    const other = new HotKeys(clock);
     for (let i = 0; i < 1000; i++) other.see("GET", "http://localhost/v1/cluster?x=/v1/kv/a/b");
     expect(other.report()).toMatchObject({ samples: 0, keys: [] });
   });

@@ -34,7 +34,7 @@ export interface CallsOptions {
 	/** Calls wait for a node until their deadline. */
 	readonly awaitsNode?: boolean;
 }
-export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady"> {
+export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady" | "onMarker"> {
 	readonly prefix?: string | Uint8Array | undefined;
 	readonly withValues?: boolean | undefined;
 }

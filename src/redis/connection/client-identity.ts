@@ -1,0 +1,39 @@
+/** The id and the name of a connection, and the command `CLIENT`, which reads and sets them. */
+import { CommandError, OK, type Reply } from "../reply.ts";
+import type { Words } from "../words.ts";
+
+/** These subcommands are accepted, and have no effect. */
+const WITHOUT_EFFECT: readonly string[] = ["SETINFO", "NO-EVICT", "NO-TOUCH"];
+export const NAME_BYTES_MAX = 1024;
+const WORD_COUNTS: Readonly<Record<string, number>> = { ID: 1, GETNAME: 1, SETNAME: 2 };
+
+export class ClientIdentity {
+  static #lastId = 0;
+  /** No other connection of this process has had it. */
+  readonly id = ++ClientIdentity.#lastId;
+  /** Empty for none. */
+  name = "";
+
+  run(words: Words): Reply {
+    const subcommand = words.upper(0);
+    if (WITHOUT_EFFECT.includes(subcommand)) return OK;
+    if (!Object.hasOwn(WORD_COUNTS, subcommand))
+      throw new CommandError(
+        `ERR unknown subcommand '${words.length === 0 ? "" : words.text(0).slice(0, 64)}': ` +
+          "hutch keeps no list of clients; see /metrics",
+      );
+    if (words.length !== WORD_COUNTS[subcommand])
+      throw new CommandError(
+        `ERR wrong number of arguments for 'client|${subcommand.toLowerCase()}' command`,
+      );
+    if (subcommand === "ID") return this.id;
+    if (subcommand === "GETNAME") return this.name || null;
+    this.rename(words.text(1));
+    return OK;
+  }
+
+  /** A name is kept for the life of the connection, so it is cut, and copied out of its command. */
+  rename(name: string): void {
+    this.name = Buffer.from(name.slice(0, NAME_BYTES_MAX), "latin1").toString("latin1");
+  }
+}
