@@ -1,17 +1,20 @@
 /**
  * Disk use and the backlog of collection under writes that all expire, beside an earlier version:
  *
- *   bun run bench churn [--only pages,down,sessions] [--base COMMIT|DIR] [--seconds 100]
+ *   bun run bench churn [--only pages,down,sessions] [--base COMMIT|DIR] [--seconds 100] [--expiry-events]
  *
  *   pages      20 new values of 50 KB a second, with a TTL of 2 s and a `gc-delay` of 60 s
  *   down       the same, while one of the three nodes is down
  *   sessions   new values of 200 bytes as fast as the nodes take them, with a TTL of 1 s and a `gc-delay` of 15 s
+ *
+ * `--expiry-events` gives the bucket of this version that property, and a watcher.
  *
  * Times are a thirtieth of a real workload's, so the pages have memtables of a thirty-second of the default.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { HutchClient, bytes } from "../src/client/index.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
@@ -24,6 +27,7 @@ const { values: options } = parseArgs({
     only: { type: "string", default: "pages,down,sessions" },
     base: { type: "string", default: "f7d7dc4" },
     seconds: { type: "string", default: "100" },
+    "expiry-events": { type: "boolean", default: false },
   },
 });
 const SAMPLES = 20;
@@ -75,7 +79,29 @@ async function collectedBy(cluster: Cluster): Promise<number> {
   return lines.reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
-async function samplesOf(name: Name, cluster: Cluster): Promise<Sample[]> {
+/** Returns the function that ends the watch and describes it. */
+async function watchExpiries({ targets }: Cluster): Promise<() => string> {
+  const client = new HutchClient({ urls: [`${targets[0]!.hostname}:${targets[0]!.port}`] });
+  await client.ensure({ bench: { expiryEvents: true } });
+  const stop = new AbortController();
+  let [count, marker] = [0, ""];
+  const read = async (): Promise<void> => {
+    const watch = { signal: stop.signal, onMarker: (newest: string) => (marker = newest) };
+    for await (const { expired } of client.bucket("bench", { codec: bytes() }).watch(watch))
+      if (expired) count++;
+  };
+  read().catch(
+    (thrown: unknown) => stop.signal.aborted || console.log(`the watch has failed: ${thrown}`),
+  );
+  return () => {
+    stop.abort();
+    const behindMs = Date.now() - Number.parseInt(marker);
+    return `the watcher got ${perSecond(count)} expiry events, and is ${behindMs} ms behind`;
+  };
+}
+
+async function samplesOf(name: Name, cluster: Cluster, hasEvents: boolean): Promise<Sample[]> {
+  const endWatch = hasEvents ? await watchExpiries(cluster) : undefined;
   const { ttl, dueSeconds, valueBytes, nodesUp, load: shape } = WORKLOADS[name];
   if (nodesUp < 3) await cluster.kill(2);
   const targets = cluster.targets.slice(0, nodesUp);
@@ -90,18 +116,19 @@ async function samplesOf(name: Name, cluster: Cluster): Promise<Sample[]> {
       await Bun.sleep(load.tally.startedMs + 1000 * writtenBySecond.length - performance.now());
       writtenBySecond.push(load.tally.succeeded);
     }
-    const bytes = targets.reduce(
+    const diskBytes = targets.reduce(
       (sum, _, index) => sum + diskBytesOf(cluster.dataDirectory(index)),
       0,
     );
     const collected = await collectedBy(cluster);
     samples.push({
       seconds,
-      diskMiB: bytes / nodesUp / MIB,
+      diskMiB: diskBytes / nodesUp / MIB,
       written: load.tally.succeeded,
       backlog: Math.max(0, (writtenBySecond[seconds - dueSeconds] ?? 0) - collected),
     });
   }
+  if (endWatch !== undefined) console.log(`${name}: ${endWatch()}`);
   await load.stop();
   await cluster.stop();
   if (load.tally.failed > 0) console.log(`${name}: writes failed${load.tally.problemText()}`);
@@ -139,6 +166,7 @@ for (const name of names)
   if (!(name in WORKLOADS))
     refuse(`No workload "${name}": there are ${Object.keys(WORKLOADS).join(", ")}`);
 const checkouts = [CHECKOUT, await directoryOf(options.base)];
+const hasEvents = (checkoutAt: number): boolean => options["expiry-events"] && checkoutAt === 0;
 const start = (name: Name, checkout: string): Promise<Cluster> =>
   startHutchCluster(3, WORKLOADS[name].flags.split(" "), checkout);
 
@@ -148,13 +176,16 @@ for (const name of names.filter((each) => each !== "sessions"))
   light.push([name, [await start(name, checkouts[0]!), await start(name, checkouts[1]!)]]);
 await Promise.all(
   light.map(async ([name, clusters]) =>
-    print(name, await Promise.all(clusters.map((cluster) => samplesOf(name, cluster)))),
+    print(
+      name,
+      await Promise.all(clusters.map((cluster, at) => samplesOf(name, cluster, hasEvents(at)))),
+    ),
   ),
 );
 if (names.includes("sessions")) {
   const both: Sample[][] = [];
-  for (const checkout of checkouts)
-    both.push(await samplesOf("sessions", await start("sessions", checkout)));
+  for (const [at, checkout] of checkouts.entries())
+    both.push(await samplesOf("sessions", await start("sessions", checkout), hasEvents(at)));
   print("sessions", both);
 }
 process.exit();

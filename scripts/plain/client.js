@@ -2239,11 +2239,11 @@ function commutes(change, { ifMatch, ifNoneMatch }) {
   return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
 }
 async function changedOf(line, codecOf) {
-  const { keyB64, deleted } = line;
+  const { keyB64, deleted, expired } = line;
   const key = line.key ?? keyB64 ?? "";
   const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
-  return { key, keyBytes, entry };
+  return { key, keyBytes, entry, ...expired && { expired } };
 }
 // src/client/transport/call-clock.ts
 var LATE_MS_MAX = 25;
@@ -3325,7 +3325,11 @@ class DeclaredBucket {
     return await this.#calls.any(request, false, this.#options, readJson);
   }
   #differsFrom(actual) {
-    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const names = this.#differences(this.#declared, {
+      quotaBytes: 0,
+      expiryEvents: false,
+      ...actual
+    });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
     this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;

@@ -17,7 +17,7 @@ import { type CausalContext, covers } from "./causal-context.ts";
 import type { Change, ChangeStep } from "./change.ts";
 import { isDead } from "./distinct.ts";
 import { expiryOf, shownParts } from "./fold.ts";
-import { SettledTotals, forgetSettled, joinMemos } from "./memos.ts";
+import { SettledTotals, type Settlement, forgetSettled, joinMemos } from "./memos.ts";
 import { type Memo, type Part, WHOLE_KEY, encodeMemo, encodePart } from "./parts.ts";
 import { type Payload, plainValue } from "./payload.ts";
 import { type Pieces, type PlacedPart, piecesOf } from "./pieces.ts";
@@ -27,7 +27,7 @@ import type { Entry } from "./siblings.ts";
 /** The maximum number of parts that a key may have after a change. */
 export const PARTS_MAX = 10_000;
 
-export interface ChangeSetting {
+export interface ChangeSetting extends Settlement {
   readonly actor: Actor;
   /** The counter of the first new dot. The following counters are unused too. */
   readonly counter: number;
@@ -43,8 +43,6 @@ export interface ChangeSetting {
   readonly newKeyExpiresAtMs: number;
   /** The key lives at least until this time, in Unix ms; 0 leaves the expiry unchanged. */
   readonly extendedToMs: number;
-  /** All replicas know the removals before this HLC; 0 if that is never certain. */
-  readonly settledHlc: number;
 }
 
 /** Throws `wrong-type`, and `value-too-large` beyond `PARTS_MAX` and 2^53. */
@@ -285,10 +283,10 @@ class Draft {
 
   /** Returns `undefined` if the existing memos are complete and none belongs to a deleted or expired value. */
   #memoAfter(left: readonly PlacedPart[], isListed: boolean): Memo | undefined {
-    const { hlc, settledHlc } = this.#setting;
+    const { hlc } = this.#setting;
     const { memos } = this.#pieces;
     const joined = joinMemos(memos, this.#lost, hlc);
-    const memo = forgetSettled(joined, left, settledHlc);
+    const memo = forgetSettled(joined, left, this.#setting);
     const isKept =
       isListed &&
       this.#isThere &&

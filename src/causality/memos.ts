@@ -64,11 +64,24 @@ export function joinMemos(
   });
 }
 
+/** What a writer knows of the spread of removals. */
+export interface Settlement {
+  /** All replicas know the removals before this HLC; 0 if that is never certain. */
+  readonly settledHlc: number;
+  /** The writer, if its record has all its own parts. It knows every removal in that record, however recent. */
+  readonly holder?: Actor | undefined;
+}
+
 /**
- * Drops the entries that are no longer needed. An entry is obsolete if its removal precedes `settledHlc`, so that all
- * replicas know it, and its part either is not in `left` or has stored the amount itself.
+ * Drops the entries that are no longer needed. An entry is obsolete if its actor knows of the removal, and its part
+ * either is not in `left` or has stored the amount itself. An actor thus leaves entries for at most the parts that it
+ * had at its last write.
  */
-export function forgetSettled(memo: Memo, left: readonly PlacedPart[], settledHlc: number): Memo {
+export function forgetSettled(
+  memo: Memo,
+  left: readonly PlacedPart[],
+  { settledHlc, holder }: Settlement,
+): Memo {
   if (memo.length === 0) return memo;
   const parts = new Map(left.map(({ actor, part }) => [actor + part.field, part]));
   const isNeeded = (field: string, { actor, counter }: SettledCount): boolean => {
@@ -76,8 +89,11 @@ export function forgetSettled(memo: Memo, left: readonly PlacedPart[], settledHl
     return part?.type === "count" && part.since <= counter && part.settledTo < counter;
   };
   return memo.flatMap((settled): SettledField[] => {
-    if (settled.at >= settledHlc) return [settled];
-    const counts = settled.counts.filter((count) => isNeeded(settled.field, count));
+    const mayBeUnknown = ({ actor }: SettledCount): boolean =>
+      settled.at >= settledHlc && actor !== holder;
+    const counts = settled.counts.filter(
+      (count) => mayBeUnknown(count) || isNeeded(settled.field, count),
+    );
     return counts.length === 0 ? [] : [{ ...settled, counts }];
   });
 }
@@ -89,7 +105,7 @@ export function memoOfReplaced(
   before: Record,
   kept: Record,
   hlc: number,
-  settledHlc: number,
+  settlement: Settlement,
 ): Memo {
   if (!hasPieces(before)) return [];
   const { parts, memos } = piecesOf(before);
@@ -97,5 +113,5 @@ export function memoOfReplaced(
   const dots = new Set([...left.memos, ...left.parts].map(dotOf));
   const isGone = (piece: Dotted): boolean => !dots.has(dotOf(piece));
   const joined = joinMemos(memos.filter(isGone), parts.filter(isGone), hlc);
-  return forgetSettled(joined, left.parts, settledHlc);
+  return forgetSettled(joined, left.parts, settlement);
 }

@@ -84,6 +84,22 @@ export function deathOf(bytes: Uint8Array): number {
   return attempt(DecodeError, read) ?? Infinity;
 }
 
+/** The time at which the key becomes absent by an expiry; Infinity if it never does, or was deleted. */
+export function expiryOf(bytes: Uint8Array): number {
+  if (isPlainValue(bytes)) return Infinity;
+  const read = (): number => {
+    if (beginsForever(bytes)) return Infinity;
+    const payloads = decodeRecord(bytes).flatMap(({ values }) =>
+      values.map(({ payload }) => payload),
+    );
+    const ends = payloads.map(
+      ({ expiresAtMs, isTombstone }) => expiresAtMs || (isTombstone ? 0 : Infinity),
+    );
+    return ends.reduce((latest, endMs) => Math.max(latest, endMs), 0) || Infinity;
+  };
+  return attempt(DecodeError, read) ?? Infinity;
+}
+
 /** A superseded value died with the write that superseded it, whose time the counters give. */
 function deathOfRecord(record: Record): number {
   let deathMs = 0;

@@ -33,7 +33,7 @@ export function rewritten(
   };
   // A concurrent increment, or a later backup, continues the old total of a replica; the memo subtracts that total.
   const replaced = merge(held, saved);
-  const memo = memoOfReplaced(replaced, [], tick(), 0);
+  const memo = memoOfReplaced(replaced, [], tick(), { settledHlc: 0 });
   if (memo.length > 0)
     add((hlc) => ({ ...tombstone(hlc), piece: "memo", value: encodeMemo(memo) }));
   for (const { payload } of liveValues(saved, nowMs).toReversed()) {

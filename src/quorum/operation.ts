@@ -284,8 +284,14 @@ export interface WatchRequest {
 }
 
 export type WatchEvent =
-  /** The current state of the key; `listed` is `undefined` if the key is deleted. */
-  | { readonly kind: "change"; readonly key: Uint8Array; readonly listed: ListedKey | undefined }
+  /** The current state of the key; `listed` is `undefined` if the key is deleted or has expired. */
+  | {
+      readonly kind: "change";
+      readonly key: Uint8Array;
+      readonly listed: ListedKey | undefined;
+      /** Set only in a bucket with `expiryEvents`. */
+      readonly hasExpired?: boolean;
+    }
   /** All changes from before the start of the watch have been reported. */
   | { readonly kind: "ready" }
   /** Covers all events reported so far. A watcher that resumes from it, at any node, misses nothing. */
@@ -346,6 +352,8 @@ export interface BucketProperties {
   readonly readOnly: boolean;
   /** Writes are refused while the estimated size of the bucket is above this. Absent or 0 for no quota. */
   readonly quotaBytes?: number;
+  /** Watches report each key that expires. Absent for false. */
+  readonly expiryEvents?: boolean;
 }
 
 export const DEFAULT_BUCKET_PROPERTIES: BucketProperties = {

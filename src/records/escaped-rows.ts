@@ -1,6 +1,6 @@
 /**
  * Reads a table that escapes with backslashes, as cqlsh writes it. The CSV parser must not see an escaped quote or
- * separator, so each escape passes through it as a backslash and four hex digits, and becomes JSON's `\uXXXX` afterwards.
+ * separator, so each escape passes through it as a backslash and four hex digits, and then becomes `\uXXXX`.
  */
 import type { Row, RowReader } from "./row.ts";
 

@@ -135,7 +135,14 @@ function live(steps: readonly Step[]): Replica[] {
       settledHlc = hlc;
     } else {
       const wanted: Change = readChange(json);
-      const setting = { ...SETTING, actor, counter: hlc, hlc, settledHlc };
+      const setting = {
+        ...SETTING,
+        actor,
+        counter: hlc,
+        hlc,
+        settledHlc,
+        holder: who > 0 ? actor : undefined,
+      };
       try {
         const state = changeParts(own.state, wanted, setting);
         replicas[who] = { state, twin: writeTwin(own.twin, actor, hlc, wanted) };
@@ -261,6 +268,26 @@ describe("changeParts", () => {
     expect(() => change(most, { increment: 1 })).toThrow(tooLarge);
     const beside = change([], { increment: 5 }, { actor: B });
     expect(seen(merge(most, beside))).toBe(String(Number.MAX_SAFE_INTEGER));
+  });
+
+  test("a map that gains and loses fields stays small, whichever replica removes them", () => {
+    let record: Record = [];
+    for (let round = 0; round < 20; round++) {
+      const fields = Array.from({ length: 1000 }, (_, at) => `f${round}-${at}`);
+      const [adding, removing] = [A, round % 2 === 0 ? B : A].map((actor) => ({
+        actor,
+        holder: actor,
+      }));
+      record = change(
+        record,
+        { increment: Object.fromEntries(fields.map((field) => [field, 1])) },
+        adding,
+      );
+      record = change(record, { delete: fields }, removing);
+      expect(bytesOf(record).length).toBeLessThan(70_000);
+    }
+    record = change(record, { increment: { tea: 1 } }, { holder: A });
+    expect([seen(record), bytesOf(record).length < 100]).toEqual(['{"tea":1}', true]);
   });
 
   test("a memo is forgotten when the removal is known everywhere, and not before", () => {

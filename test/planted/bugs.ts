@@ -38,6 +38,7 @@ import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
+import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
@@ -72,6 +73,7 @@ export const OWN_RUN_NAMES = [
   "clock scenarios",
   "merging",
   "told",
+  "watches",
   "caches",
   "strong",
   "strong scenarios",
@@ -770,6 +772,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STALENESS,
   ...STRONG,
   ...WENT_BACK,
+  ...WATCH_BUGS,
   ...SUMMARIES,
   ...TREES,
   ...LOAD,

@@ -64,6 +64,7 @@ import {
 import { runStrongScenarios } from "../support/scenarios/strong-scenarios.ts";
 import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
+import { runWatches } from "../support/scenarios/watch-run.ts";
 import { runTold } from "../support/scenarios/told-run.ts";
 import { runTouch } from "../support/scenarios/touch-run.ts";
 import { runTrimming } from "../support/scenarios/trimming-run.ts";
@@ -128,6 +129,7 @@ export const OWN_RUNS = {
   "clock scenarios": (seed) => runClockScenario(seed),
   merging: (seed) => new MergingRun(seed).run(),
   told: (seed) => runTold(seed),
+  watches: (seed) => runWatches(seed),
   caches: (seed) => runCacheScenarios(seed) || runCaches(seed),
   strong: (seed) => runStrong(seed),
   "strong scenarios": () => runStrongScenarios(),

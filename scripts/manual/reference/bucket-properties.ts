@@ -82,6 +82,11 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     "a size, or 0 for none",
     `A [soft quota](bucket-sizes.md). While the estimated size is above it, a write is ${problem("quota-exceeded")}, unless it only deletes or comes from a linked cluster. Responses leave the property out until it is set.`,
   ],
+  expiryEvents: [
+    "--expiry-events",
+    SWITCH,
+    "Watches [report each key that expires](consistency.md#expiry-events). Responses leave the property out until it is set.",
+  ],
   readOnly: [
     "--read-only",
     SWITCH,
@@ -102,7 +107,7 @@ const INTRO = `A bucket exists as soon as a key is written to it, and has the de
 
 const COMBINATIONS = `These combinations are ${problem("bad-property")}:
 
-- \`strong\` with \`cache\`
+- \`strong\` or \`expiryEvents\` with \`cache\`
 - \`strong\` or \`cache\` with \`links\` or \`readOnly\`
 - \`valueBytesMax\` above ${size(WHOLE_VALUE_BYTES_MAX)} with \`cache\`, \`links\` or \`readOnly\`
 - a \`consistency\` that needs more replicas than \`n\`, or has \`sloppy=?1\` with \`strict\`
@@ -115,7 +120,8 @@ export function bucketPropertiesPage(): string {
   const rows = Object.entries(PROPERTIES).map(([name, [command, values, meaning]]) => {
     const value =
       DEFAULT_BUCKET_PROPERTIES[name as keyof BucketProperties] ??
-      (name === "quotaBytes" ? 0 : null);
+      { quotaBytes: 0, expiryEvents: false }[name] ??
+      null;
     return [code(name), code(command), code(JSON.stringify(value)), values, meaning];
   });
   return page(

@@ -1,6 +1,6 @@
 /** The output of `hutch top`: a summary of the cluster, a row for each node, and the hot keys. */
 
-import { provenCount, writePercent } from "../../http/api/proven-count.ts";
+import { provenCount, writePercent } from "../../base/proven-count.ts";
 import { percentText } from "../../base/percent-text.ts";
 import type { NodeSummary } from "../../quorum/administration.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";

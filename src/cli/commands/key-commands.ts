@@ -226,6 +226,7 @@ function addSet(buckets: HutchCommand): void {
     .option("--cache <SIZE>", "cache memory on each node: 64MiB, or none")
     .option("--cache-policy <POLICY>", "lru, lfu, fifo, volatile-ttl or no-eviction")
     .option("--ttl <TIME>", "default TTL: 7d, or 0 for none")
+    .option("--expiry-events <true|false>", "watches report each key that expires")
     .option("--read-only <true|false>", "only linked clusters write to it")
     .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")

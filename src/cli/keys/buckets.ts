@@ -166,6 +166,7 @@ export function propertyLines(answer: Partial<BucketProperties>, width: number):
     ...cacheRows(shape),
     ["--read-only", String(shape.readOnly)],
     ["--ttl", shape.ttl === 0 ? "0" : ttlText(shape.ttl)],
+    ["--expiry-events", String(shape.expiryEvents ?? false)],
     ["--siblings-max", String(shape.siblingsMax)],
     ["--value-bytes-max", sizeText(shape.valueBytesMax).replace(".0 ", "").replace(" ", "")],
     ["--quota-bytes", shape.quotaBytes ? formatSizeBytes(shape.quotaBytes) : "0"],
@@ -198,7 +199,7 @@ export function changeFrom(options: Options): Record<string, unknown> {
   for (const name of ["n", "siblingsMax"])
     if (options[name] !== undefined)
       change[name] = optionValue(options, name, parseWhole, "a whole number");
-  for (const name of ["strict", "strong", "readOnly"])
+  for (const name of ["strict", "strong", "readOnly", "expiryEvents"])
     if (options[name] !== undefined)
       change[name] = optionValue(options, name, parseSwitch, "true or false");
   if (options["ttl"] !== undefined)

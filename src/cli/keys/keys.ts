@@ -250,7 +250,8 @@ export async function watchBucket(place: string, options: Options): Promise<void
 
 function changeText(line: WatchLine): string {
   const { deleted, size = 0, siblings = 1 } = line;
-  if (deleted === true) return `${nameOf(line)}  ${styled("dim", "(deleted)")}`;
+  if (deleted === true)
+    return `${nameOf(line)}  ${styled("dim", line.expired === true ? "(expired)" : "(deleted)")}`;
   const count = typeof siblings === "number" ? siblings : siblings.length;
   const facts = `${size} ${size === 1 ? "byte" : "bytes"}`;
   return `${nameOf(line)}  ${styled("dim", count > 1 ? `${facts}, ${count} siblings` : facts)}`;

@@ -106,7 +106,11 @@ class DeclaredBucket {
 
   #differsFrom(actual: Properties): boolean {
     // A node omits a quota that is not set.
-    const names = this.#differences(this.#declared, { quotaBytes: 0, ...actual });
+    const names = this.#differences(this.#declared, {
+      quotaBytes: 0,
+      expiryEvents: false,
+      ...actual,
+    });
     const isResized = names.includes("cache") && actual["cache"] && this.#declared["cache"];
     this.isResizeRefused = Boolean(isResized) && this.#options.resizeCaches !== true;
     return names.length > 0;

@@ -15,6 +15,7 @@ const PAUSE_MS_MAX = 5000;
 
 export interface WatchLine extends Partial<ListedJson> {
   readonly deleted?: true;
+  readonly expired?: true;
   /** The backlog of changes has been delivered. */
   readonly ready?: true;
   /** The position at which to resume, on any node. */

@@ -37,6 +37,7 @@ import type { LocalNode } from "../node/local-node.ts";
 import { expectMembers } from "../node/member-versions.ts";
 import {
   CACHE_VERSION,
+  EXPIRY_EVENTS_VERSION,
   LARGE_VERSION,
   LINK_VERSION,
   QUOTA_VERSION,
@@ -204,6 +205,14 @@ export class BucketAdmin {
       await expectMembers(this.node, LARGE_VERSION, "let the bucket take larger values");
     if (wanted.quotaBytes && !before.quotaBytes)
       await expectMembers(this.node, QUOTA_VERSION, "give the bucket a quota");
+    if (wanted.expiryEvents === true && wanted.cache !== null)
+      throw new HutchError(
+        "bad-property",
+        'Cannot give a cache "expiryEvents": it has no watches',
+        { data: { property: "expiryEvents" } },
+      );
+    if (wanted.expiryEvents === true && before.expiryEvents !== true)
+      await expectMembers(this.node, EXPIRY_EVENTS_VERSION, "let the bucket report expiries");
     if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
       await expectMembers(this.node, LINK_VERSION, `make ${wanted.consistency} the default`);
     await this.exchange.expectRoomEverywhere(name);

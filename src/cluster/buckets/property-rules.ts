@@ -33,12 +33,13 @@ export function checkProperties(properties: BucketProperties): void {
   checkInteger("siblingsMax", properties.siblingsMax, 1, SIBLINGS_MAX_MAX);
   checkInteger("valueBytesMax", properties.valueBytesMax, 1, VALUE_BYTES_MAX_MAX);
   checkInteger("ttl", properties.ttl, 0, TTL_MAX_SECONDS);
-  const { quotaBytes = 0 } = properties;
+  const { quotaBytes = 0, expiryEvents = false } = properties;
   checkInteger("quotaBytes", quotaBytes, 0, Number.MAX_SAFE_INTEGER);
   checkWord("conflicts", properties.conflicts, ["siblings", "lww"]);
   checkWord("blindPut", properties.blindPut, ["supersede", "sibling"]);
   if (typeof properties.strict !== "boolean") throw badProperty("strict", "true or false");
   if (typeof properties.strong !== "boolean") throw badProperty("strong", "true or false");
+  if (typeof expiryEvents !== "boolean") throw badProperty("expiryEvents", "true or false");
   checkCache(properties);
   checkLinks(properties);
   if (typeof properties.consistency !== "string") throw badProperty("consistency", "a text");

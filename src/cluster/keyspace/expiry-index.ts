@@ -1,5 +1,5 @@
 /**
- * The records and hints of this node that are worth trimming, in the order of their expiry.
+ * The records and hints of this node that are worth trimming or have an expiry event, in the order of their expiry.
  *
  *   key   `expiry/` | Unix ms, 8 bytes big-endian | the key of the record or hint          the value is empty
  *

@@ -18,6 +18,7 @@ import type { ExchangeSide } from "../anti-entropy/exchange-side.ts";
 import { holdsTree } from "../anti-entropy/held-trees.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { ScannedEntry } from "../peers/peer-messages.ts";
+import { eventAtMs } from "../node/expiry-events.ts";
 
 export class ShippedTable implements Installer {
   private readonly side: ExchangeSide;
@@ -69,6 +70,8 @@ export class ShippedTable implements Installer {
   /** Returns false if the record has to go into a batch. */
   take(place: KeyPlace, record: Uint8Array): boolean {
     if (this.side.node.view.copiesOf(place.bucket) !== this.tree.n) return false;
+    // A table adds nothing to the index by expiry.
+    if (eventAtMs(place.bucket, record) < Infinity) return false;
     if (!this.pending.add(place.internalKey, record)) return false;
     this.toggle(place.internalKey, record);
     this.diedAtMs = Math.min(this.diedAtMs, deathOf(record));

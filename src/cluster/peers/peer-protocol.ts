@@ -83,6 +83,8 @@ export const SHORT_REPLY_VERSION = 8;
 export const TRIMMING_VERSION = 8;
 /** The first protocol version that forwards a touch, and merges its later expiry. The batch format is unchanged. */
 export const TOUCH_VERSION = 9;
+/** The first protocol version whose change feed reports expiries. The batch format is unchanged. */
+export const EXPIRY_EVENTS_VERSION = 9;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

@@ -33,6 +33,7 @@ export interface RecordObserver {
     internalKey: Uint8Array,
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
+    bucket: Bucket,
   ): void;
   /** `batch` is complete, and is the next that the store applies. May add to it. */
   applying?(batch: WriteBatch): void;
@@ -131,7 +132,7 @@ export class RecordWriter {
   ): void {
     const copies = this.views.view.copiesOf(bucket);
     for (let i = 0; i < this.observers.length; i++)
-      this.observers[i]!.changing(batch, partition, copies, internalKey, before, after);
+      this.observers[i]!.changing(batch, partition, copies, internalKey, before, after, bucket);
   }
 
   /** Adds the name of a bucket that is not listed yet to a batch for `apply`. */

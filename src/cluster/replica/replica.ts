@@ -263,7 +263,9 @@ export class Replica {
     // The horizon says nothing about the writes of a linked cluster.
     const isLinked = properties.links.length > 0;
     const settledHlc = isLinked ? 0 : hlcOfWallMs(this.limits.horizon.settledMs(nowMs));
-    return { properties, context, actor, counter, nowMs, settledHlc };
+    // A fallback node forgets its parts when it has handed them off.
+    const holder = actor === this.name.actor ? actor : undefined;
+    return { properties, context, actor, counter, nowMs, settledHlc, holder };
   }
 
   private carryOut(

@@ -27,7 +27,7 @@ import type { DecodedContext } from "../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../causality/distinct.ts";
 import { shownValues } from "../../causality/fold.ts";
 import { maxHlc } from "../../causality/lww.ts";
-import { memoOfReplaced } from "../../causality/memos.ts";
+import { type Settlement, memoOfReplaced } from "../../causality/memos.ts";
 import { type Memo, encodeMemo } from "../../causality/parts.ts";
 import { type Payload, tombstone } from "../../causality/payload.ts";
 import { siblingCount } from "../../causality/pieces.ts";
@@ -35,7 +35,7 @@ import { type Record, onlyPayloadOf } from "../../causality/record.ts";
 import { append, clampContext, contextOf, entryOf, supersede } from "../../causality/siblings.ts";
 import type { BucketProperties, WriteRequest } from "../../quorum/operation.ts";
 
-export interface WriteSetting {
+export interface WriteSetting extends Settlement {
   readonly properties: BucketProperties;
   /** The decoded context of the request, or `undefined` for none. */
   readonly context: DecodedContext | undefined;
@@ -43,8 +43,6 @@ export interface WriteSetting {
   /** The new dot's counter; above all that `before` knows of `actor`. */
   readonly counter: number;
   readonly nowMs: number;
-  /** Removals before this hybrid timestamp are known to all replicas. 0 if that is never certain. */
-  readonly settledHlc: number;
 }
 
 export interface WriteDecision {
@@ -117,12 +115,12 @@ export function decideAny(
   request: WriteRequest,
   setting: WriteSetting,
 ): WriteDecision {
-  const { actor, context, settledHlc } = setting;
+  const { actor, context } = setting;
   const superseded = supersededBy(before, request, setting);
   const kept = supersede(before, superseded);
   const hlc = Math.max(setting.counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1);
   const payload = payloadOf(before, superseded, request, setting, hlc);
-  const memo = memoOfReplaced(before, kept, hlc, settledHlc);
+  const memo = memoOfReplaced(before, kept, hlc, setting);
   const counter = setting.counter + (memo.length === 0 ? 0 : 1);
   const remembering =
     memo.length === 0 ? kept : append(kept, actor, setting.counter, memoPayload(memo, hlc));

@@ -4,14 +4,16 @@
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
  * its whole lifetime by the monotonic clock. One wrong wall clock therefore destroys no live value.
+ *
+ * The same sweep announces the expiries of buckets with `expiryEvents`, which destroys nothing and needs no such proof.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { CorruptionError, attempt, messageOf } from "../../base/errors.ts";
-import { expiringValues, withoutExpired } from "../../causality/expired.ts";
+import { expiringValues, trimmableAtMs, withoutExpired } from "../../causality/expired.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Payload } from "../../causality/payload.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import type { KeyPlace } from "../buckets/bucket-properties.ts";
+import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import { decodeHint, hintedKeyIn } from "../hints/hint-format.ts";
 import {
   EXPIRIES,
@@ -29,6 +31,7 @@ import { TRIMMING_VERSION } from "../peers/peer-protocol.ts";
 import { isExpected } from "../peers/topics.ts";
 import { encodeState } from "../replica/join-states.ts";
 import type { RecordObserver } from "../replica/record-writer.ts";
+import { dueByMs, eventAtMs } from "../node/expiry-events.ts";
 import { isLinked } from "./collect-answers.ts";
 import { ExpiredSearch } from "./expired-search.ts";
 import type { QuietMark } from "./quiet-mark.ts";
@@ -69,8 +72,15 @@ export class Trimmer implements RecordObserver {
     internalKey: Uint8Array,
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
+    bucket: Bucket,
   ): void {
+    if (bucket.properties.expiryEvents !== true)
+      return indexExpiry(batch, internalKey, before, after);
+    // The entry of the event may be that of the trimming too, so it goes first and is written last.
+    moveReminder(batch, internalKey, eventAtMs(bucket, before), Infinity);
     indexExpiry(batch, internalKey, before, after);
+    const eventMs = eventAtMs(bucket, after);
+    if (eventMs > dueByMs(this.#node)) moveReminder(batch, internalKey, Infinity, eventMs);
   }
 
   async #look(): Promise<void> {
@@ -164,12 +174,16 @@ export class Trimmer implements RecordObserver {
     const seen = new Set<string>();
     let doneCount = 0;
     for (let bytes = 0; doneCount < due.length && bytes < SLICE_BYTES;) {
-      const { atMs, key } = due[doneCount++]!;
-      moveReminder(batch, key, atMs, Infinity);
-      if (seen.has(key.toHex())) continue;
+      const { atMs, key } = due[doneCount]!;
+      if (seen.has(key.toHex())) break;
       seen.add(key.toHex());
+      doneCount++;
+      moveReminder(batch, key, atMs, Infinity);
+      const changedCount = changed.length;
       // The scrub reports a damaged record, which must not hold up the others.
       bytes += attempt(CorruptionError, () => this.#trim(batch, key, expiredByMs, changed)) ?? 0;
+      if (changed.length === changedCount)
+        bytes += attempt(CorruptionError, () => this.#announce(batch, { atMs, key }, changed)) ?? 0;
     }
     try {
       await replica.writer.apply(batch, changed);
@@ -178,6 +192,18 @@ export class Trimmer implements RecordObserver {
       hints.takenBack(batch);
       throw thrown;
     }
+  }
+
+  /** Stores the record again if the reminder is that of its event. Returns the bytes that it has written. */
+  #announce(batch: WriteBatch, { atMs, key }: Reminder, changed: KeyPlace[]): number {
+    if (hintedKeyIn(key) !== undefined) return 0;
+    const place = this.#node.locate(key);
+    if (place.bucket.properties.expiryEvents !== true || !this.#node.isOwner(place)) return 0;
+    const record = this.#node.replica.read(place)?.value;
+    if (record === undefined || eventAtMs(place.bucket, record) !== atMs) return 0;
+    this.#node.replica.writer.put(batch, place, record, record);
+    changed.push(place);
+    return record.length;
   }
 
   /** Returns the bytes that it has read. */
@@ -197,6 +223,9 @@ export class Trimmer implements RecordObserver {
     const before = decodeStored(bytes);
     const after = withoutExpired(before, expiredByMs, (payload) => unprovenMs(payload) <= 0);
     if (after === before) {
+      // A small value came here for its event, and is not worth a further visit.
+      if (place.bucket.properties.expiryEvents === true && trimmableAtMs(bytes) === Infinity)
+        return bytes.length;
       const times = expiringValues(before).map((payload) =>
         Math.max(payload.expiresAtMs, expiredByMs + unprovenMs(payload)),
       );

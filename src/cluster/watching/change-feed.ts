@@ -10,7 +10,7 @@
  * A state whose newest write is older than gc-delay and preceded the horizon at the watcher's position is not reported,
  * so a node that joins or is rebuilt does not report everything that it receives. There are two exceptions, which may
  * arrive at any age: writes of another cluster, and the keys of a bucket that a restore or an import has recently begun
- * to fill.
+ * to fill. An expiry event counts as a write. A new replica leaves out what the others report (`moved-records.ts`).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
@@ -21,6 +21,7 @@ import { etagOf } from "../../causality/state-hash.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { bucketNameOf, internalKeyOf, isPrefixAt } from "../../ring/partition.ts";
 import type { Store, WriteBatch } from "../../storage/store.ts";
+import type { Bucket } from "../buckets/bucket-properties.ts";
 import { ScanTurn } from "../keyspace/key-scan.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
 import type { LocalNode } from "../node/local-node.ts";
@@ -36,6 +37,8 @@ import {
 } from "./changes-message.ts";
 import { ChangeNotes } from "./change-notes.ts";
 import { ChangeScan } from "./change-scan.ts";
+import { dueByMs, eventAtMs, expiredEtag } from "../node/expiry-events.ts";
+import { type IsMoved, MovedRecords } from "./moved-records.ts";
 import { LostHistory } from "./lost-history.ts";
 import { SequenceClock } from "./sequence-clock.ts";
 
@@ -58,6 +61,7 @@ export class ChangeFeed implements RecordObserver {
   readonly clock: SequenceClock;
   readonly losses: LostHistory;
   readonly #node: LocalNode;
+  readonly #moved: MovedRecords;
   readonly #notes = new ChangeNotes();
   /** One entry per pending request. The peer connections bound their number. */
   readonly #waiting = new Set<Waiting>();
@@ -69,6 +73,7 @@ export class ChangeFeed implements RecordObserver {
     this.#node = node;
     this.clock = new SequenceClock(node);
     this.losses = new LostHistory(node, this.clock);
+    this.#moved = new MovedRecords(node, this.clock);
     node.replica.writer.observers.push(this);
   }
 
@@ -179,14 +184,19 @@ export class ChangeFeed implements RecordObserver {
   }
 
   async #lookAtNotes(
-    { prefix }: ChangesQuestion,
+    { prefix, since: position }: ChangesQuestion,
     since: number,
     here: FeedPosition,
   ): Promise<Changes> {
     const { keys, end } = this.#notes.since(since, prefix, KEYS_MAX);
     const fetching = this.#node.store.whenAllCached([...keys]);
     if (fetching !== undefined) await fetching;
-    const news = new ChangedKeys(this.#node, this.#node.store, since);
+    const news = new ChangedKeys(
+      this.#node,
+      this.#node.store,
+      since,
+      this.#moved.filterAt(position.ms),
+    );
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
       // Skip a change that the disk has refused, or the key would be reported again and again.
@@ -199,7 +209,7 @@ export class ChangeFeed implements RecordObserver {
   }
 
   async #lookAtStore(
-    { prefix, after }: ChangesQuestion,
+    { prefix, after, since: position }: ChangesQuestion,
     since: number,
     reached: FeedPosition,
   ): Promise<Changes> {
@@ -207,7 +217,7 @@ export class ChangeFeed implements RecordObserver {
     const endMs = clock.monoMs() + SCAN_MS_MAX;
     const turn = new ScanTurn();
     using scan = new ChangeScan(store, since, prefix, after);
-    const news = new ChangedKeys(this.#node, scan, since);
+    const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position.ms));
     try {
       for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
@@ -246,11 +256,20 @@ class ChangedKeys {
   readonly #node: LocalNode;
   readonly #source: Pick<Store, "whenDurable">;
   readonly #oldestMs: number;
+  readonly #isMoved: IsMoved | undefined;
   readonly #keys: ChangedKey[] = [];
+  /** All keys are of one bucket. */
+  #bucket: Bucket | undefined;
   #sequenceMax = 0;
 
   /** @param source where the keys are read */
-  constructor(node: LocalNode, source: Pick<Store, "whenDurable">, since: number) {
+  constructor(
+    node: LocalNode,
+    source: Pick<Store, "whenDurable">,
+    since: number,
+    isMoved: IsMoved | undefined,
+  ) {
+    this.#isMoved = isMoved;
     this.#node = node;
     this.#source = source;
     this.#oldestMs = Math.min(
@@ -265,10 +284,15 @@ class ChangedKeys {
 
   /** @param key a view, as is `value` */
   add(key: Uint8Array, value: Uint8Array, sequence: number): void {
+    if (this.#isMoved?.(key, sequence) === true) return;
     const record = decodeStored(value);
-    if (newestMs(record) < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
+    const eventMs = eventAtMs((this.#bucket ??= this.#node.buckets.get(bucketNameOf(key))), value);
+    const hasExpired = eventMs <= dueByMs(this.#node);
+    const changedMs = Math.max(newestMs(record), hasExpired ? eventMs : 0);
+    if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
     this.#sequenceMax = Math.max(this.#sequenceMax, sequence);
-    this.#keys.push({ internalKey: key.slice(), etag: etagOf(record) });
+    const etag = etagOf(record);
+    this.#keys.push({ internalKey: key.slice(), etag: hasExpired ? expiredEtag(etag) : etag });
   }
 
   /** Links may have been down for any time, and a backup may be of any age. */

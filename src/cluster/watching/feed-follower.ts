@@ -7,6 +7,7 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { type ChangesQuestion, type FeedPosition, positionAt } from "./changes-message.ts";
+import { isExpiredEtag } from "../node/expiry-events.ts";
 import type { StateName } from "./told-states.ts";
 import type { ChangedName, Told } from "./watched-nodes.ts";
 
@@ -29,6 +30,8 @@ export class NamedKey {
   etag: string;
   /** The first state that was reported. */
   readonly state: StateName;
+  /** A node has reported that the key has expired. */
+  isReportedExpired = false;
   readonly answers: { readonly from: FeedFollower; readonly answer: OpenAnswer }[] = [];
 
   constructor({ key, etag, state }: ChangedName) {
@@ -40,6 +43,7 @@ export class NamedKey {
   /** A key that one response names twice is delivered once. */
   add(etag: string, from: FeedFollower, answer: OpenAnswer): void {
     if (etag !== this.etag) this.etag = "";
+    this.isReportedExpired ||= isExpiredEtag(etag);
     if (this.answers.some((own) => own.answer === answer)) from.told(answer);
     else this.answers.push({ from, answer });
   }

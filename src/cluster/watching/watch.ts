@@ -39,6 +39,8 @@ const RETRY_MS = 500;
 /** The number of keys whose last delivered state is remembered. */
 const KNOWN_MAX = 1000;
 const LIST_KEYS = 1000;
+/** The clocks of two serving nodes differ by at most three times `drift-max`, of which a report has waited for one. */
+const CLOCK_DRIFTS_MAX = 2;
 
 type Events = AsyncGenerator<readonly WatchEvent[], void, undefined>;
 
@@ -195,12 +197,13 @@ export class Watch implements WatchEvents {
       if (this.#known.get(text) === one.etag) one.told();
       else named.push([text, one]);
     }
-    const read = await Promise.all(named.map(([, { key }]) => this.#read(key)));
+    const read = await Promise.all(named.map(([, one]) => this.#read(one)));
     const events: WatchEvent[] = [];
     for (const [index, [text, one]] of named.entries()) {
       const state = read[index];
       if (state === undefined || this.#known.get(text) === state.etag) continue;
-      events.push({ kind: "change", key: one.key, listed: state.listed });
+      const { listed, hasExpired } = state;
+      events.push({ kind: "change", key: one.key, listed, ...(hasExpired && { hasExpired }) });
       this.#know(text, state.etag);
       if (state.etag === one.etag) this.#told.add(one.state);
     }
@@ -210,10 +213,15 @@ export class Watch implements WatchEvents {
       else one.told();
   }
 
-  /** Returns `undefined` if the key cannot be read now. */
-  async #read(key: Uint8Array): Promise<WatchedState | undefined> {
+  /** Returns `undefined` if the key cannot be read now, or has expired only by the clock of another node. */
+  async #read({ key, isReportedExpired }: NamedKey): Promise<WatchedState | undefined> {
+    const { node } = this.#nodes;
     try {
-      return await this.#nodes.read(this.#bucket, key, this.#request.withValues);
+      const state = await this.#nodes.read(this.#bucket, key, this.#request.withValues);
+      const leftMs = (state.listed?.expiresAtMs || Infinity) - node.nowMs();
+      return isReportedExpired && leftMs <= CLOCK_DRIFTS_MAX * node.config.driftMaxMs
+        ? undefined
+        : state;
     } catch (thrown) {
       if (thrown instanceof HutchError) return undefined;
       throw thrown;
@@ -226,7 +234,10 @@ export class Watch implements WatchEvents {
       this.#unreadCount--;
       const again = this.#waiting.get(text);
       if (again === undefined) this.#waiting.set(text, named);
-      else for (const { from, answer } of named.answers) again.add(named.etag, from, answer);
+      else {
+        again.isReportedExpired ||= named.isReportedExpired;
+        for (const { from, answer } of named.answers) again.add(named.etag, from, answer);
+      }
       this.#wake();
     });
   }

@@ -21,6 +21,7 @@ import {
   CHANGES,
   CHANGES_QUESTION,
 } from "./changes-message.ts";
+import { expiredEtag } from "../node/expiry-events.ts";
 import { SharedPolls } from "./shared-polls.ts";
 import { type StateName, stateName } from "./told-states.ts";
 
@@ -45,6 +46,8 @@ export interface WatchedState {
   readonly etag: string;
   /** Undefined if the key has no value. */
   readonly listed: ListedKey | undefined;
+  /** Set only in a bucket with `expiryEvents`. `etag` is then that of the expired state. */
+  readonly hasExpired?: true;
 }
 
 /** The read path of clients. */
@@ -102,6 +105,9 @@ export class WatchedNodes {
     const consistency = consistencyFor("QUORUM", bucket.properties, copies);
     const request = { consistency, timeoutMs: 2 * config.replicaTimeoutMs, session: "" };
     const read = await this.#reads.read(this.node.placeOf(bucket, key), request);
+    const mayHaveExpired = bucket.properties.expiryEvents === true && read.isTombstone;
+    if (mayHaveExpired && read.siblings.some(({ expiresAtMs }) => expiresAtMs !== 0))
+      return { etag: expiredEtag(read.etag), listed: undefined, hasExpired: true };
     return { etag: read.etag, listed: listedKey(key, read, withValues ? copyOf(read) : undefined) };
   }
 

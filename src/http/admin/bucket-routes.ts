@@ -76,6 +76,7 @@ export const BUCKET_BODY = z.strictObject({
     .record(z.string(), z.string())
     .optional()
     .describe("the notes of hutch link on the links that it has added by itself"),
+  expiryEvents: spelledSwitch().optional().describe("watches report each key that expires"),
   readOnly: spelledSwitch().optional().describe("only linked clusters write to it"),
   quotaBytes: spelledSize(z.number().int().min(0))
     .optional()

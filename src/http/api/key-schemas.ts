@@ -78,6 +78,7 @@ const PROPERTIES: Members<BucketProperties> = {
   valueBytesMax: INTEGER,
   links: TEXTS,
   impliedLinks: optional(about("The notes of `hutch link` for `hutch unlink`.", dictionary(TEXT))),
+  expiryEvents: optional(about("Watches report each key that expires; absent for false.", BOOLEAN)),
   readOnly: BOOLEAN,
   quotaBytes: optional(about("The soft quota; absent or 0 for none.", INTEGER)),
 };
@@ -173,7 +174,11 @@ export const KEY_SCHEMAS = {
   }),
   WatchLine: either(
     named("ListedKey"),
-    object({ ...KEY, deleted: TRUE }),
+    object({
+      ...KEY,
+      deleted: TRUE,
+      expired: optional(about("In a bucket with `expiryEvents`.", TRUE)),
+    }),
     object({ ready: TRUE }),
     object({ id: about("The position at which a watch resumes, for `since`.", TEXT) }),
   ),

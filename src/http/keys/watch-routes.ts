@@ -144,6 +144,8 @@ function lineJson(event: WatchEvent): Record<string, unknown> {
 function changeJson({
   key,
   listed,
+  hasExpired,
 }: Extract<WatchEvent, { readonly kind: "change" }>): Record<string, unknown> {
-  return listed === undefined ? { ...keyMember(key), deleted: true } : listedJson(listed);
+  if (listed !== undefined) return listedJson(listed);
+  return { ...keyMember(key), deleted: true, ...(hasExpired === true && { expired: true }) };
 }

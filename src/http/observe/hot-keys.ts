@@ -8,14 +8,15 @@
  *
  * So a key with more than 1/PLACES of all samples is always among them, and no count is more than
  * its `error` too high. All counts are halved every `SAMPLES_KEPT` samples and every `HALF_LIFE_MS`,
- * and forgotten after `IDLE_MS` without a sample. The gaps between samples vary, or a client that asks for 32 keys in turn would
- * show one. A request that is not sampled costs a subtraction and a comparison; one that is, a
+ * and forgotten after `IDLE_MS` without a sample.
+ * The gaps between samples vary, or a client that asks for 32 keys in turn would show one.
+ * A request that is not sampled costs a subtraction and a comparison; one that is, a
  * lookup in a map of 64 and, for a key that is not there, over 64 numbers.
  */
 import { pathEndOf, pathStartOf } from "../text/query.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { HotKey, HotKeyReport } from "../api/live-api.ts";
-import { provenCount } from "../api/proven-count.ts";
+import { provenCount } from "../../base/proven-count.ts";
 
 const PLACES = 64;
 const SAMPLE_EVERY = 32;

@@ -2,6 +2,7 @@ import type { ListedJson } from "../wire/listing.js";
 import { type Platform } from "../platform/platform.js";
 export interface WatchLine extends Partial<ListedJson> {
 	readonly deleted?: true;
+	readonly expired?: true;
 	/** The backlog of changes has been delivered. */
 	readonly ready?: true;
 	/** The position at which to resume, on any node. */

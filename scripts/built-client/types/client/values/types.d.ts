@@ -246,6 +246,8 @@ export interface Changed<Value> {
 	readonly keyBytes: Uint8Array | undefined;
 	/** `{ kind: "absent" }` where it is deleted. */
 	readonly entry: Entry<Value> | FailedEntry;
+	/** Set if the key is absent because it has expired, in a bucket with `expiryEvents`. */
+	readonly expired?: true | undefined;
 	/** A watch that resumes from this marker, on any node, delivers this change again and all later ones. */
 	readonly marker: string;
 }
@@ -308,6 +310,7 @@ export interface BucketDeclaration {
 	readonly quotaBytes?: number | string | undefined;
 	readonly links?: readonly string[] | undefined;
 	readonly readOnly?: boolean | undefined;
+	readonly expiryEvents?: boolean | undefined;
 	/** Any other property is passed to the node, and refused if the node does not have it. */
 	readonly [property: string]: unknown;
 }

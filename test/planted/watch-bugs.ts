@@ -1,0 +1,57 @@
+/** Mistakes of expiry events, and of watches in a layout change. */
+import type { PlantedBug } from "./bugs.ts";
+
+const FEED = "cluster/watching/change-feed.ts";
+const MOVED = "cluster/watching/moved-records.ts";
+const TRIMMER = "cluster/tombstones/trimmer.ts";
+
+function bug(
+  name: string,
+  what: string,
+  firstSeed: number,
+  [file, find, replace]: readonly [string, string, string],
+): PlantedBug {
+  return { name, what, foundBy: "watches", firstSeed, edits: [{ file, find, replace }] };
+}
+
+export const WATCH_BUGS: readonly PlantedBug[] = [
+  bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", 9, [
+    TRIMMER,
+    "changed.length === changedCount",
+    "changed.length < changedCount",
+  ]),
+  bug(
+    "expiry-keeps-its-etag",
+    "The feed names an expired key by the state that the reader knows.",
+    3,
+    [FEED, "hasExpired ? expiredEtag(etag) : etag", "etag"],
+  ),
+  bug(
+    "expiry-as-old-as-its-write",
+    "The expiry of a key that was written before gc-delay is not reported.",
+    7,
+    [FEED, "hasExpired ? eventMs : 0", "0"],
+  ),
+  bug(
+    "expiry-lost-to-slow-clock",
+    "A watch drops an expiry that its own clock has not reached.",
+    5,
+    ["cluster/watching/watch.ts", "isReportedExpired && leftMs", "false && leftMs"],
+  ),
+  bug("shipped-expiry-not-indexed", "A new replica announces no expiry of a shipped record.", 4, [
+    "cluster/layout/shipped-table.ts",
+    "eventAtMs(place.bucket, record) < Infinity",
+    "false",
+  ]),
+  bug("moved-keys-repeated", "A new replica reports all that it receives.", 1, [
+    MOVED,
+    "sequence <= move.endSequence &&",
+    "false &&",
+  ]),
+  bug(
+    "moved-keys-always-left-out",
+    "A new replica leaves out its records for a reader that was away, and although no replica stays.",
+    9,
+    [MOVED, "!former.includes(id) && 2 * staying.length > former.length", "true"],
+  ),
+];
