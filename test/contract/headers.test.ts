@@ -124,10 +124,10 @@ describe("request headers", () => {
       "0",
       "-1",
       "NaN",
-      "1.5",
+      "0.999",
       "0.5s",
-      "3651d",
-      "99999999999",
+      "3000000d",
+      "999999999999",
       "soon",
       "1e3",
       "5M",
@@ -141,7 +141,12 @@ describe("request headers", () => {
       );
       expectProblem(await call("PUT", `/v1/kv/ttl/bad?ttl=${ttl}`, { body: "x" }), 400, "bad-ttl");
     }
-    for (const at of ["yesterday", "2001-01-01T00:00:00Z", "2126-01-01T00:00:00Z", "1700000000"])
+    for (const at of [
+      "yesterday",
+      "2001-01-01T00:00:00Z",
+      "9999-12-31T23:59:59-01:00",
+      "1700000000",
+    ])
       expectProblem(
         await call("PUT", "/v1/kv/ttl/bad", { headers: { "X-Expires-At": at }, body: "x" }),
         400,

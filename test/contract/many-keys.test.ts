@@ -298,7 +298,7 @@ describe("batch", () => {
       400,
       "unknown-field",
     );
-    for (const ttl of [0, -5, 1.5, 10 * 366 * 86_400, "soon"])
+    for (const ttl of [0, -5, 0.5, 8000 * 366 * 86_400, "soon"])
       expectProblem(
         await batch([good, { op: "put", bucket: "batch", key: "k", value: "x", ttl }]),
         400,

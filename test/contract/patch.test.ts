@@ -176,7 +176,12 @@ describe("PATCH", () => {
 
 describe("many keys", () => {
   beforeAll(async () => {
-    await patch("/v1/kv/many/cart", { increment: { tea: 2, milk: 1 } });
+    // Only the counter of another node leaves a memo.
+    await patch("/v1/kv/elsewhere/cart", { increment: { milk: 1 } });
+    const exported = (await call("GET", "/v1/export/elsewhere")).text;
+    const body = exported.replace(/"actor":"\w{16}/, `"actor":"${"a".repeat(16)}`);
+    expect((await call("POST", "/v1/import/many", { body })).json).toMatchObject({ imported: 1 });
+    await patch("/v1/kv/many/cart", { increment: { tea: 2 } });
     await patch("/v1/kv/many/cart", { delete: ["milk"] });
   });
 

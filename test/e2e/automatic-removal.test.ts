@@ -72,8 +72,11 @@ test("a node that is cut off refuses writes before it is removed, and serves rea
     await until("n4 still refuses writes", writeAgain, (text) =>
       text.includes("remove-dead-after"),
     );
-    const reads = KEYS.map((key) => fetch(cluster.key(3, "app", key), { headers: one }));
-    expect((await Promise.all(reads)).some(({ ok }) => ok)).toBe(true);
+    // A node that has just started serves nothing until it has given up on its peers.
+    const readAll = () =>
+      Promise.all(KEYS.map((key) => fetch(cluster.key(3, "app", key), { headers: one })));
+    await until("n4 serves reads", readAll, (responses) => responses.some(({ ok }) => ok), WAIT_MS);
+    expect(await write()).toContain("remove-dead-after");
     expect((await put(cluster.key(0, "app", "later"), "v", all)).status).toBe(204);
     await cluster.stop();
     await restarted;

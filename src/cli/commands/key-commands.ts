@@ -175,7 +175,7 @@ export const KEY_COMMANDS: Commands = {
       .description(
         "Loads CSV, NDJSON, JSON arrays, exports or listings into a bucket, also gzipped. Also " +
           "reads dumps of Redis, etcd, Consul and Workers KV, and a folder of files. `-` is " +
-          "standard input. An interrupted import resumes from the position in FILE.hutch-progress.",
+          "standard input. An interrupted import resumes from FILE.hutch-progress.",
       )
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")

@@ -34,7 +34,7 @@ function codeOf(changes: Partial<WriteRequest>, isDurable = true): string {
 test("a value, an expiry or durability that cannot be is refused", () => {
   expect(codeOf({ value: new Uint8Array(5) })).toBe("value-too-large");
   expect(codeOf({ expiry: { kind: "after", ttlMs: 0 } })).toBe("bad-ttl");
-  expect(codeOf({ expiry: { kind: "after", ttlMs: 11 * 366 * 86_400_000 } })).toBe("bad-ttl");
+  expect(codeOf({ expiry: { kind: "after", ttlMs: 8100 * 366 * 86_400_000 } })).toBe("bad-ttl");
   expect(codeOf({ expiry: { kind: "at", wallMs: Number.NaN } })).toBe("bad-ttl");
   expect(codeOf({ consistency: { ...CONSISTENCY, dw: 1 } }, false)).toBe("unavailable");
 });

@@ -12,7 +12,8 @@ import {
 } from "../../../src/http/exchange/headers.ts";
 import { httpServices } from "../../../src/http/exchange/services.ts";
 import { READ_HEADERS, WRITE_HEADERS } from "../../../src/http/request/header-schema.ts";
-import { TTL_MS_MAX, TTL_MS_MIN } from "../../../src/http/request/header-values.ts";
+import { YEAR_10000_MS } from "../../../src/base/dates.ts";
+import { TTL_MS_MIN } from "../../../src/http/request/header-values.ts";
 import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
 
 const LEVEL = /^\s*(?:ONE|QUORUM|ALL)\s*$/i;
@@ -31,10 +32,19 @@ function isTime(text: string, minMs: number, maxMs: number, bareMs?: number): bo
   return ms !== undefined && ms >= minMs && ms <= maxMs;
 }
 
+/** A fraction counts seconds, unless it may be a number of thousands. */
+function withUnit(text: string): string {
+  const [, whole, fraction] = /^(\d{1,15})\.(\d{1,20})$/.exec(text) ?? [];
+  if (whole === undefined || /^[1-9]\d{0,2}\.\d\d0$/.test(text)) return text;
+  return `${whole}.${fraction.slice(0, 9)}s`;
+}
+
 /** What the documented schema cannot say of single headers. */
 const RULES: Readonly<Record<string, (text: string) => boolean>> = {
   "x-consistency": (text) => (LEVEL.test(text) || DICTIONARY.test(text)) && namesAreUnique(text),
-  "x-ttl": (text) => /^\s*keep\s*$/i.test(text) || isTime(text, TTL_MS_MIN, TTL_MS_MAX, 1000),
+  "x-ttl": (text) =>
+    /^\s*keep\s*$/i.test(text) ||
+    isTime(withUnit(text), TTL_MS_MIN, YEAR_10000_MS - Date.now(), 1000),
   "x-timeout": (text) => isTime(text, 1, 60_000),
   "if-match": hasFewTags,
   "if-none-match": hasFewTags,

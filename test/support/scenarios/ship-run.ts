@@ -178,7 +178,8 @@ export class ShipRun {
         const { keys, reached } = await feed.answer(question);
         for (const { internalKey } of keys)
           heard.add(new TextDecoder().decode(internalKey.slice(PARTITION_BYTES + prefix.length)));
-        since = reached;
+        // A reader from before the move is told of all that arrives.
+        since = { ...reached, ms: 0 };
       } catch (thrown) {
         if (!(thrown instanceof HutchError && thrown.code === "disk-full")) throw thrown;
       }
