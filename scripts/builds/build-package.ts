@@ -39,11 +39,9 @@ export async function buildPackage(folder: string): Promise<void> {
 const shortLibraryNames: BunPlugin = {
   name: "short names in libraries",
   setup(build) {
-    const transpiler = new Bun.Transpiler({
-      loader: "js",
-      target: "bun",
-      minify: { identifiers: true },
-    });
+    // The types of Bun lack the option `minify`. The test of the package's size fails if it loses its effect.
+    const options = { loader: "js", target: "bun", minify: { identifiers: true } } as const;
+    const transpiler = new Bun.Transpiler(options);
     build.onLoad(
       { filter: /node_modules\/(?:zod|luaparse|hono|hash-wasm|@logtape|csv-parse)\/.*\.m?js$/ },
       ({ path }) => ({
