@@ -9,6 +9,9 @@
  *   --loopback           without network namespaces, as on a machine that has none
  *   --out DIR            for the logs of the nodes
  *
+ * `availability/faults.ts` has the faults. The full disk needs root, and the two network faults also need `iproute2`
+ * and `nftables`. A fault that the bench cannot cause is reported as skipped, with the reason.
+ *
  * Like the nemesis, it measures from inside the router's namespace, beside a janitor. It exits with 1 if an
  * acknowledged write is lost or cannot be read, or if a cluster does not recover.
  */

@@ -19,7 +19,14 @@
  *   --from FILE         reports saved results instead of measuring
  *   --chart FILE        draws memory and p99 over time as an SVG
  *
- * It needs Linux. `bench/README.md` describes the method.
+ * The load never pauses, because an idle Bun process collects its garbage. Every run starts on a fresh copy of the data
+ * with a warm page cache, and locks its data files there if `ulimit -l` allows that. `soak/plan.ts` has the workloads.
+ * A warm-up shorter than the default can fail the check of memory, because the memtables are still filling.
+ *
+ * The bench fails if any contestant gives a wrong answer or loses a write. Except in a search for the highest rate, it
+ * also fails if a request to this checkout fails, or if one of its quantities grows (`soak/growth.ts`).
+ *
+ * It needs Linux. `bench/README.md` has the results.
  */
 import { chartOf } from "./soak/chart.ts";
 import { prepareContestants } from "./soak/contestants.ts";
