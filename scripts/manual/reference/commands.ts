@@ -14,6 +14,9 @@ const CONNECTION_OPTIONS = optionsOf(clientCommand(new HutchCommand(), "any", ""
 /** An option that at least this many commands describe alike is explained once. */
 const SHARING_COMMANDS_MIN = 2;
 
+/** A command with more options of its own has only those of its examples in its synopsis. */
+const SYNOPSIS_OPTIONS_MAX = 6;
+
 export function commandsPage(): string {
   const commands = subcommandsOf(buildProgram());
   const groups = Map.groupBy(commands, (command) => command.helpGroup().replace(/:$/, ""));
@@ -45,21 +48,11 @@ export function commandsPage(): string {
 }
 
 function sectionOf(command: Command, shared: readonly Option[]): string[] {
-  const { common = [], own = [] } = Object.groupBy(listedOptionsOf(command), (option) =>
-    shared.some((other) => identityOf(other) === identityOf(option)) ? "common" : "own",
+  const own = listedOptionsOf(command).filter(
+    (option) => !shared.some((other) => identityOf(other) === identityOf(option)),
   );
   const path = pathOf(command);
-  const operands = command
-    .usage()
-    .replaceAll(/\[(options|command)\]/g, "")
-    .trim();
-  const synopsis = [
-    path,
-    operands,
-    ...common.map(({ flags, mandatory }) => (mandatory ? flags : `[${flags}]`)),
-  ]
-    .filter(Boolean)
-    .join(" ");
+  const synopsis = synopsisOf(command, own);
   const examples = examplesOf(command);
   return [
     `### ${path}`,
@@ -69,6 +62,30 @@ function sectionOf(command: Command, shared: readonly Option[]): string[] {
     optionsOf(command).some(isSetting) ? "The [settings](settings.md) are options too." : "",
     examples.length > 0 ? `Example: ${examples.map(code).join(" or ")}` : "",
   ].filter((paragraph) => paragraph !== "");
+}
+
+/** @param own the options that the section explains below the synopsis */
+function synopsisOf(command: Command, own: readonly Option[]): string {
+  const operands = command
+    .usage()
+    .replaceAll(/\[(options|command)\]/g, "")
+    .trim();
+  const examples = command instanceof HutchCommand ? command.exampleLines : [];
+  const used = examples.flatMap((line) => line.split(" "));
+  const omitted =
+    own.length > SYNOPSIS_OPTIONS_MAX
+      ? own.filter(({ mandatory, long }) => !mandatory && !used.includes(long!))
+      : [];
+  const shown = listedOptionsOf(command).filter((option) => !omitted.includes(option));
+  return [
+    pathOf(command),
+    operands,
+    ...shown.filter(({ mandatory }) => mandatory).map(({ flags }) => flags),
+    ...shown.filter(({ mandatory }) => !mandatory).map(({ flags }) => `[${flags}]`),
+    omitted.length > 0 ? "[OPTIONS]" : "",
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 /** Of several meanings of one name, only the most frequent is shared, so that a synopsis is unambiguous. */
@@ -136,7 +153,10 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
-/** The first example that shows an argument, and those that need a pipe, a redirection or a comment. */
+/**
+ * The first example that shows an argument, unless the synopsis says as much, and those that need a pipe, a redirection
+ * or a comment.
+ */
 function examplesOf(command: Command): string[] {
   if (!(command instanceof HutchCommand) || subcommandsOf(command).length > 0) return [];
   const path = pathOf(command);
@@ -145,6 +165,12 @@ function examplesOf(command: Command): string[] {
     (line) => line.startsWith(path) && line.split(" ").some((word) => !known.includes(word)),
   );
   return command.exampleLines
-    .filter((line) => line === first || /[|>#]/.test(line))
+    .filter((line) => (line === first && !repeatsSynopsis(command, line)) || /[|>#]/.test(line))
     .map((line) => line.replace(/ +# /, " # "));
+}
+
+/** Whether an example only puts plain names into the required parts of the synopsis. */
+function repeatsSynopsis(command: Command, line: string): boolean {
+  const required = optionsOf(command).flatMap(({ mandatory, long }) => (mandatory ? [long] : []));
+  return line.split(" ").every((word) => /^[\w.][\w./-]*$/.test(word) || required.includes(word));
 }

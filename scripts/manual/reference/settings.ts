@@ -11,9 +11,9 @@ import {
 import { OTHER_VARIABLES } from "../../../src/config/load-config.ts";
 import { type Row, code, page, table } from "./markdown.ts";
 
-const INTRO = `A setting configures one node and is read when the node starts. [Bucket properties](bucket-properties.md) belong to the cluster and change while it runs.
+const INTRO = `A setting configures one node and is read when the node starts. [Bucket properties](bucket-properties.md) belong to the cluster and change while it runs.`;
 
-Each setting has three forms. The first one that is present wins, then the [preset](#presets), then the default.
+const FORMS = `Each setting has three forms. The first one that is present wins, then the [preset](#presets), then the default.
 
 1. A flag of \`hutch serve\`: \`--${settingName("memtableAgeMs")} 1h\`
 2. An environment variable: \`${variableName("memtableAgeMs")}=1h\`
@@ -22,6 +22,25 @@ Each setting has three forms. The first one that is present wins, then the [pres
 \`hutch config print --origin\` shows each value and its source. A node with an invalid value, or with settings that contradict each other, exits with [code 78](exit-codes.md) before it opens its data.
 
 Durations are written as \`500ms\`, \`10s\`, \`5m\`, \`1h30m\` or \`7d\`. Sizes are written as \`4096\`, \`64KiB\` or \`1GB\`, and every unit is a power of 1,024.`;
+
+/** The page begins with these, and leaves them out of their groups. */
+const COMMON: readonly SettingKey[] = [
+  "nodeId",
+  "dataDir",
+  "listen",
+  "peer",
+  "seeds",
+  "redisPort",
+  "memoryLimitBytes",
+  "authTokens",
+  "clusterKeyFile",
+  "tlsCert",
+  "tlsKey",
+  "logLevel",
+];
+
+/** The page lists these last. */
+const WITHOUT_EFFECT: readonly SettingKey[] = ["r", "w", "rejoin", "maxAbsenceMs"];
 
 const VARIABLES: Readonly<Record<string, string>> = {
   HUTCH_URL: "The node that commands connect to, or several with commas.",
@@ -34,21 +53,35 @@ const VARIABLES: Readonly<Record<string, string>> = {
 };
 
 export function settingsPage(): string {
-  const groups = Map.groupBy(SETTING_KEYS, (key) => SETTINGS[key].group);
+  const others = SETTING_KEYS.filter(
+    (key) => !COMMON.includes(key) && !WITHOUT_EFFECT.includes(key),
+  );
+  const groups = Map.groupBy(others, (key) => SETTINGS[key].group);
   return page(
     "src/config.ts",
     "# Settings",
     INTRO,
+    "## Common settings",
+    settingTable(COMMON),
+    "## Flags, variables and files",
+    FORMS,
     ...[...groups].flatMap(([group, keys]) => [
       `## ${group[0]!.toUpperCase()}${group.slice(1)}`,
-      table(["setting", "default", "values", "meaning"], keys.map(settingRow)),
+      settingTable(keys),
     ]),
     "## Presets",
     "`preset` changes the defaults of these settings.",
     presetTable(),
     "## Other environment variables",
     table(["variable", "meaning"], OTHER_VARIABLES.map(variableRow)),
+    "## Settings without effect",
+    "These are accepted so that existing configurations still load.",
+    settingTable(WITHOUT_EFFECT),
   );
+}
+
+function settingTable(keys: readonly SettingKey[]): string {
+  return table(["setting", "default", "values", "meaning"], keys.map(settingRow));
 }
 
 function settingRow(key: SettingKey): Row {
