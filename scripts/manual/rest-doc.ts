@@ -35,7 +35,7 @@ interface Operation {
 
 const HEAD = `# REST API
 
-These are all routes of a node, except for the dashboard's files. The examples run in order against a local cluster:
+These are all routes of a node, except for the dashboard's files, which browsers may cache. The examples run in order against a local cluster:
 
 \`\`\`console stays
 $ hutch cluster
@@ -44,12 +44,19 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 
 - **Values** are raw bytes. A bucket needs no creation.
-- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. Write a backslash as \`%5C\`, or it arrives as a slash. Keys that a URL cannot carry (the segments \`.\` and \`..\`, or bytes that are not UTF-8) go in base64url to \`/v1/kv64/{bucket}/{key}\`, which has the same methods. Elsewhere \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD.
-- **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored. A write of a value with \`Content-Range\` is HTTP 400.
-- **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`, except that browsers may cache the dashboard's files. \`HEAD\` is \`GET\` without the body.
-- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes), unless the HTTP server itself refuses the request, as it does oversized headers.
-- **Roles** apply if the cluster has [tokens](security.md#tokens).
-- **HTTP pipelining** works on Bun 1.5.0. On earlier versions, a request behind an unfinished response may close the connection.`;
+- **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. See also [unusual keys and requests](#unusual-keys-and-requests).
+- **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored.
+- **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
+- **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).
+- **Roles** apply if the cluster has [tokens](security.md#tokens).`;
+
+const TAIL = `## Unusual keys and requests
+
+- A URL cannot carry the segments \`.\` and \`..\`, or bytes that are not UTF-8: \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD. Send such a key in base64url, with \`/v1/kv64\` or \`/v1/touch64\` in place of \`/v1/kv\` or \`/v1/touch\`.
+- Write a backslash as \`%5C\`, or it arrives as a slash.
+- A write of a value with \`Content-Range\` is HTTP 400.
+- If the HTTP server itself refuses a request, as it does oversized headers, the error is not a problem document.
+- HTTP pipelining works on Bun 1.5.0. On earlier versions, a request behind an unfinished response may close the connection.`;
 
 interface Group {
   readonly title: string;
@@ -64,14 +71,14 @@ interface Group {
 
 /** In the order of the page. */
 const GROUPS: readonly Group[] = [
-  { title: "One key", pattern: /^\/v1\/(kv|touch|touch64)\/\{bucket\}\/\{key\}/ },
+  { title: "One key", pattern: /^\/v1\/(kv|touch)\/\{bucket\}\/\{key\}/ },
   { title: "Many keys", pattern: /^\/v1\/(kv\/|batch|export|import|watch|deletions)/ },
-  { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   {
     title: "Buckets",
     pattern: /^\/v1\/(buckets|caches)/,
     intro: "The bodies hold [bucket properties](bucket-properties.md).",
   },
+  { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
   {
     title: "Upstash and unstorage",
     pattern: /^\/(redis|unstorage)/,
@@ -103,7 +110,7 @@ const GROUPS: readonly Group[] = [
   },
 ];
 /** The twins of keys in base64url are told in words, the page of the dashboard elsewhere. */
-const NOT_LISTED = /^\/(v1\/kv64|ui)/;
+const NOT_LISTED = /^\/(v1\/(kv|touch)64|ui)/;
 
 interface Call {
   readonly path: string;
@@ -128,7 +135,7 @@ export function restPage(): string {
     return sectionText(group, own, told);
   });
   const source = "the routes in src/http and scripts/manual/rest-doc.ts";
-  return page(source, HEAD, sections.join("").trim(), codesText());
+  return page(source, HEAD, sections.join("").trim(), codesText(), TAIL);
 }
 
 /** @param told which call has said a text already: what is the same is not repeated */
@@ -144,8 +151,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   const { summary, parameters, requestBody, responses } = operation;
   const lines = [`\n### ${name}\n`, `${summary}. Role \`${operation["x-role"]}\`.\n`];
   const query = parameters.filter((parameter) => parameter.in === "query");
-  if (query.length > 0)
-    lines.push("- **query**", ...query.map((one) => `  - ${parameterText(one)}`));
+  lines.push(...query.map((one) => `- ${parameterText(one)}`));
   const headers = parameters.filter((parameter) => parameter.in === "header");
   const headerNames = codes(headers.map((header) => headerName(header.name)));
   const answers = Object.entries(responses).filter(([status]) => Number(status) < 400);
@@ -153,7 +159,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   for (const [title, text] of [
     ["body", requestBody === undefined ? "" : bodyText(requestBody)],
     ["[headers](headers.md)", headerNames],
-    ["responses", answerTexts.join(" · ")],
+    ["responses", answerTexts.join("; ")],
     ["errors", problemsText(responses)],
   ] as const) {
     if (text === "") continue;
@@ -164,10 +170,10 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   return `${lines.join("\n")}\n${examplesText([{ name }])}`;
 }
 
-/** To the heading of a call, by its method. */
+/** To the heading of a call. */
 function linkTo(name: string): string {
   const anchor = name.toLowerCase().replaceAll(/[^a-z0-9 ]/g, "");
-  return `[${name.slice(0, name.indexOf(" "))}](#${anchor.replaceAll(" ", "-")})`;
+  return `[${name}](#${anchor.replaceAll(" ", "-")})`;
 }
 
 function lineText({ name, operation }: Call, group: Group, told: Map<string, string>): string {
@@ -180,13 +186,16 @@ function lineText({ name, operation }: Call, group: Group, told: Map<string, str
     return isTold ? `\`?${parameter.name}\`` : text;
   });
   const problems = problemsText(responses);
-  const more = [
-    ...(requestBody === undefined ? [] : [`body: ${bodyText(requestBody)}`]),
-    ...queryTexts,
-    problems === "" ? "" : `errors: ${problems}`,
+  const before = problems.length > 60 ? told.get(problems) : undefined;
+  if (before === undefined) told.set(problems, name);
+  const sentences = [
+    summary,
+    requestBody === undefined ? "" : `Body: ${bodyText(requestBody)}`,
+    query.length === 0 ? "" : `Query: ${queryTexts.join(", ")}`,
+    problems === "" ? "" : `Errors: ${before === undefined ? problems : `as ${code(before)}`}`,
   ].filter((text) => text !== "");
   const role = operation["x-role"] === group.role ? "" : ` (\`${operation["x-role"]}\`)`;
-  return `- **${name}**${role} ${[summary, ...more].join(" · ")}`;
+  return `- **${name}**${role} ${sentences.join(". ")}.`;
 }
 
 function examplesText(calls: readonly Pick<Call, "name">[]): string {
@@ -201,7 +210,7 @@ function bodyText({ description, content }: NonNullable<Operation["requestBody"]
 }
 
 function parameterText({ name, description }: Parameter): string {
-  return description === undefined ? code(name) : `${code(name)}: ${description}`;
+  return code(`?${name}`) + (description === undefined ? "" : `: ${description}`);
 }
 
 function aboutText({ description }: Parameter): string {
@@ -244,7 +253,7 @@ const COMMON: Readonly<Record<string, readonly RestCode[]>> = {
     "unsupported-encoding",
     "unsupported-media-type",
   ],
-  "nodes that are down, or clock skew": ["unavailable", "clock-skew"],
+  "nodes that are down, overload or clock skew": ["unavailable", "overloaded", "clock-skew"],
 };
 const TOLD_ONCE = new Set<string>(Object.values(COMMON).flat());
 
@@ -262,13 +271,18 @@ const RETRY_ADVICE: Readonly<Record<Retry, string>> = {
   no: "The same request would fail again until its cause is removed.",
 };
 
-/** A code with its title, unless the title only spells the code out. */
+/** The codes whose names do not say what their titles say. */
+const TITLED: ReadonlySet<RestCode> = new Set<RestCode>([
+  "context-mismatch",
+  "layout-conflict",
+  "would-underreplicate",
+  "wrong-cluster",
+  "idempotency-mismatch",
+  "write-indeterminate",
+]);
+
 function codeText(name: RestCode): string {
-  const { title } = PROBLEM_KINDS[name];
-  const isSpelledOut = name
-    .split("-")
-    .every((word) => word === "bad" || title.toLowerCase().includes(word));
-  return isSpelledOut ? code(name) : `${code(name)} (${title})`;
+  return TITLED.has(name) ? `${code(name)} (${PROBLEM_KINDS[name].title})` : code(name);
 }
 
 function codesText(): string {

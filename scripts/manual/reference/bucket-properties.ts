@@ -24,12 +24,12 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   n: [
     "--n",
     `1 to ${N_MAX}`,
-    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. In a strong bucket it can change only while the bucket is empty. It is 1 in a cache.",
+    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. A strong bucket must be empty for it.",
   ],
   conflicts: [
     "--conflicts",
     "`siblings`, `lww`",
-    "`siblings` keeps all concurrent values until a client resolves them. `lww` (last write wins) keeps the value with the latest timestamp and drops the others, even acknowledged ones.",
+    "`siblings` keeps all [concurrent values](consistency.md#conflicts-siblings-last-write-wins-and-blind-writes), and `lww` (last write wins) only the latest.",
   ],
   blindPut: [
     "--blind-put",
@@ -45,7 +45,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   strong: [
     "--strong",
     SWITCH,
-    "Makes each key [linearizable](strong.md), for compare-and-swap and locks. [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
+    "Makes each key [linearizable](strong.md). [Changing it](kinds-of-bucket.md#change-the-kind) needs an empty bucket.",
   ],
   cache: [
     "--cache, --cache-policy",
@@ -60,7 +60,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   siblingsMax: [
     "--siblings-max",
     `1 to ${count(SIBLINGS_MAX_MAX)}`,
-    `The most concurrent values of one key. A write that would add another is ${problem("too-many-siblings")}.`,
+    "The most concurrent values of one key.",
   ],
   valueBytesMax: [
     "--value-bytes-max",
@@ -72,25 +72,25 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
     `up to ${LINKS_MAX} clusters`,
     "The clusters that [replicate this bucket](two-data-centres.md). Each is a string of one or more URLs with commas.",
   ],
-  impliedLinks: [
-    "hutch link",
-    "an object",
-    "The notes of `hutch link` on the links that it has added by itself, for `hutch unlink`. Responses leave the property out until it is set.",
-  ],
   quotaBytes: [
     "--quota-bytes",
     "a size, or 0 for none",
-    `A [soft quota](bucket-sizes.md). While the estimated size is above it, a write is ${problem("quota-exceeded")}, unless it only deletes or comes from a linked cluster. Responses leave the property out until it is set.`,
+    "A [soft quota](bucket-sizes.md#quotas) on the estimated bytes.",
   ],
   expiryEvents: [
     "--expiry-events",
     SWITCH,
-    "Watches [report each key that expires](consistency.md#expiry-events). Responses leave the property out until it is set.",
+    "Watches [report each key that expires](consistency.md#expiry-events).",
   ],
   readOnly: [
     "--read-only",
     SWITCH,
     `Only linked clusters write to the bucket. A client's write is ${problem("read-only")}.`,
+  ],
+  impliedLinks: [
+    "hutch link",
+    "an object",
+    "The notes of `hutch link` on the links that it has added by itself, for `hutch unlink`.",
   ],
 };
 
@@ -129,6 +129,7 @@ export function bucketPropertiesPage(): string {
     "# Bucket properties",
     INTRO,
     table(["property", "command line", "default", "values", "meaning"], rows),
+    "Responses leave out `impliedLinks`, `quotaBytes` and `expiryEvents` until they are set.",
     "## Combinations",
     COMBINATIONS,
     "## Eviction policies",

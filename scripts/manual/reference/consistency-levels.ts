@@ -4,15 +4,14 @@ import { LEVELS, type Level, levelConsistency } from "../../../src/quorum/parse-
 import { type Row, code, page, problem, table } from "./markdown.ts";
 
 const MEANINGS: Readonly<Record<Level, string>> = {
-  ONE: "The fastest and most available level. A read may return a stale value.",
-  QUORUM:
-    "A read sees the last write that was acknowledged at `QUORUM`, if no fallback node counted for either. It is not linearizable.",
+  ONE: "The fastest level. A read may be stale.",
+  QUORUM: "A majority of the replicas. It is not linearizable.",
   ALL: "The request fails while any replica is down.",
   STRONG: "Linearizable. Only [strong buckets](strong.md) have this level.",
   EACH_QUORUM: "A quorum in this cluster and in every [linked cluster](two-data-centres.md).",
 };
 
-const INTRO = `A consistency level says how many replicas must respond before a request succeeds. A write is sent to all replicas at every level. [Consistency](consistency.md) explains which level to choose.
+const INTRO = `A consistency level says how many replicas must respond before a request succeeds. A write is sent to all replicas at every level. [Consistency](consistency.md#consistency-levels) says what each level guarantees.
 
 A request names its level in the header \`X-Consistency\`, the parameter \`?consistency=\` or the option \`--consistency\`. Otherwise the [bucket property](bucket-properties.md) \`consistency\` applies, which is \`${DEFAULT_BUCKET_PROPERTIES.consistency}\` by default. The name of a level may have any letter case, but explicit counts must be in lower case.
 
@@ -58,7 +57,6 @@ export function consistencyLevelsPage(): string {
 
 function levelRow([name, level]: readonly [string, Level]): Row {
   const [three, five] = [levelConsistency(level, 3, false), levelConsistency(level, 5, false)];
-  const meaning =
-    name === level ? MEANINGS[level] : `The same as ${code(level)}, which stays in this cluster.`;
+  const meaning = name === level ? MEANINGS[level] : `The same as ${code(level)}.`;
   return [code(name), String(three.r), String(five.r), three.isSloppy ? "yes" : "no", meaning];
 }

@@ -16,17 +16,44 @@ const UNDECLARED: readonly Row[] = [
   ["`traceparent`, `tracestate`", "", "The W3C trace context, for the setting `traces-url`."],
 ];
 
+/** The OpenAPI document describes these in full. The page shows the first sentences, and links to the rest. */
+const EXPLAINED: Readonly<Record<string, readonly [sentenceCount: number, link: string]>> = {
+  "x-session": [1, "[sessions](consistency.md#sessions)"],
+  "if-match": [2, "[conditional writes](consistency.md#conditional-writes)"],
+  "x-max-staleness": [1, "[bounded staleness](consistency.md#hot-keys-and-bounded-staleness)"],
+  "x-causal-context": [
+    3,
+    "[conflicts](consistency.md#conflicts-siblings-last-write-wins-and-blind-writes)",
+  ],
+  "idempotency-key": [1, "[duplicate writes](consistency.md#duplicate-writes)"],
+};
+
+/** Headers that few applications send or read end their table. */
+const RARE = /^`(If-(Unmodified|Modified)-Since|X-(Attempt|Batch|Send-Alone)|traceparent)`/;
+
+function commonFirst(rows: readonly Row[]): Row[] {
+  return rows.toSorted(([a], [b]) => Number(RARE.test(a!)) - Number(RARE.test(b!)));
+}
+
+function meaningOf(name: string, description: string): string {
+  const explained = EXPLAINED[name];
+  if (explained === undefined) return description;
+  const [sentenceCount, link] = explained;
+  const sentences = description.split(/(?<=\.) /).slice(0, sentenceCount);
+  return `${sentences.join(" ")} See ${link}.`;
+}
+
 export function headersPage(): string {
   const responses = Object.entries(RESPONSE_HEADERS).map(([name, about]) => [code(name), about]);
   return page(
     "src/http/request/header-schema.ts and src/http/exchange/response-headers.ts",
     "# HTTP headers",
-    "The [REST API](rest.md) lists the request headers of each route, and [limits](limits.md) their sizes. Header names are not case-sensitive.",
+    "The [REST API](rest.md) lists the request headers of each route, and [limits](limits.md) their sizes.",
     "## Request headers",
-    "Most headers can be sent as a query parameter instead. The header wins if both are present.",
-    table(["header", "parameter", "meaning"], [...requestRows(), ...UNDECLARED]),
+    "A header wins over its query parameter.",
+    table(["header", "parameter", "meaning"], commonFirst([...requestRows(), ...UNDECLARED])),
     "## Response headers",
-    table(["header", "meaning"], responses),
+    table(["header", "meaning"], commonFirst(responses)),
   );
 }
 
@@ -37,7 +64,8 @@ function requestRows(): Row[] {
     const parameters = new Map(twinsOf(schema));
     for (const [name, { description }] of Object.entries(schema.shape)) {
       if (description === undefined) throw new Error(`Cannot document ${name}: describe it`);
-      const row = [code(headerName(name)), code(parameters.get(name) ?? ""), description];
+      const meaning = meaningOf(name, description);
+      const row = [code(headerName(name)), code(parameters.get(name) ?? ""), meaning];
       if (!rows.has(name)) rows.set(name, row);
     }
   }

@@ -6,15 +6,12 @@ import { OLD_LISTENERS_MAX } from "../../../src/bun/socket/http-server.ts";
 import { CLIENTS_MAX } from "../../../src/bun/socket/redis-listener.ts";
 import { PARTS_MAX } from "../../../src/causality/change-parts.ts";
 import { CHANGES_MAX } from "../../../src/causality/change.ts";
-import { SESSION_KEYS_MAX } from "../../../src/causality/session-token.ts";
 import * as doctor from "../../../src/cli/admin/doctor-report.ts";
 import { LOCAL_NODES_MAX } from "../../../src/cli/cluster/cluster-plan.ts";
 import { MACHINES_MAX } from "../../../src/cli/init/machines.ts";
 import { FILE_BYTES_MAX } from "../../../src/cli/keys/import.ts";
 import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
-import { UPDATE_ATTEMPTS_MAX } from "../../../src/client/bucket.ts";
 import { DECODED_BYTES_MAX } from "../../../src/client/values/content-encoding.ts";
-import { CONTEXTS_MAX } from "../../../src/client/operations/context-memory.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
 import { JOBS_MAX } from "../../../src/cluster/admin/admin-jobs.ts";
 import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/admin/paced-survey.ts";
@@ -37,7 +34,6 @@ import {
   SUSPECTS_KEPT_MS,
 } from "../../../src/cluster/tombstones/suspect-store.ts";
 import { SETTINGS } from "../../../src/config.ts";
-import { N_MAX } from "../../../src/http/admin/bucket-routes.ts";
 import { BODY_BOUNDS } from "../../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../../src/http/exchange/key-path.ts";
 import { TRANSFERS_MAX, WATCHERS_MAX } from "../../../src/http/exchange/services.ts";
@@ -84,7 +80,7 @@ type Limit = readonly [subject: string, limit: string, beyond: string];
 const TOO_LARGE = problem("value-too-large");
 const BAD_REQUEST = problem("bad-request");
 const OVERLOADED = problem("overloaded");
-const REDIS_ERROR = "an error reply";
+const REDIS_ERROR = "an error";
 
 // prettier-ignore
 const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
@@ -101,38 +97,31 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   Buckets: [
     ["bucket name", code(BUCKET_NAME.source), problem("bad-bucket")],
-    ["replication factor", String(N_MAX), problem("bad-property")],
     ["buckets with properties other than the defaults", count(buckets.CONFIGURED_BUCKETS_MAX), problem("too-many-buckets")],
     ["buckets in `GET /v1/buckets`", count(buckets.LISTED_BUCKETS_MAX), "a further bucket works, but only `?complete=1` and backups list it"],
     ["buckets in `hutch_bucket_keys` and `hutch_bucket_bytes`", count(METERED_BUCKETS_MAX), "the smaller buckets are left out"],
     ["bucket deletions within `gc-delay`", count(buckets.DELETED_BUCKETS_MAX), problem("too-many-buckets")],
-    ["clusters linked to one bucket", String(properties.LINKS_MAX), problem("bad-property")],
-    ["memory of one cache on a node", `${size(properties.CACHE_BYTES_MIN)} to ${size(properties.CACHE_BYTES_MAX)}`, problem("bad-property")],
     ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`), reduced to [a share of \`memory-limit\`](caches.md#memory)`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
   ],
   "HTTP requests": [
+    ["duration of a request without `X-Timeout`", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
+    ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
+    ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],
     ["`X-Causal-Context`", size(http.contextBytesMax), problem("bad-context")],
-    ["`Content-Type`", size(headers.CONTENT_TYPE_LENGTH_MAX), BAD_REQUEST],
-    ["`Content-Encoding`", size(headers.CONTENT_ENCODING_LENGTH_MAX), BAD_REQUEST],
-    ["`Idempotency-Key`", size(headers.IDEMPOTENCY_KEY_LENGTH_MAX), BAD_REQUEST],
-    ["time in which a retry is recognised by its `Idempotency-Key`", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
+    ["`Content-Type`, `Content-Encoding` and `Idempotency-Key`", `${size(headers.CONTENT_TYPE_LENGTH_MAX)}, ${size(headers.CONTENT_ENCODING_LENGTH_MAX)} and ${size(headers.IDEMPOTENCY_KEY_LENGTH_MAX)}`, BAD_REQUEST],
     ["ETags in one condition", String(headers.ETAGS_MAX), BAD_REQUEST],
-    ["keys that a session token tracks one by one", String(SESSION_KEYS_MAX), "one timestamp stands for the older keys"],
-    ["duration of a request without `X-Timeout`", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
-    ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
-    ["JSON body, except that of a batch, an import or a `PATCH` of a key", size(http.jsonBytesMax), TOO_LARGE],
-    ["values in such a body", count(BODY_BOUNDS.valuesMax!), TOO_LARGE],
+    ["JSON body, except that of a batch, an import or a `PATCH` of a key", `${size(http.jsonBytesMax)} and ${count(BODY_BOUNDS.valuesMax!)} values`, TOO_LARGE],
+    ["JSON without its long strings", "4 MiB and 16,384 values; 65,536 values in a `PATCH` of a key or an imported record", "HTTP 413"],
     ["nesting of a JSON body", `${JSON_DEPTH_MAX} levels`, problem("bad-json")],
+    ["JSON", "no `__proto__`", "HTTP 400"],
     ["upload rate", `at least ${size(http.bodyBytesPerSecondMin)} a second on average, after ${duration(http.bodyGraceMs)}`, problem("body-timeout")],
     ["slow uploads at once", `${count(http.slowBodiesPerAddressMax)} from one address, ${count(http.slowBodiesMax)} in all`, problem("body-timeout")],
     ["arrival of URL and headers", "12 s after connecting, or `idle-timeout` for later requests", "the connection is closed"],
     ["body of a rejected request", "read for 64 MiB or 5 s", "the connection is closed"],
     ["response above 64 KiB", "read at 4 KiB/s after 5 s, or within 5 s when memory is short", "the connection is closed"],
-    ["JSON", "no `__proto__`", "HTTP 400"],
-    ["JSON without its long strings", "4 MiB and 16,384 values; 65,536 values in a `PATCH` of a key or an imported record", "HTTP 413"],
-    ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
   ],
   "Batches, listings and imports": [
     ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],
@@ -150,43 +139,39 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
-    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests of the oldest are cut"],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
-    ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "The oldest job that has ended is forgotten."],
-    ["keys a second that deletions by prefix visit", String(deletion.DELETED_KEYS_PER_SECOND), "The jobs wait."],
-    ["attempts of a deletion by prefix for a key or a page", String(deletion.DELETION_ATTEMPTS_MAX), "The job ends as `failed`."],
-    ["checks of a deletion by prefix for undelivered hints", String(deletion.DELETION_HINT_CHECKS_MAX), "The job deletes the keys that it can list, and ends as `failed`."],
-    ["failed keys of a deletion by prefix", String(deletion.DELETION_FAILED_KEYS_MAX), "The job gives up after its current page."],
-    ["keys that the dry run of a deletion counts", String(deletion.DELETION_COUNTED_KEYS_MAX), "The count is marked as not exact."],
-    ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `The others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand.`],
+    ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "the oldest job that has ended is forgotten"],
+    ["rate of deletions by prefix", `${count(deletion.DELETED_KEYS_PER_SECOND)} keys a second`, "the jobs wait"],
+    ["keys that the dry run of a deletion counts", count(deletion.DELETION_COUNTED_KEYS_MAX), "the count is marked as not exact"],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
     ["nodes asked for their figures or findings", `${SURVEYED_PER_SECOND_MAX} a second on average`, "a larger cluster reuses the last responses, for 16 s at 1,000 nodes"],
     ["nodes listed by `hutch status`, `ring` and `layout`", String(NODE_ROWS_MAX), "the most affected are listed and the rest summarised; `--all` lists every node"],
     ["check of all nodes for findings", `${survey.SURVEY_REQUESTS_MAX} nodes at once, ${survey.SURVEY_MS_MAX / 1000} s in all`, "the finding `node-not-checked` names the rest"],
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
     ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
+    ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `the others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand`],
+    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests of the oldest are cut"],
   ],
   Redis: [
     ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
     ["string, hash, list, set or sorted set", `the bucket's limit for a value, ${size(bucket.valueBytesMax)} by default`, REDIS_ERROR],
     ["arguments of a command", count(WORDS_MAX), "a protocol error"],
     ["reply, and the values that one command reads", size(REPLY_BYTES_MAX), REDIS_ERROR],
-    ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others [wait](decisions/gathered-replies.md)"],
     ["values of other keys that a writing command reads", size(CARRIED_BYTES_MAX), REDIS_ERROR],
     ["CPU time of a command or script", `${count(SETTINGS.redisWorkMax.default)} [units of work](decisions/script-limits.md) (\`redis-work-max\`), about 2 s; more if the bucket allows larger values`, `${REDIS_ERROR}, and nothing is stored`],
     ["memory of a script and its reply", "the free memory below 80 % of `memory-limit`; a joined string counts twice, and a reply five times", `${REDIS_ERROR}, and nothing is stored`],
-    ["commands and values above 64 KiB", "the memory left under `memory-limit`; an unanswered command counts five times", "an error reply, or HTTP 503"],
+    ["commands and values above 64 KiB", "the memory left under `memory-limit`; an unanswered command counts five times", `${REDIS_ERROR}, or HTTP 503`],
     ["Lua script", `${size(SCRIPT_LENGTH_MAX)} of source and ${lua.DEPTH_MAX} nested calls`, REDIS_ERROR],
     ["scripts that a node caches", `${count(SCRIPTS_MAX)}, within [a share of \`memory-limit\`](caches.md#memory)`, "the oldest is evicted"],
     ["transaction on the Redis port", `${count(transaction.QUEUED_MAX)} commands and ${size(transaction.QUEUED_BYTES_MAX)}`, "`EXEC` discards it"],
     ["pipeline or transaction over HTTP", `${count(http.batchOperationsMax)} commands`, BAD_REQUEST],
+    ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others [wait](decisions/gathered-replies.md)"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
     ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
     ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again"],
-    ["connections to the Redis port of a node", `${count(CLIENTS_MAX)}, or fewer if file descriptors run short`, "an error reply"],
-    ["pub/sub message", size(MESSAGE_BYTES_MAX), REDIS_ERROR],
-    ["channel name", size(CHANNEL_BYTES_MAX), REDIS_ERROR],
+    ["connections to the Redis port of a node", `${count(CLIENTS_MAX)}, or fewer if file descriptors run short`, REDIS_ERROR],
+    ["pub/sub message and channel name", `${size(MESSAGE_BYTES_MAX)} and ${size(CHANNEL_BYTES_MAX)}`, REDIS_ERROR],
     ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],
     ["names in the reply to `PUBSUB CHANNELS`", count(channels.NAMES_MAX), REDIS_ERROR],
     ["unread messages", `${size(subscriber.PENDING_BYTES_MAX)} for one subscriber, or ${size(subscriber.SOFT_PENDING_BYTES_MAX)} during ${subscriber.SOFT_PENDING_MS_MAX / 1000} s; ${size(subscriber.NODE_PENDING_BYTES_MAX)} for a node`, "the subscriber is disconnected"],
@@ -211,15 +196,13 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["open files counted during a scrape", String(INLINE_DESCRIPTORS_MAX), `files and connections are counted in the background, at most every ${RECOUNT_MS / 1000} s, and a scrape shows the previous count`],
   ],
   "Client libraries": [
-    ["causal contexts that a bucket handle remembers", count(CONTEXTS_MAX), "a write to the least recently used key has no context"],
-    ["attempts of `update()`", String(UPDATE_ATTEMPTS_MAX), "the last error is thrown"],
     ["value after decompression", size(DECODED_BYTES_MAX), "`ValueError`"],
     ["TTL of a lease", `at least ${duration(lease.TTL_MS_MIN)}`, "`RequestError`"],
     ["key and value in `hutch/workers`", `${size(workers.KEY_BYTES_MAX)} and ${size(workers.VALUE_BYTES_MAX)} as in Workers KV, if the node and the bucket allow as much`, "an error is thrown"],
   ],
 };
 
-const INTRO = `A name in parentheses is the [setting](settings.md) that changes the default shown.`;
+const INTRO = `A name in parentheses is the [setting](settings.md) that changes the default shown. [Bucket properties](bucket-properties.md) have further limits.`;
 
 export function limitsPage(): string {
   return page(

@@ -3,9 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT, pageText } from "../../harness/pages.ts";
 import { BUCKET_NAMES } from "./buckets.ts";
-import { CELLS } from "./cells.ts";
 import { DIFFERENCES, type Difference } from "./differences.ts";
-import { INTERFACE_NAMES } from "./interfaces.ts";
 import { VALUES, VALUE_NAMES, type ValueKind } from "./values.ts";
 
 export const PAGE = "docs/kinds-of-bucket.md";
@@ -31,14 +29,6 @@ function groupedRows<Subject extends string, Column extends string>(
   return [...groups].map(([text, names]) => [names.join(", "), text]);
 }
 
-function interfaceTable(): string {
-  const operations = [...new Set(CELLS.map(({ operation }) => operation))];
-  const rows = groupedRows(operations, INTERFACE_NAMES, (name, column) =>
-    CELLS.some(({ operation, via }) => operation === name && via === column),
-  );
-  return table(["operation", `interfaces, of ${INTERFACE_NAMES.join(", ")}`], rows);
-}
-
 function valueTable(): string {
   const rows = groupedRows(VALUE_NAMES, BUCKET_NAMES, (name, kind) =>
     (VALUES[name] as ValueKind).buckets.includes(kind),
@@ -47,14 +37,14 @@ function valueTable(): string {
 }
 
 function differenceRow({ buckets, values, interfaces, operations, outcome, reason }: Difference) {
-  const lists = [buckets, values, interfaces, operations].map((list) => list?.join(", ") ?? "any");
+  const refused = outcome === "read-only" ? ["any write"] : operations;
+  const lists = [buckets, values, interfaces, refused].map((list) => list?.join(", ") ?? "any");
   const isCode = !outcome.includes(" ");
   return [...lists, isCode ? `\`${outcome}\`` : outcome, reason];
 }
 
 const TABLES: Readonly<Record<string, () => string>> = {
   "## Values": valueTable,
-  "## Interfaces": interfaceTable,
   "## Differences": () =>
     table(
       ["bucket", "value", "interface", "operation", "result", "why"],
