@@ -161,9 +161,7 @@ test("the cache of Next.js, as it is loaded from its configuration", async () =>
 test("the services for workerd are those of the sample, which test/samples runs", () => {
   const [services] = textsIn("capnp");
   const sample = readFileSync(join(ROOT, "examples/worker/config.capnp"), "utf8");
-  expect(sample).toContain(
-    services.replaceAll("node_modules/hutch/scripts/plain/", "../../scripts/built-client/"),
-  );
+  expect(sample).toContain(services.replaceAll("node_modules/hutch/", "../../"));
 });
 
 test("the code of a Worker", async () => {
