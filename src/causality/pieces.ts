@@ -52,8 +52,16 @@ export function siblingCount(record: Record): number {
 }
 
 export function partBytes(record: Record): number {
+  return pieceBytes(record, "part");
+}
+
+export function memoBytes(record: Record): number {
+  return pieceBytes(record, "memo");
+}
+
+function pieceBytes(record: Record, piece: "part" | "memo"): number {
   let bytes = 0;
   for (const { values } of record)
-    for (const { payload } of values) if (payload.piece === "part") bytes += payload.value.length;
+    for (const { payload } of values) if (payload.piece === piece) bytes += payload.value.length;
   return bytes;
 }

@@ -30,6 +30,7 @@ export const FINDING_CODES = [
   "bucket-full",
   "bucket-nearly-full",
   "value-nearly-full",
+  "large-memos",
   "kind-change-in-doubt",
   "strong-votes-blocked",
   "collection-held-up",
@@ -78,6 +79,8 @@ export interface NearlyFullCollection {
   readonly bucket: string;
   /** Its size, divided by the limit. */
   readonly share: number;
+  /** The size is that of the memos of its removed counters. */
+  readonly isMemos?: boolean | undefined;
 }
 
 /** A clock that is off by more than drift-max. */

@@ -124,7 +124,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     ...bug(
       "full-node-keeps-small-values",
       "A full node trims only the values of the index by expiry.",
-      ["cluster/tombstones/trimmer.ts", "await this.#searchWhileFull();", ""],
+      ["cluster/tombstones/expiry-sweep.ts", "await this.#searchWhileFull();", ""],
       "strains",
     ),
     firstSeed: 20,

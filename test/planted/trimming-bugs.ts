@@ -2,6 +2,7 @@
 import type { PlantedBug } from "./bugs.ts";
 
 const TRIMMER = "cluster/tombstones/trimmer.ts";
+const SWEEP = "cluster/tombstones/expiry-sweep.ts";
 const EXPIRED = "causality/expired.ts";
 
 const bug = (
@@ -53,7 +54,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     "trimmed-beside-a-release",
     "A value is trimmed while a member cannot merge its tombstone.",
     5,
-    { file: TRIMMER, find: "versions.allSpeak(TRIMMING_VERSION)", replace: "true" },
+    { file: SWEEP, find: "versions.allSpeak(TRIMMING_VERSION)", replace: "true" },
   ),
   bug(
     "linked-value-trimmed",
@@ -73,7 +74,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     edits: [
       { file: TRIMMER, find: "unprovenMs(payload) <= 0", replace: "true" },
       {
-        file: TRIMMER,
+        file: SWEEP,
         find: "this.#node.nowMs() - config.driftMaxMs;\n    let after",
         replace: "this.#node.nowMs() + 1e7;\n    let after",
       },

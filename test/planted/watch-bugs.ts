@@ -3,7 +3,6 @@ import type { PlantedBug } from "./bugs.ts";
 
 const FEED = "cluster/watching/change-feed.ts";
 const MOVED = "cluster/watching/moved-records.ts";
-const TRIMMER = "cluster/tombstones/trimmer.ts";
 
 function bug(
   name: string,
@@ -16,9 +15,9 @@ function bug(
 
 export const WATCH_BUGS: readonly PlantedBug[] = [
   bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", 9, [
-    TRIMMER,
-    "changed.length === changedCount",
-    "changed.length < changedCount",
+    "cluster/tombstones/expiry-sweep.ts",
+    "changed.length > changedCount",
+    "true",
   ]),
   bug(
     "expiry-keeps-its-etag",
@@ -42,6 +41,11 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "cluster/layout/shipped-table.ts",
     "eventAtMs(place.bucket, record) < Infinity",
     "false",
+  ]),
+  bug("large-values-left-out", "A watch drops the values that do not fit into a round.", 0, [
+    "cluster/watching/watch.ts",
+    "named.splice(fitCount)) this.#queueAgain(text, one)",
+    "named.splice(fitCount)) one.told()",
   ]),
   bug("moved-keys-repeated", "A new replica reports all that it receives.", 1, [
     MOVED,

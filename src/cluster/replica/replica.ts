@@ -39,7 +39,6 @@ import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../peers/peer-messages.ts";
 import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
-import { partBytes } from "../../causality/pieces.ts";
 import { decideChange } from "./change-decision.ts";
 import type { TurnWork } from "../../redis/limits/turn-work.ts";
 import { runCommand } from "./command-write.ts";
@@ -196,7 +195,8 @@ export class Replica {
     const decide = request.kind === "patch" ? decideChange : decideWrite;
     const decision = decide(before, request, setting);
     const kept = decision instanceof HutchError ? before : decision.after;
-    this.collections.note(place, request.kind === "patch" ? partBytes(kept) : 0, nowMs);
+    if (request.kind === "patch") this.collections.noteMerged(place, kept, nowMs);
+    else this.collections.note(place, 0, nowMs);
     if (decision instanceof HutchError) return this.refuse(decision, stored);
     const count = siblingCount(decision.after);
     if (count > properties.siblingsMax && count > siblingCount(before))

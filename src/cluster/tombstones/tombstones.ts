@@ -15,17 +15,17 @@ import { areSameLayouts } from "../view/ownerships.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import { CollectAnswers } from "./collect-answers.ts";
 import { CollectionDue } from "./collection-due.ts";
+import { ExpirySweep } from "./expiry-sweep.ts";
 import { ACCOUNTED, FACTS, NO_RANK, PartitionFacts } from "./partition-facts.ts";
 import { QuietMark } from "./quiet-mark.ts";
 import { Suspects } from "./suspects.ts";
 import { TombstoneCollector } from "./tombstone-collector.ts";
-import { Trimmer } from "./trimmer.ts";
 
 export class Tombstones implements Mechanism {
   readonly facts: PartitionFacts;
   readonly suspects: Suspects;
   readonly collector: TombstoneCollector;
-  readonly trimmer: Trimmer;
+  readonly expiries: ExpirySweep;
   readonly topics: Topics;
   private readonly node: LocalNode;
   private copiesVersion: number;
@@ -44,13 +44,13 @@ export class Tombstones implements Mechanism {
     const quiet = new QuietMark(node);
     const answers = new CollectAnswers(node, this.facts, quiet);
     this.collector = new TombstoneCollector(node, due, answers);
-    this.trimmer = new Trimmer(node, quiet);
+    this.expiries = new ExpirySweep(node, quiet);
     this.topics = {
       collect: (body) => answers.answer(body),
       held: (body) => this.suspects.answer(body),
     };
     replica.gate = this.suspects;
-    replica.writer.observers.push(due, this.trimmer);
+    replica.writer.observers.push(due, this.expiries);
     events.bucketsChanged.on(() => this.copiesMayDiffer());
     events.layoutsChanged.on(() => {
       this.tellOwnership();
@@ -69,13 +69,13 @@ export class Tombstones implements Mechanism {
     if (this.node.peers !== NO_PEERS) this.tellOwnership();
     this.suspects.sweeps.start();
     this.collector.start();
-    this.trimmer.looks.start();
+    this.expiries.looks.start();
   }
 
   stop(): void {
     this.suspects.sweeps.stop();
     this.collector.looks.stop();
-    this.trimmer.looks.stop();
+    this.expiries.looks.stop();
   }
 
   /** After a change of the replication factor, this node may replicate keys that only other nodes have held so far. */
@@ -103,7 +103,12 @@ export class Tombstones implements Mechanism {
       "Garbage collection of tombstones",
       () => collector.counters,
     );
-    defineCounters(metrics, "trim", "Trimming of expired values", () => this.trimmer.counters);
+    defineCounters(
+      metrics,
+      "trim",
+      "Trimming of expired values",
+      () => this.expiries.trimmer.counters,
+    );
     defineCounters(metrics, "suspect", about, () => suspects.counters);
     metrics.gauge(
       "hutch_suspects_held",

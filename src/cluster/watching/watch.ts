@@ -25,13 +25,12 @@ import {
 import type { Bucket } from "../buckets/bucket-properties.ts";
 import { FeedFollower, NamedKey, type OpenAnswer } from "./feed-follower.ts";
 import { Marker } from "./marker.ts";
+import { ReadWindow } from "./read-window.ts";
 import { GATHER_MS, type Watcher } from "./shared-polls.ts";
-import { ToldStates } from "./told-states.ts";
+import { ToldStates, stateName } from "./told-states.ts";
 import type { ChangedName, WatchedNodes, WatchedState } from "./watched-nodes.ts";
 
 const WAITING_MAX = 10_000;
-/** Concurrent reads. With values, keys are read one at a time, because each may be large. */
-const READS_MAX = 16;
 /** How long a poll waits for a change. Its response also reports the node's position. */
 const POLL_WAIT_MS = 2000;
 const MARKER_EVERY_MS = 1000;
@@ -39,6 +38,7 @@ const RETRY_MS = 500;
 /** The number of keys whose last delivered state is remembered. */
 const KNOWN_MAX = 1000;
 const LIST_KEYS = 1000;
+const LIST_KEYS_WITH_VALUES = 16;
 /** The clocks of two serving nodes differ by at most three times `drift-max`, of which a report has waited for one. */
 const CLOCK_DRIFTS_MAX = 2;
 
@@ -59,6 +59,7 @@ export class Watch implements WatchEvents {
   /** The ETags last delivered to the client. */
   readonly #known = new Map<string, string>();
   readonly #told = new ToldStates();
+  readonly #window = new ReadWindow();
   /** The time of the last marker. A node that was not followed then has no earlier changes left to deliver. */
   #coveredMs = 0;
   #failure: HutchError | undefined;
@@ -138,7 +139,7 @@ export class Watch implements WatchEvents {
       const page = await this.#nodes.listing.page(this.#bucket, {
         ...FIRST_PAGE,
         prefix,
-        limit: withValues ? READS_MAX : LIST_KEYS,
+        limit: withValues ? LIST_KEYS_WITH_VALUES : LIST_KEYS,
         cursor,
         withValues,
       });
@@ -187,7 +188,7 @@ export class Watch implements WatchEvents {
 
   /** Reads and delivers some of the queued keys. */
   async *#next(): Events {
-    const count = this.#request.withValues ? 1 : READS_MAX;
+    const count = this.#window.keysIn(this.#bucket.properties.valueBytesMax);
     const named: [string, NamedKey][] = [];
     for (const [text, one] of this.#waiting) {
       if (named.length === count) break;
@@ -198,6 +199,9 @@ export class Watch implements WatchEvents {
       else named.push([text, one]);
     }
     const read = await Promise.all(named.map(([, one]) => this.#read(one)));
+    const fitCount = this.#window.fit(read.map(valueBytesOf));
+    read.length = fitCount;
+    for (const [text, one] of named.splice(fitCount)) this.#queueAgain(text, one);
     const events: WatchEvent[] = [];
     for (const [index, [text, one]] of named.entries()) {
       const state = read[index];
@@ -205,7 +209,7 @@ export class Watch implements WatchEvents {
       const { listed, hasExpired } = state;
       events.push({ kind: "change", key: one.key, listed, ...(hasExpired && { hasExpired }) });
       this.#know(text, state.etag);
-      if (state.etag === one.etag) this.#told.add(one.state);
+      this.#told.add(state.etag === one.etag ? one.state : stateName(one.key, state.etag));
     }
     if (events.length > 0) yield events;
     for (const [index, [text, one]] of named.entries())
@@ -232,14 +236,16 @@ export class Watch implements WatchEvents {
     this.#unreadCount++;
     this.#nodes.node.clock.after(RETRY_MS, () => {
       this.#unreadCount--;
-      const again = this.#waiting.get(text);
-      if (again === undefined) this.#waiting.set(text, named);
-      else {
-        again.isReportedExpired ||= named.isReportedExpired;
-        for (const { from, answer } of named.answers) again.add(named.etag, from, answer);
-      }
+      this.#queueAgain(text, named);
       this.#wake();
     });
+  }
+
+  #queueAgain(text: string, named: NamedKey): void {
+    const again = this.#waiting.get(text);
+    if (again === undefined) return void this.#waiting.set(text, named);
+    again.isReportedExpired ||= named.isReportedExpired;
+    for (const { from, answer } of named.answers) again.add(named.etag, from, answer);
   }
 
   #know(text: string, etag: string): void {
@@ -340,6 +346,11 @@ export class Watch implements WatchEvents {
     timer?.cancel();
     this.#news = Promise.withResolvers<void>();
   }
+}
+
+function valueBytesOf(state: WatchedState | undefined): number {
+  const siblings = state?.listed?.state?.siblings ?? [];
+  return siblings.reduce((sum, { value }) => sum + value.length, 0);
 }
 
 function internal(cause: unknown): HutchError {

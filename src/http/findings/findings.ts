@@ -6,7 +6,7 @@
  * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
  */
 import { offsetText } from "../../base/spellings.ts";
-import type { Finding, FindingsReport } from "../../quorum/findings.ts";
+import type { Finding, FindingsReport, NearlyFullCollection } from "../../quorum/findings.ts";
 import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
 import type { NodeFacts } from "./node-facts.ts";
 
@@ -478,6 +478,29 @@ function valueSizeFindings(nodes: readonly CheckedNode[]): Finding[] {
       nearlyFullCollections.map((each) => ({ name, ...each })),
     )
     .sort((a, b) => b.share - a.share);
+  return [
+    ...fullValueFindings(all.filter(({ isMemos }) => isMemos !== true)),
+    ...memoFindings(all.filter(({ isMemos }) => isMemos === true)),
+  ];
+}
+
+type NotedCollection = NearlyFullCollection & { readonly name: string };
+
+function memoFindings(all: readonly NotedCollection[]): Finding[] {
+  const buckets = all.map(({ bucket }) => bucket);
+  const remedy =
+    "The first update after gc-delay drops them, except in a linked bucket. " +
+    "To be rid of them sooner, move the remaining counters to a new key.";
+  return about(
+    all,
+    { code: "large-memos", severity: "warning", remedy },
+    (_names, { share }) =>
+      `Each update of a key in bucket ${listed(buckets)} also writes the memos of its removed counters, ` +
+      `which have ${Math.floor(100 * share)} % of the limit for a value.`,
+  );
+}
+
+function fullValueFindings(all: readonly NotedCollection[]): Finding[] {
   const buckets = all.map(({ bucket }) => bucket);
   const remedy =
     `Shrink or split it, or run \`hutch buckets set ${buckets[0]} --value-bytes-max SIZE\` (up to 16MiB). ` +

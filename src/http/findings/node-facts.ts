@@ -38,7 +38,7 @@ export const NODE_FACTS = z.object({
     .describe("present if the memory keeps rising by more than the node's data explains"),
   fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
   nearlyFullCollections: z
-    .array(z.object({ bucket: z.string(), share: z.number() }))
+    .array(z.object({ bucket: z.string(), share: z.number(), isMemos: z.boolean().optional() }))
     .optional()
     .describe("recently written collections near the limit for a value"),
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),

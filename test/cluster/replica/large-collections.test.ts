@@ -69,6 +69,28 @@ describe.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
   },
 );
 
+test("the memos of a former coordinator's removed counters are reported", () => {
+  const cluster = new SimCluster("large memos", { nodes: 3 }).form();
+  const patch = (index, path, body) => {
+    const init = { method: "PATCH", body: JSON.stringify(body) };
+    expect(cluster.request(index, path, init).status).toBeLessThan(300);
+    cluster.world.run(1000);
+  };
+  const [first, second] = cluster.ownersOf("app", "map");
+  const found = () =>
+    cluster
+      .json(second, "/v1/cluster/findings")
+      .findings.filter(({ code }) => code === "large-memos");
+  patch(0, "/v1/buckets/app", { valueBytesMax: 10_000 });
+  const fields = Array.from({ length: 340 }, (_, at) => `field-${at}`);
+  patch(0, "/v1/kv/app/map", { increment: Object.fromEntries(fields.map((name) => [name, 1])) });
+  expect(found()).toEqual([]);
+  cluster.crash(first);
+  cluster.world.run(5000);
+  patch(second, "/v1/kv/app/map", { delete: fields });
+  expect(found()).toMatchObject([{ message: expect.stringContaining("bucket app") }]);
+});
+
 test("LargeCollections keeps the latest 64 for an hour", () => {
   const collections = new LargeCollections();
   const bucket = { name: "app", properties: { valueBytesMax: 100 } };

@@ -52,6 +52,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["memory-exhausted", { memoryShortage: { heldBytes: 9e8, limitBytes: 1e9 } }],
   ["memory-rising", { memoryRise: { bytes: 3e8, spanMs: HOUR } }],
   ["value-nearly-full", { nearlyFullCollections: [{ bucket: "app", share: 0.9 }] }],
+  ["large-memos", { nearlyFullCollections: [{ bucket: "app", share: 0.9, isMemos: true }] }],
   ["cache-full", { fullCaches: ["sessions"] }],
   ["open-files-exhausted", { openFiles: { count: 900, limit: 1024 } }],
   ["open-files-limit-low", { openFiles: { count: 9, limit: 1024 } }],

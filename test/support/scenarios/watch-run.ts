@@ -29,10 +29,12 @@ export class Reader {
   marker = "";
   failure = "";
   readonly #cluster: SimCluster;
+  readonly #path: string;
   #connection = 0;
 
-  constructor(cluster: SimCluster) {
+  constructor(cluster: SimCluster, bucket = "b", withValues = false) {
     this.#cluster = cluster;
+    this.#path = `/v1/watch/${bucket}?values=${withValues}`;
   }
 
   connect(index: number): void {
@@ -44,7 +46,7 @@ export class Reader {
   }
 
   async #read(index: number, connection: number): Promise<void> {
-    const path = `/v1/watch/b?since=${encodeURIComponent(this.marker)}`;
+    const path = `${this.#path}&since=${encodeURIComponent(this.marker)}`;
     for await (const text of listen(this.#cluster, index, path, LINES)) {
       if (connection !== this.#connection) return;
       for (const { id, key, deleted, expired } of text
@@ -151,8 +153,36 @@ export function runWatches(seed: number): string {
         return `${key} was told ${lateMs} ms late`;
     }
   }
-  const repeated = staying.events.filter(({ key }) => key.startsWith("old-"));
-  return upset !== "joins" && !hasOneReplica && repeated.length > 0
-    ? `${repeated.length} old keys were repeated`
-    : "";
+  if (upset === "none") return afterBurst(cluster) || repeatsOf(staying);
+  return upset === "joins" || hasOneReplica ? "" : repeatsOf(staying);
+}
+
+/** A reader with values has read small ones many at a time, and then meets more large ones than fit into a round. */
+function afterBurst(cluster: SimCluster): string {
+  const reader = new Reader(cluster, "b", true);
+  reader.connect(0);
+  cluster.world.run(2000);
+  reader.disconnect();
+  for (const [count, bytes] of [
+    [100, 1],
+    [24, 100_000],
+  ]) {
+    const put = (_, at) =>
+      cluster.send(at % 3, `/v1/kv/b/burst-${bytes}-${at}`, {
+        method: "PUT",
+        body: "v".repeat(bytes),
+      });
+    cluster.world.runUntil(Promise.all(Array.from({ length: count }, put)));
+  }
+  reader.connect(0);
+  cluster.world.run(5000);
+  const { size } = new Set(
+    reader.events.map(({ key }) => key).filter((key) => key.startsWith("burst-")),
+  );
+  return size === 124 ? "" : `a reader with values got ${size} of 124 keys`;
+}
+
+function repeatsOf({ events }: Reader): string {
+  const repeated = events.filter(({ key }) => key.startsWith("old-"));
+  return repeated.length > 0 ? `${repeated.length} old keys were repeated` : "";
 }
