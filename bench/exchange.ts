@@ -23,20 +23,20 @@ import { BunRandom } from "../src/bun/random.ts";
 import { makeActor } from "../src/causality/actor.ts";
 import { NO_METADATA } from "../src/causality/payload.ts";
 import { encodeRecord } from "../src/causality/record.ts";
-import { AntiEntropy } from "../src/cluster/anti-entropy/anti-entropy.ts";
-import { Coordinator } from "../src/cluster/coordinator/coordinator.ts";
-import type { MerkleIndex } from "../src/cluster/anti-entropy/merkle-index.ts";
+import { AntiEntropy } from "../src/cluster/repair/anti-entropy/anti-entropy.ts";
+import { Coordinator } from "../src/cluster/interface/clients/coordinator.ts";
+import type { MerkleIndex } from "../src/cluster/repair/anti-entropy/merkle-index.ts";
 import { failedReplyOf } from "../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest, Peers } from "../src/cluster/peers/peer-messages.ts";
-import { BucketExchange } from "../src/cluster/node/bucket-exchange.ts";
-import type { LocalNode } from "../src/cluster/node/local-node.ts";
-import { BackgroundPace } from "../src/cluster/pacing/background-pace.ts";
-import { Tombstones } from "../src/cluster/tombstones/tombstones.ts";
+import { BucketExchange } from "../src/cluster/local/node/bucket-exchange.ts";
+import type { LocalNode } from "../src/cluster/local/node/local-node.ts";
+import { BackgroundPace } from "../src/cluster/peers/pacing/background-pace.ts";
+import { Tombstones } from "../src/cluster/repair/tombstones/tombstones.ts";
 import type {
   ExchangeOptions,
   ExchangeResult,
-} from "../src/cluster/anti-entropy/exchange-calls.ts";
-import { ViewHolder } from "../src/cluster/view/view-holder.ts";
+} from "../src/cluster/repair/anti-entropy/exchange-calls.ts";
+import { ViewHolder } from "../src/cluster/local/view/view-holder.ts";
 import type { WriteRequest } from "../src/quorum/operation.ts";
 import { assignLayout } from "../src/ring/assignment.ts";
 import { addressOf, bucketPrefix } from "../src/ring/partition.ts";

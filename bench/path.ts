@@ -11,12 +11,12 @@
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Stage } from "../src/base/stages.ts";
-import { MerkleIndex } from "../src/cluster/anti-entropy/merkle-index.ts";
-import { Coordinator } from "../src/cluster/coordinator/coordinator.ts";
+import { MerkleIndex } from "../src/cluster/repair/anti-entropy/merkle-index.ts";
+import { Coordinator } from "../src/cluster/interface/clients/coordinator.ts";
 import { PeerLink } from "../src/cluster/peers/peer-link.ts";
 import { ServerLink } from "../src/cluster/peers/peer-server-link.ts";
-import { RecordWriter } from "../src/cluster/replica/record-writer.ts";
-import { Replica } from "../src/cluster/replica/replica.ts";
+import { RecordWriter } from "../src/cluster/local/replica/record-writer.ts";
+import { Replica } from "../src/cluster/local/replica/replica.ts";
 import { Exchange } from "../src/http/exchange/exchange.ts";
 import { readRequestOf, writeRequestOf } from "../src/http/exchange/headers.ts";
 import { bucketOf, textKeyOf } from "../src/http/exchange/key-path.ts";

@@ -11,7 +11,7 @@ import { Database } from "bun:sqlite";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { HutchClient } from "../src/client/index.ts";
-import type { ExplainAnswer } from "../src/quorum/administration.ts";
+import type { ExplainAnswer } from "../src/administration/reports.ts";
 import { logoutsBesideTouches, restartUnderShop } from "./sidecar/sessions.ts";
 import { compareClients } from "./sidecar/two-clients.ts";
 import { RUNTIMES, bundle, printedBy, start } from "./support/applications.ts";

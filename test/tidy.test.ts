@@ -30,6 +30,8 @@ import {
   longFunctions,
   orderComplaints,
   strayNotes,
+  subjectComplaints,
+  SUBJECTS,
   unfinishedComplaints,
   wideLines,
 } from "./support/tidy-rules.ts";
@@ -86,6 +88,16 @@ describe("tidy", () => {
     const order = folderOrder(fs.readFileSync(`${root}src/README.md`, "utf8"));
     expect(order.length).toBeGreaterThan(30);
     expectNone(source.flatMap((file) => orderComplaints(file, order)));
+  });
+
+  test("cluster has the eight subjects of src/README.md, and each imports only those before it", () => {
+    const readme = fs.readFileSync(`${root}src/README.md`, "utf8");
+    const explained = [...readme.matchAll(/^\d\. \*\*`([\w-]+)\/`/gm)].map(([, name]) => name);
+    const entries = fs.readdirSync(`${root}src/cluster`, { withFileTypes: true });
+    const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+    expect(explained).toEqual(SUBJECTS);
+    expect(folders.sort()).toEqual(SUBJECTS.toSorted());
+    expectNone(source.flatMap(subjectComplaints));
   });
 
   test("the harness imports only the source, and benches and scripts import no other test code", () => {
@@ -249,7 +261,7 @@ describe("tidy bites", () => {
     ["src/storage/deep/a.ts", 'const x = await import("../../bun/disk.ts");'],
     ["src/storage/a.ts", 'import "node:fs";'],
     ["src/cluster/a.ts", 'import { x } from "../storage/log/log-writer.ts";'],
-    ["src/http/a.ts", 'import { x } from "../cluster/coordinator/coordinator.ts";'],
+    ["src/http/a.ts", 'import { x } from "../cluster/interface/clients/coordinator.ts";'],
     ["src/client/a.ts", 'import { x } from "../http/app.ts";'],
     ["src/bun/a.ts", 'import { x } from "../simulated-world/disk.ts";'],
     ["src/simulated-world/a.ts", 'import { x } from "../bun/disk.ts";'],
@@ -290,6 +302,16 @@ describe("tidy bites", () => {
     ]);
     const downwards = plant("src/http/keys/a.ts", 'import { x } from "../text/b.ts";');
     expect(orderComplaints(downwards, order)).toEqual([]);
+  });
+
+  test.each([
+    ["src/cluster/repair/healing/a.ts", 'import type { X } from "../../membership/layout/b.ts";'],
+    ["src/cluster/peers/a.ts", 'import { x } from "../local/node/b.ts";'],
+    ["src/cluster/attic/a.ts", ""],
+  ])("on an import against the order of the subjects: %s %s", (path, line) => {
+    expect(subjectComplaints(plant(path, line))).toEqual([expect.stringContaining(`${path}:1: `)]);
+    const downwards = plant("src/cluster/links/a.ts", 'import { x } from "../keys/strong/b.ts";');
+    expect(subjectComplaints(downwards)).toEqual([]);
   });
 
   test.each([

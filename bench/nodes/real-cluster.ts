@@ -5,9 +5,9 @@
  *   2. Another node joins. The join is complete when every running node reports the new layout and no change.
  *   3. Every acknowledged write is read back at QUORUM. A missing or different value fails the bench.
  */
-import { forEachConcurrently } from "../../src/cluster/pacing/for-each-concurrently.ts";
+import { forEachConcurrently } from "../../src/cluster/peers/pacing/for-each-concurrently.ts";
 import { Tally } from "../../src/load/tally.ts";
-import type { ClusterSummary, LayoutSummary } from "../../src/quorum/administration.ts";
+import type { ClusterSummary, LayoutSummary } from "../../src/administration/reports.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { asks } from "../support/clusters.ts";
 import { freePorts } from "../../test/harness/free-port.ts";

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ClusterSummary } from "../../src/quorum/administration.ts";
+import type { ClusterSummary } from "../../src/administration/reports.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { freePorts } from "../../test/harness/free-port.ts";
 import { printTable, rangeText } from "../support/figures.ts";

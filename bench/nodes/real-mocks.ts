@@ -13,7 +13,7 @@ import { HutchError } from "../../src/base/errors.ts";
 import { Stages } from "../../src/base/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport/transport.ts";
-import { ROOTS, rootVerdicts } from "../../src/cluster/anti-entropy/exchange-codec.ts";
+import { ROOTS, rootVerdicts } from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";
 import { JOIN_ANSWER, readRequest } from "../../src/cluster/membership/formation.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";

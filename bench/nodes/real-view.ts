@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ClusterSummary, Job } from "../../src/quorum/administration.ts";
+import type { ClusterSummary, Job } from "../../src/administration/reports.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { asks } from "../support/clusters.ts";
 import { freePorts } from "../../test/harness/free-port.ts";

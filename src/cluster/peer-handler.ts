@@ -11,11 +11,11 @@ import { EMPTY_BYTES, equalBytes } from "../base/bytes.ts";
 import { stateDigest } from "../kernels/kernels.ts";
 import type { WriteDraft } from "../quorum/operation.ts";
 import type { NodeMembership } from "./membership/node-membership.ts";
-import type { LocalNode } from "./node/local-node.ts";
-import { admitted, recordIn, takeState } from "./node/take-state.ts";
-import type { Coordinator } from "./coordinator/coordinator.ts";
-import { ForwardedReply } from "./request/forwarded-reply.ts";
-import type { HintedHandoff } from "./handoff/hinted-handoff.ts";
+import type { LocalNode } from "./local/node/local-node.ts";
+import { admitted, recordIn, takeState } from "./local/node/take-state.ts";
+import type { Coordinator } from "./interface/clients/coordinator.ts";
+import { ForwardedReply } from "./keys/request/forwarded-reply.ts";
+import type { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
 import type {
   CoordinateMessage,
   HintMessage,
@@ -27,9 +27,9 @@ import type {
   MergeMessage,
 } from "./peers/peer-messages.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
-import { answerScan } from "./listing/scan-answer.ts";
-import type { KeyPlace } from "./buckets/bucket-properties.ts";
-import { purposeOfWrite } from "./node/disk-reserve.ts";
+import { answerScan } from "./whole-buckets/listing/scan-answer.ts";
+import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
+import { purposeOfWrite } from "./local/node/disk-reserve.ts";
 
 const MARK_AT = 2;
 /** The other nodes have heard by then that this one is leaving, and their last forwarded writes have arrived. */

@@ -12,15 +12,15 @@ import { hex } from "../base/bytes.ts";
 import type { Metrics } from "../base/metrics.ts";
 import { Stages } from "../base/stages.ts";
 import { type Waiter, settle } from "../base/waiter.ts";
-import { ClockCheck } from "../cluster/clocks/clock-check.ts";
-import { notePresenceAtStart } from "../cluster/horizon/rollback-check.ts";
+import { ClockCheck } from "../cluster/local/clocks/clock-check.ts";
+import { notePresenceAtStart } from "../cluster/repair/horizon/rollback-check.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";
 import { definePeerTimes } from "../cluster/peers/peer-times.ts";
 import { type FormedCluster, Formation, checkNewcomer } from "../cluster/membership/formation.ts";
 import { OriginalCheck } from "../cluster/membership/original-check.ts";
-import { OwnLoad } from "../cluster/scale/own-load.ts";
-import { LocalNode } from "../cluster/node/local-node.ts";
-import type { NodeConfig } from "../cluster/node/node-config.ts";
+import { OwnLoad } from "../cluster/membership/scale/own-load.ts";
+import { LocalNode } from "../cluster/local/node/local-node.ts";
+import type { NodeConfig } from "../cluster/local/node/node-config.ts";
 import { PeerClient } from "../cluster/peers/peer-client.ts";
 import type {
   PeerHandler,
@@ -31,9 +31,9 @@ import type {
 import { type Hello, MERGING_VERSION, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
-import { MERGING_FORMAT } from "../cluster/replica/merging-format.ts";
-import { firstView } from "../cluster/view/alone.ts";
-import { ViewHolder } from "../cluster/view/view-holder.ts";
+import { MERGING_FORMAT } from "../cluster/local/replica/merging-format.ts";
+import { firstView } from "../cluster/local/view/alone.ts";
+import { ViewHolder } from "../cluster/local/view/view-holder.ts";
 import type { Config } from "../config.ts";
 import { type NodeId, REFUTATIONS } from "../gossip/member.ts";
 import { nodeConfigOf } from "./node-config.ts";

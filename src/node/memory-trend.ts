@@ -9,7 +9,7 @@
  *
  * Memory that grows with the data is subtracted from each sample first.
  */
-import type { MemoryRise } from "../quorum/findings.ts";
+import type { MemoryRise } from "../administration/findings.ts";
 
 const MINUTE_MS = 60_000;
 export const SAMPLE_MS = 10_000;

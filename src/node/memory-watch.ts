@@ -1,5 +1,5 @@
 /** Samples the memory of a node for its `MemoryTrend`, and tells it which memory the settings and the data explain. */
-import type { Coordinator } from "../cluster/coordinator/coordinator.ts";
+import type { Coordinator } from "../cluster/interface/clients/coordinator.ts";
 import type { Config } from "../config.ts";
 import { bloomBytesFor } from "../kernels/kernels.ts";
 import type { Clock, Timer } from "../ports/clock.ts";

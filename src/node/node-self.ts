@@ -2,10 +2,10 @@
 import { withoutSecrets } from "../base/secrets.ts";
 import { isLoopback } from "../base/this-machine.ts";
 import { VERSION } from "../base/version.ts";
-import type { Admin } from "../cluster/admin/admin.ts";
+import type { Admin } from "../cluster/interface/admin/admin.ts";
 import { type Config, SETTING_KEYS, settingName, showValue } from "../config.ts";
 import type { SelfApi } from "../http/api/admin-api.ts";
-import type { SelfFacts } from "../quorum/findings.ts";
+import type { SelfFacts } from "../administration/findings.ts";
 import type { MemoryTrend } from "./memory-trend.ts";
 import type { NodePorts } from "./node-ports.ts";
 

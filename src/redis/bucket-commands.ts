@@ -44,7 +44,7 @@ import { kindOf as valueKindOf } from "./values/typed-value.ts";
 import { type Words, lengthOf } from "./words.ts";
 import { decodedOnDemand, isLight, runForClient } from "./limits/work.ts";
 import { expectWhole, sizeRemedy, wholeBytesMax } from "../quorum/whole-value.ts";
-import type { BucketSize } from "../quorum/administration.ts";
+import type { BucketSize } from "../administration/reports.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
 import type { Channels } from "./pubsub/channels.ts";

@@ -2,7 +2,7 @@
  * The position at which `SCAN` resumes, as a number. Over HTTP it is the last key itself, however
  * long. On a socket some clients read no more than 64 bits: there it is an id in a small table of
  * cursors. Any node may be asked next, as each connection of a client may lead to another one
- * (`cluster/listing/shared-cursors.ts`).
+ * (`cluster/whole-buckets/listing/shared-cursors.ts`).
  */
 import { CommandError } from "./reply.ts";
 

@@ -1,6 +1,6 @@
 /**
  * `EVAL`, `EVALSHA` and `SCRIPT`: the scripts that this node has seen, by the SHA-1 of their text.
- * Loaded scripts are sent to the other nodes (`cluster/broadcast/shared-scripts.ts`). A node that
+ * Loaded scripts are sent to the other nodes (`cluster/whole-buckets/broadcast/shared-scripts.ts`). A node that
  * has just started may not know them; clients send the text when they get `NOSCRIPT`.
  */
 import { compiledScript } from "./lua/script.ts";

@@ -14,7 +14,7 @@ import { hashKey } from "../kernels/kernels.ts";
 export const PARTITION_COUNT_MIN = 16;
 export const PARTITION_COUNT_MAX = 65_536;
 export const PARTITION_BYTES = 2;
-/** 63 bytes for a client's name, and one for a prefix (`cluster/buckets/chunk-bucket.ts`). */
+/** 63 bytes for a client's name, and one for a prefix (`cluster/local/buckets/chunk-bucket.ts`). */
 const BUCKET_NAME_BYTES_MAX = 64;
 
 /** log2 of a partition count. */

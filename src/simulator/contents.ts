@@ -4,7 +4,7 @@
  */
 import { utf8Text } from "../base/bytes.ts";
 import { attempt, CorruptionError } from "../base/errors.ts";
-import { decodeHint, HINTS } from "../cluster/hints/hint-format.ts";
+import { decodeHint, HINTS } from "../cluster/local/hints/hint-format.ts";
 import type { Store } from "../storage/store.ts";
 import { NODE_ID_BYTES } from "../causality/actor.ts";
 import { HINT_KEY_MARK, deathOf } from "../causality/retention.ts";
@@ -21,7 +21,7 @@ import {
   checkTrees,
 } from "../checkers/copies.ts";
 import { NOTHING_SEEN, type Seen, type Violation } from "../checkers/history.ts";
-import { partitionsHeld } from "../cluster/anti-entropy/held-trees.ts";
+import { partitionsHeld } from "../cluster/repair/anti-entropy/held-trees.ts";
 import type { SimCluster } from "./cluster.ts";
 
 const EVERYTHING = new Uint8Array(0);

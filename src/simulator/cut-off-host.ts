@@ -6,7 +6,7 @@
  * has admitted in the seconds of its lease.
  */
 import type { Violation } from "../checkers/history.ts";
-import { LEASE_MS } from "../cluster/layout/write-lease.ts";
+import { LEASE_MS } from "../cluster/membership/layout/write-lease.ts";
 import type { SimCluster } from "./cluster.ts";
 
 const WRITE_EVERY_MS = 500;

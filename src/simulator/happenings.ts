@@ -17,7 +17,7 @@
  * A fault that strikes from the listener of a disk call does so before the call has any effect, so a node killed there
  * never makes it. Other events are already in progress, so their faults strike in a separate event right after.
  */
-import { COLLECT } from "../cluster/tombstones/collect-messages.ts";
+import { COLLECT } from "../cluster/repair/tombstones/collect-messages.ts";
 import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";
 import { type Logger, loggerTo } from "../ports/logger.ts";
 import type { DiskCall } from "../simulated-world/disk-faults.ts";

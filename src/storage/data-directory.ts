@@ -38,7 +38,7 @@ const FORK_FORMAT = 2;
 
 /** 2024-01-01. */
 const INCARNATION_EPOCH_MS = 1_704_067_200_000;
-/** Incarnations with the highest bit set belong to fallback actors (`cluster/replicated/fallback-actor.ts`). */
+/** Incarnations with the highest bit set belong to fallback actors (`cluster/keys/replicated/fallback-actor.ts`). */
 const INCARNATION_MAX = 0x7fffffff;
 /**
  * A rolled-back directory does not know which incarnations were used after its state. Each is at or above the time of

@@ -7,7 +7,7 @@ import {
   reportBackup,
 } from "../../src/cli/backup/report-backup.ts";
 import type { Options } from "../../src/cli/console/option-values.ts";
-import type { BackupKind } from "../../src/quorum/administration.ts";
+import type { BackupKind } from "../../src/administration/reports.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";
 import { checkOut, hasHistoryOf } from "../released/program.ts";

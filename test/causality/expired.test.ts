@@ -9,7 +9,7 @@ import { merge } from "../../src/causality/siblings.ts";
 import { etagOf } from "../../src/causality/state-hash.ts";
 import { marked } from "../../src/causality/timeline.ts";
 import { lacksTouch, touchedRecord } from "../../src/causality/touch.ts";
-import { encodeState } from "../../src/cluster/replica/join-states.ts";
+import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
 
 const EXPIRY = 2_000_000_000_000;
 const stateOf = (payload: Payload) =>

@@ -3,8 +3,11 @@ import { expect, test } from "bun:test";
 import { SERIES_MAX, shownOf } from "../../src/base/metrics.ts";
 import { ringLines } from "../../src/cli/admin/ring.ts";
 import { statusLines } from "../../src/cli/admin/nodes.ts";
-import { previewOf } from "../../src/cluster/admin/layout-plan.ts";
-import { PacedSurvey, SURVEYED_PER_SECOND_MAX } from "../../src/cluster/admin/paced-survey.ts";
+import { previewOf } from "../../src/cluster/interface/admin/layout-plan.ts";
+import {
+  PacedSurvey,
+  SURVEYED_PER_SECOND_MAX,
+} from "../../src/cluster/interface/admin/paced-survey.ts";
 import { assignLayout } from "../../src/ring/assignment.ts";
 import { cluster, nodes, ring } from "../support/thousand-nodes.ts";
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import type { ExplainAnswer } from "../../src/quorum/administration.ts";
+import type { ExplainAnswer } from "../../src/administration/reports.ts";
 import { explainLines } from "../../src/cli/keys/explain.ts";
 import { hintsLines, nodesLines, statusLines } from "../../src/cli/admin/nodes.ts";
 import { ringLines, routeLines } from "../../src/cli/admin/ring.ts";
-import type { NodeSummary } from "../../src/quorum/administration.ts";
+import type { NodeSummary } from "../../src/administration/reports.ts";
 
 const WIDE = 200;
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { retainEntries } from "../../src/causality/retention.ts";
-import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/replica/idempotency.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../src/cluster/local/replica/idempotency.ts";
 import { addressOf, bucketPrefix, partitionBitsOf } from "../../src/ring/partition.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { WriteBatch } from "../../src/storage/store.ts";

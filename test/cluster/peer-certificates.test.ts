@@ -9,7 +9,7 @@ import { BunRandom } from "../../src/bun/random.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
-import { JOIN } from "../../src/cluster/layout/layout-join.ts";
+import { JOIN } from "../../src/cluster/membership/layout/layout-join.ts";
 import { JOIN_REQUEST } from "../../src/cluster/membership/formation.ts";
 import { PeerClient } from "../../src/cluster/peers/peer-client.ts";
 import { PeerConnection } from "../../src/cluster/peers/peer-connection.ts";

@@ -13,14 +13,14 @@ import { makeActor } from "../../src/causality/actor.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../src/causality/hlc.ts";
 import { NO_METADATA } from "../../src/causality/payload.ts";
 import type { Record } from "../../src/causality/record.ts";
-import { idempotencyKeyOf } from "../../src/cluster/replica/idempotency.ts";
-import { encodeState } from "../../src/cluster/replica/join-states.ts";
+import { idempotencyKeyOf } from "../../src/cluster/local/replica/idempotency.ts";
+import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
 import type {
   HintMessage,
   MergeMessage,
   PeerReply,
 } from "../../src/cluster/peers/peer-messages.ts";
-import { systemKey } from "../../src/cluster/keyspace/replica-store.ts";
+import { systemKey } from "../../src/cluster/local/keyspace/replica-store.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import { stateDigest } from "../../src/kernels/kernels.ts";
 import { DRIFT_MAX_MS, type ManyNode, ManyNodes } from "../support/many-nodes.ts";

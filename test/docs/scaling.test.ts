@@ -1,6 +1,6 @@
 /** docs/scaling.md: its commands in their order. */
 import { expect } from "bun:test";
-import { SPAN_COUNT } from "../../src/cluster/scale/adviser.ts";
+import { SPAN_COUNT } from "../../src/cluster/membership/scale/adviser.ts";
 import { withDirectory } from "../harness/node-process.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";

@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ScaleSummary } from "../../src/quorum/scaling.ts";
+import type { ScaleSummary } from "../../src/administration/scaling.ts";
 import { until } from "../harness/until.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, startCommand, withDirectory } from "../harness/node-process.ts";

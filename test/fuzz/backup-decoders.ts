@@ -6,9 +6,13 @@ import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts"
 import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
 import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
-import { DELETION_ENTRY } from "../../src/cluster/deletion/deletion-table.ts";
-import { FLOOR_ENTRY } from "../../src/cluster/buckets/bucket-floors.ts";
-import { ALL_FLOORS, FLOOR_QUESTION, ONE_FLOOR } from "../../src/cluster/node/floor-exchange.ts";
+import { DELETION_ENTRY } from "../../src/cluster/whole-buckets/deletion/deletion-table.ts";
+import { FLOOR_ENTRY } from "../../src/cluster/local/buckets/bucket-floors.ts";
+import {
+  ALL_FLOORS,
+  FLOOR_QUESTION,
+  ONE_FLOOR,
+} from "../../src/cluster/local/node/floor-exchange.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, REFUSED } from "./decoder.ts";

@@ -1,6 +1,6 @@
 /** What nodes say of their caches. */
 import fc from "fast-check";
-import { CACHE_COUNTS } from "../../src/cluster/cache/cache-counts.ts";
+import { CACHE_COUNTS } from "../../src/cluster/keys/cache/cache-counts.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
@@ -10,7 +10,7 @@ const counts = fc.record({ bucket: fc.constantFrom("a", "limits"), ...numbers })
 export const CACHE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "counts of caches",
-    covers: ["cluster/cache/cache-counts.ts"],
+    covers: ["cluster/keys/cache/cache-counts.ts"],
     valid: fc.array(counts, { maxLength: 3 }).map(CACHE_COUNTS.encode),
     decode: CACHE_COUNTS.decode,
     encode: CACHE_COUNTS.encode,

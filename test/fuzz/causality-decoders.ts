@@ -24,8 +24,8 @@ import {
   encodeRemembered,
   recall,
   type RememberedWrite,
-} from "../../src/cluster/replica/idempotency.ts";
-import { decodeCursor, encodeCursor } from "../../src/cluster/listing/list-cursor.ts";
+} from "../../src/cluster/local/replica/idempotency.ts";
+import { decodeCursor, encodeCursor } from "../../src/cluster/whole-buckets/listing/list-cursor.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
 import {
   arbitraryActor,
@@ -253,7 +253,7 @@ const tokens: readonly Decoder[] = [
   }),
   decoder({
     name: "list cursor",
-    covers: ["cluster/listing/list-cursor.ts decodeCursor"],
+    covers: ["cluster/whole-buckets/listing/list-cursor.ts decodeCursor"],
     valid: fc
       .uint8Array({ maxLength: 40 })
       .map((bound) => tokenBytes(encodeCursor(BUCKET, false, bound))),
@@ -265,7 +265,7 @@ const tokens: readonly Decoder[] = [
   }),
   decoder({
     name: "remembered write",
-    covers: ["cluster/replica/idempotency.ts recall"],
+    covers: ["cluster/local/replica/idempotency.ts recall"],
     valid: fc
       .tuple(arbitraryRecord, arbitraryActor, counter, fc.string({ maxLength: 20 }), fc.nat())
       .map(([record, actor, own, token, conflictDropped]) =>

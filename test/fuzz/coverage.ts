@@ -55,10 +55,10 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "client/wire/readings.ts readStream": "hands the body on as it comes",
   "client/operations/watching.ts":
     "a line of JSON each, made by a node; `test/client/watching.test.ts`",
-  "cluster/pacing/deadlines.ts readTimeout": "makes an error",
-  "cluster/tombstones/collection-scan.ts readDead": "scans the store",
+  "cluster/peers/pacing/deadlines.ts readTimeout": "makes an error",
+  "cluster/repair/tombstones/collection-scan.ts readDead": "scans the store",
   "base/message-table.ts": "every table reads through it",
-  "cluster/tombstones/partition-facts.ts":
+  "cluster/repair/tombstones/partition-facts.ts":
     "two numbers of its own under the checksums of the store; `partition-facts.test.ts`",
   "cluster/membership/member-lives.ts":
     "two numbers of its own under the checksums of the store; one that cannot be read is none",

@@ -5,10 +5,10 @@ import {
   REPAIR_ANSWER,
   SURVEY_ANSWER,
   TELL_ANSWER,
-} from "../../src/cluster/horizon/horizon-messages.ts";
+} from "../../src/cluster/repair/horizon/horizon-messages.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
-const covers = ["cluster/horizon/horizon-messages.ts"];
+const covers = ["cluster/repair/horizon/horizon-messages.ts"];
 const timeMs = fc.integer({ min: 0, max: 2 ** 42 });
 const node = fc.stringMatching(/^[0-9a-f]{16}$/);
 const horizon = fc.record({ writesMs: timeMs, earlierMs: timeMs });

@@ -1,11 +1,11 @@
 /** The messages with which nodes put together the complete list of buckets. */
 import fc from "fast-check";
-import { FIRST_STAMP } from "../../src/cluster/buckets/bucket-entry.ts";
+import { FIRST_STAMP } from "../../src/cluster/local/buckets/bucket-entry.ts";
 import {
   INVENTORY_PAGE,
   INVENTORY_PHASES,
   INVENTORY_QUESTION,
-} from "../../src/cluster/listing/inventory-messages.ts";
+} from "../../src/cluster/whole-buckets/listing/inventory-messages.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
 const name = fc.constantFrom("a", "orders");
@@ -35,7 +35,7 @@ const page = fc.record({
 export const INVENTORY_DECODERS: readonly Decoder[] = [
   decoder({
     name: "question for a page of the bucket inventory",
-    covers: ["cluster/listing/inventory-messages.ts"],
+    covers: ["cluster/whole-buckets/listing/inventory-messages.ts"],
     valid: fc
       .record({ phase: fc.constantFrom(...INVENTORY_PHASES), from: cursor })
       .map(INVENTORY_QUESTION.encode),
@@ -45,7 +45,7 @@ export const INVENTORY_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "page of the bucket inventory",
-    covers: ["cluster/listing/inventory-messages.ts"],
+    covers: ["cluster/whole-buckets/listing/inventory-messages.ts"],
     valid: page.map(INVENTORY_PAGE.encode),
     decode: INVENTORY_PAGE.decode,
     encode: INVENTORY_PAGE.encode,

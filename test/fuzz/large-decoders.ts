@@ -1,7 +1,7 @@
 /** What stands for a value in chunks, and the tickets of its uploads. */
 import fc from "fast-check";
 import { type LargeValue, largeValueIn, manifestOf } from "../../src/causality/large-value.ts";
-import { TICKET_VALUE, type Ticket } from "../../src/cluster/large/chunks.ts";
+import { TICKET_VALUE, type Ticket } from "../../src/cluster/keys/large/chunks.ts";
 import { bytes, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
@@ -30,7 +30,7 @@ export const LARGE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "ticket of an upload",
-    covers: ["cluster/large/chunks.ts", "cluster/large/tickets.ts"],
+    covers: ["cluster/keys/large/chunks.ts", "cluster/keys/large/tickets.ts"],
     valid: ticket.map(TICKET_VALUE.encode),
     decode: TICKET_VALUE.decode,
     encode: TICKET_VALUE.encode,

@@ -1,7 +1,10 @@
 /** The short forms in which large clusters exchange layouts. */
 import fc from "fast-check";
-import { LAYOUT_NEWS, LAYOUT_NEWS_RESPONSE } from "../../src/cluster/layout/layout-exchange.ts";
-import { LayoutSummaries } from "../../src/cluster/layout/layout-summary.ts";
+import {
+  LAYOUT_NEWS,
+  LAYOUT_NEWS_RESPONSE,
+} from "../../src/cluster/membership/layout/layout-exchange.ts";
+import { LayoutSummaries } from "../../src/cluster/membership/layout/layout-summary.ts";
 import {
   differenceOf,
   LAYOUT_DIFFERENCE,
@@ -36,8 +39,8 @@ export const LAYOUT_NEWS_DECODERS: readonly Decoder[] = [
   decoder({
     name: "summary of a layout state",
     covers: [
-      "cluster/layout/layout-exchange.ts LAYOUT_NEWS",
-      "cluster/layout/layout-summary.ts SUMMARY",
+      "cluster/membership/layout/layout-exchange.ts LAYOUT_NEWS",
+      "cluster/membership/layout/layout-summary.ts SUMMARY",
     ],
     valid: summary.map((summary) => LAYOUT_NEWS.encode({ purpose: "report", summary })),
     decode: (input) => {
@@ -51,7 +54,7 @@ export const LAYOUT_NEWS_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "response to a summary",
-    covers: ["cluster/layout/layout-exchange.ts LAYOUT_NEWS_RESPONSE"],
+    covers: ["cluster/membership/layout/layout-exchange.ts LAYOUT_NEWS_RESPONSE"],
     valid: fc
       .oneof(
         fc.record({ kind: fc.constantFrom("lacking" as const, "merged" as const) }),

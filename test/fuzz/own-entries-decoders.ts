@@ -1,10 +1,10 @@
 /** Small entries that a node keeps for itself in its store, each read by the part of the node that wrote it. */
 import fc from "fast-check";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
-import { ClockCeiling } from "../../src/cluster/replica/clock-ceiling.ts";
-import { FallbackActor } from "../../src/cluster/replicated/fallback-actor.ts";
-import type { LocalNode } from "../../src/cluster/node/local-node.ts";
-import { SuspectStore } from "../../src/cluster/tombstones/suspect-store.ts";
+import { ClockCeiling } from "../../src/cluster/local/replica/clock-ceiling.ts";
+import { FallbackActor } from "../../src/cluster/keys/replicated/fallback-actor.ts";
+import type { LocalNode } from "../../src/cluster/local/node/local-node.ts";
+import { SuspectStore } from "../../src/cluster/repair/tombstones/suspect-store.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import type { WriteBatch, Store } from "../../src/storage/store.ts";
 import { arbitraryRecord } from "../support/models/arbitrary-record.ts";
@@ -54,7 +54,7 @@ const suspect = fc.tuple(whole, nodeId, arbitraryRecord).map(([sinceMs, broughtB
 export const OWN_ENTRIES_DECODERS: readonly Decoder[] = [
   decoder({
     name: "clock ceiling",
-    covers: ["cluster/replica/clock-ceiling.ts readCeiling"],
+    covers: ["cluster/local/replica/clock-ceiling.ts readCeiling"],
     valid: number,
     decode: (input) => {
       const { stored } = new ClockCeiling(storeOf(input), silentLogger);
@@ -65,7 +65,7 @@ export const OWN_ENTRIES_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "lease of a fallback",
-    covers: ["cluster/replicated/fallback-actor.ts"],
+    covers: ["cluster/keys/replicated/fallback-actor.ts"],
     valid: fc.integer({ min: 0x80000000, max: 0xfffff000 }).map((end) => {
       const writer = new ByteWriter(9);
       writer.u8(1);
@@ -83,7 +83,7 @@ export const OWN_ENTRIES_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "suspect",
-    covers: ["cluster/tombstones/suspect-store.ts get"],
+    covers: ["cluster/repair/tombstones/suspect-store.ts get"],
     valid: suspect,
     decode: (input) => new SuspectStore(storeOf(input)).get(NODE),
     refusals: [],

@@ -1,10 +1,10 @@
 /** What nodes say to each other to find and mend differences, to forget deletions, and about suspects. */
 import fc from "fast-check";
 import { concatBytes } from "../../src/base/bytes.ts";
-import * as collect from "../../src/cluster/tombstones/collect-messages.ts";
-import * as exchange from "../../src/cluster/anti-entropy/exchange-codec.ts";
-import * as held from "../../src/cluster/tombstones/held-messages.ts";
-import * as ship from "../../src/cluster/layout/ship-messages.ts";
+import * as collect from "../../src/cluster/repair/tombstones/collect-messages.ts";
+import * as exchange from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";
+import * as held from "../../src/cluster/repair/tombstones/held-messages.ts";
+import * as ship from "../../src/cluster/membership/layout/ship-messages.ts";
 import { arbitraryActor } from "../support/models/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -78,7 +78,7 @@ const askedEntry = fc.record({
 export const REPAIR_DECODERS: readonly Decoder[] = [
   decoder({
     name: "roots",
-    covers: ["cluster/anti-entropy/exchange-codec.ts ROOTS"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts ROOTS"],
     valid: fc
       .array(fc.tuple(tree, fc.option(words(2), { nil: undefined }), whole), { maxLength: 4 })
       .map((entries) =>
@@ -90,7 +90,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "verdicts on roots",
-    covers: ["cluster/anti-entropy/exchange-codec.ts rootVerdicts"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts rootVerdicts"],
     valid: fc.array(verdict, { minLength: 2, maxLength: 2 }).map(exchange.rootVerdicts(2).encode),
     decode: (input) => exchange.rootVerdicts(2).decode(input),
     encode: exchange.rootVerdicts(2).encode,
@@ -98,7 +98,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question for hashes",
-    covers: ["cluster/anti-entropy/exchange-codec.ts HASHES"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts HASHES"],
     valid: fc
       .tuple(tree, gaps(64))
       .map(([its, branches]) => exchange.HASHES.encode({ ...its, branches })),
@@ -108,7 +108,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "hashes",
-    covers: ["cluster/anti-entropy/exchange-codec.ts decodeHashes"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts decodeHashes"],
     valid: fc
       .array(words(2 * HASHES_EACH), { minLength: 3, maxLength: 3 })
       .map(exchange.encodeHashes),
@@ -118,7 +118,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "compare",
-    covers: ["cluster/anti-entropy/exchange-codec.ts COMPARE"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts COMPARE"],
     valid: compared.map(exchange.COMPARE.encode),
     decode: exchange.COMPARE.decode,
     encode: exchange.COMPARE.encode,
@@ -126,7 +126,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a compare",
-    covers: ["cluster/anti-entropy/exchange-codec.ts compareReply"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts compareReply"],
     valid: fc
       .record({
         isIncomplete: flag,
@@ -142,7 +142,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "store",
-    covers: ["cluster/anti-entropy/exchange-codec.ts STORE"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts STORE"],
     valid: fc
       .tuple(whole, scanned)
       .map(([ownedSince, records]) =>
@@ -154,7 +154,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "shipped page",
-    covers: ["cluster/layout/ship-messages.ts SHIP"],
+    covers: ["cluster/membership/layout/ship-messages.ts SHIP"],
     valid: fc
       .record({
         tree: fc.record({ partition: fc.constant(PARTITION), n: copies }),
@@ -172,7 +172,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "progress of a shipment",
-    covers: ["cluster/layout/ship-messages.ts SHIP_PROGRESS"],
+    covers: ["cluster/membership/layout/ship-messages.ts SHIP_PROGRESS"],
     valid: progress.map(ship.SHIP_PROGRESS.encode),
     decode: ship.SHIP_PROGRESS.decode,
     encode: ship.SHIP_PROGRESS.encode,
@@ -180,7 +180,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "saved progress of a shipment",
-    covers: ["cluster/layout/ship-messages.ts SAVED_PROGRESS"],
+    covers: ["cluster/membership/layout/ship-messages.ts SAVED_PROGRESS"],
     valid: fc.record({ version: whole, progress }).map(ship.SAVED_PROGRESS.encode),
     decode: ship.SAVED_PROGRESS.decode,
     encode: ship.SAVED_PROGRESS.encode,
@@ -188,7 +188,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a store",
-    covers: ["cluster/anti-entropy/exchange-codec.ts storeReply"],
+    covers: ["cluster/repair/anti-entropy/exchange-codec.ts storeReply"],
     valid: fc.record({ unsettled: gaps(8), suspects: gaps(8) }).map(exchange.storeReply(8).encode),
     decode: (input) => exchange.storeReply(8).decode(input),
     encode: exchange.storeReply(8).encode,
@@ -196,7 +196,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "collect",
-    covers: ["cluster/tombstones/collect-messages.ts COLLECT"],
+    covers: ["cluster/repair/tombstones/collect-messages.ts COLLECT"],
     valid: fc
       .record({
         step: fc.constantFrom("compare" as const, "drop" as const),
@@ -211,7 +211,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a collect",
-    covers: ["cluster/tombstones/collect-messages.ts collectVerdicts"],
+    covers: ["cluster/repair/tombstones/collect-messages.ts collectVerdicts"],
     valid: fc
       .array(
         fc.constantFrom("equal" as const, "gone" as const, "other" as const, "later" as const),
@@ -224,7 +224,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "held",
-    covers: ["cluster/tombstones/held-messages.ts HELD"],
+    covers: ["cluster/repair/tombstones/held-messages.ts HELD"],
     valid: fc
       .oneof(
         fc.record({
@@ -245,7 +245,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a held",
-    covers: ["cluster/tombstones/held-messages.ts heldAnswer"],
+    covers: ["cluster/repair/tombstones/held-messages.ts heldAnswer"],
     valid: fc
       .record({
         isServing: flag,
@@ -263,7 +263,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to an accepted state",
-    covers: ["cluster/tombstones/held-messages.ts ACCEPTED"],
+    covers: ["cluster/repair/tombstones/held-messages.ts ACCEPTED"],
     valid: fc.constant(held.ACCEPTED.encode({})),
     decode: held.ACCEPTED.decode,
     encode: held.ACCEPTED.encode,

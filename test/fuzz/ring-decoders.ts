@@ -5,21 +5,21 @@ import {
   decodeEntry,
   encodeEntry,
   type BucketEntry,
-} from "../../src/cluster/buckets/bucket-entry.ts";
+} from "../../src/cluster/local/buckets/bucket-entry.ts";
 import {
   BUCKET_NEWS,
   TABLE_DIFFERENCE,
   TABLE_HASHES,
   TABLE_QUESTION,
-} from "../../src/cluster/buckets/table-messages.ts";
+} from "../../src/cluster/local/buckets/table-messages.ts";
 import {
   FENCE_ANSWER,
   FENCE_QUESTION,
   STORED_VOTE,
-} from "../../src/cluster/buckets/fence-messages.ts";
+} from "../../src/cluster/local/buckets/fence-messages.ts";
 import { ByteWriter } from "../../src/base/byte-writer.ts";
 import type { Message } from "../../src/base/message-table.ts";
-import { decodeReminder, encodeReminder } from "../../src/cluster/keyspace/expiry-index.ts";
+import { decodeReminder, encodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import {
   JOIN_ANSWER,
   JOIN_REQUEST,
@@ -31,15 +31,15 @@ import {
   encodeHint,
   type Hint,
   mergeHints,
-} from "../../src/cluster/hints/hint-format.ts";
-import { JOIN } from "../../src/cluster/layout/layout-join.ts";
-import * as votes from "../../src/cluster/layout/layout-vote.ts";
+} from "../../src/cluster/local/hints/hint-format.ts";
+import { JOIN } from "../../src/cluster/membership/layout/layout-join.ts";
+import * as votes from "../../src/cluster/membership/layout/layout-vote.ts";
 import {
   type LeafChange,
   decodeChanges,
   writeChange,
-} from "../../src/cluster/anti-entropy/merkle-journal.ts";
-import { decodeForest, encodeForest } from "../../src/cluster/anti-entropy/merkle-store.ts";
+} from "../../src/cluster/repair/anti-entropy/merkle-journal.ts";
+import { decodeForest, encodeForest } from "../../src/cluster/repair/anti-entropy/merkle-store.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
 import { decodeLayout, encodeLayout } from "../../src/ring/layout.ts";
 import { differenceOf } from "../../src/ring/layout-difference.ts";
@@ -131,7 +131,7 @@ const ring: readonly Decoder[] = [
   }),
   decoder({
     name: "question of a vote",
-    covers: ["cluster/layout/layout-vote.ts PROPOSE"],
+    covers: ["cluster/membership/layout/layout-vote.ts PROPOSE"],
     valid: question.map(votes.PROPOSE.encode),
     decode: votes.PROPOSE.decode,
     encode: votes.PROPOSE.encode,
@@ -139,7 +139,7 @@ const ring: readonly Decoder[] = [
   }),
   decoder({
     name: "vote",
-    covers: ["cluster/layout/layout-vote.ts VOTE"],
+    covers: ["cluster/membership/layout/layout-vote.ts VOTE"],
     valid: vote.map(votes.VOTE.encode),
     decode: votes.VOTE.decode,
     encode: votes.VOTE.encode,
@@ -169,7 +169,7 @@ const ring: readonly Decoder[] = [
   }),
   decoder({
     name: "join",
-    covers: ["cluster/layout/layout-join.ts JOIN"],
+    covers: ["cluster/membership/layout/layout-join.ts JOIN"],
     valid: fc
       .record({
         member: some.layoutMember,
@@ -254,7 +254,7 @@ function encodeChanges(changes: readonly LeafChange[]): Uint8Array {
 const kept: readonly Decoder[] = [
   decoder({
     name: "bucket entry",
-    covers: ["cluster/buckets/bucket-entry.ts decodeEntry"],
+    covers: ["cluster/local/buckets/bucket-entry.ts decodeEntry"],
     valid: entry.map(encodeEntry),
     decode: (input) => decodeEntry("demo", input),
     encode: encodeEntry,
@@ -262,7 +262,7 @@ const kept: readonly Decoder[] = [
   }),
   decoder({
     name: "bucket entries",
-    covers: ["cluster/buckets/bucket-entry.ts BUCKET_ENTRIES"],
+    covers: ["cluster/local/buckets/bucket-entry.ts BUCKET_ENTRIES"],
     valid: fc.array(entry, { maxLength: 3 }).map(BUCKET_ENTRIES.encode),
     decode: BUCKET_ENTRIES.decode,
     encode: BUCKET_ENTRIES.encode,
@@ -318,7 +318,7 @@ const kept: readonly Decoder[] = [
   ).map(([name, message, valid]) =>
     decoder({
       name,
-      covers: [`cluster/buckets/${name}`],
+      covers: [`cluster/local/buckets/${name}`],
       valid: valid.map(message.encode),
       decode: message.decode,
       encode: message.encode,
@@ -328,8 +328,8 @@ const kept: readonly Decoder[] = [
   decoder({
     name: "hint",
     covers: [
-      "cluster/hints/hint-format.ts decodeHint",
-      "cluster/keyspace/replica-store.ts decodeStored",
+      "cluster/local/hints/hint-format.ts decodeHint",
+      "cluster/local/keyspace/replica-store.ts decodeStored",
     ],
     valid: hint.map(encodeHint),
     decode: decodeHint,
@@ -338,7 +338,7 @@ const kept: readonly Decoder[] = [
   }),
   decoder({
     name: "expiry",
-    covers: ["cluster/keyspace/expiry-index.ts decodeReminder"],
+    covers: ["cluster/local/keyspace/expiry-index.ts decodeReminder"],
     valid: fc.record({ atMs: fc.maxSafeNat(), key: fc.uint8Array() }).map(encodeReminder),
     decode: decodeReminder,
     encode: encodeReminder,
@@ -346,7 +346,7 @@ const kept: readonly Decoder[] = [
   }),
   decoder({
     name: "two hints",
-    covers: ["cluster/hints/hint-format.ts decodeHint"],
+    covers: ["cluster/local/hints/hint-format.ts decodeHint"],
     valid: hint.map(encodeHint),
     decode: (input) => {
       const decoded = decodeHint(input);
@@ -356,7 +356,7 @@ const kept: readonly Decoder[] = [
   }),
   decoder({
     name: "Merkle trees",
-    covers: ["cluster/anti-entropy/merkle-store.ts decodeForest"],
+    covers: ["cluster/repair/anti-entropy/merkle-store.ts decodeForest"],
     valid: forest,
     decode: (input) => {
       const saved = decodeForest(input, LEAF_COUNT, BASIS);
@@ -367,7 +367,7 @@ const kept: readonly Decoder[] = [
   }),
   decoder({
     name: "journal of Merkle trees",
-    covers: ["cluster/anti-entropy/merkle-journal.ts decodeChanges"],
+    covers: ["cluster/repair/anti-entropy/merkle-journal.ts decodeChanges"],
     valid: fc.array(leafChange).map(encodeChanges),
     decode: decodeChanges,
     refusals: ["decode"],

@@ -1,16 +1,22 @@
 /** What nodes tell each other of how busy they are, and what they pass on to each other. */
 import fc from "fast-check";
-import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/admin/other-nodes.ts";
-import { SCRIPT_NEWS } from "../../src/cluster/broadcast/shared-scripts.ts";
-import { CURSOR_ANSWER, CURSOR_QUESTION } from "../../src/cluster/listing/shared-cursors.ts";
-import { OUTAGE_REPORT } from "../../src/cluster/layout/removal-conditions.ts";
-import { PAST_REMOVALS } from "../../src/cluster/layout/removal-log.ts";
-import { REMEMBERED } from "../../src/cluster/node/remembered-versions.ts";
-import * as message from "../../src/cluster/scale/load-message.ts";
+import { PASSED_ANSWER, PASSED_REQUEST } from "../../src/cluster/interface/admin/other-nodes.ts";
+import { SCRIPT_NEWS } from "../../src/cluster/whole-buckets/broadcast/shared-scripts.ts";
+import {
+  CURSOR_ANSWER,
+  CURSOR_QUESTION,
+} from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
+import { OUTAGE_REPORT } from "../../src/cluster/membership/layout/removal-conditions.ts";
+import { PAST_REMOVALS } from "../../src/cluster/membership/layout/removal-log.ts";
+import { REMEMBERED } from "../../src/cluster/local/node/remembered-versions.ts";
+import * as message from "../../src/cluster/membership/scale/load-message.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
-import { CHANNEL_ANSWER, CHANNEL_QUESTION } from "../../src/cluster/broadcast/shared-channels.ts";
-import { STRAIN_ANSWER } from "../../src/cluster/admin/strain.ts";
+import {
+  CHANNEL_ANSWER,
+  CHANNEL_QUESTION,
+} from "../../src/cluster/whole-buckets/broadcast/shared-channels.ts";
+import { STRAIN_ANSWER } from "../../src/cluster/interface/admin/strain.ts";
 import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/slow-nodes.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
@@ -25,7 +31,7 @@ const channel = fc.constantFrom("", "news", "a*");
 export const SCALE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "question for the load",
-    covers: ["cluster/scale/load-message.ts LOAD_QUESTION"],
+    covers: ["cluster/membership/scale/load-message.ts LOAD_QUESTION"],
     valid: fc
       .record({
         spanSeconds: fc.integer({ min: 1, max: 3600 }),
@@ -38,7 +44,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "load",
-    covers: ["cluster/scale/load-message.ts LOAD_ANSWER"],
+    covers: ["cluster/membership/scale/load-message.ts LOAD_ANSWER"],
     valid: fc
       .record({
         spans: fc.array(span, { maxLength: 30 }),
@@ -56,7 +62,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question where a SCAN goes on",
-    covers: ["cluster/listing/shared-cursors.ts CURSOR_QUESTION"],
+    covers: ["cluster/whole-buckets/listing/shared-cursors.ts CURSOR_QUESTION"],
     valid: fc.nat().map((number) => CURSOR_QUESTION.encode(`${number}`)),
     decode: CURSOR_QUESTION.decode,
     encode: CURSOR_QUESTION.encode,
@@ -64,7 +70,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "where a SCAN goes on",
-    covers: ["cluster/listing/shared-cursors.ts CURSOR_ANSWER"],
+    covers: ["cluster/whole-buckets/listing/shared-cursors.ts CURSOR_ANSWER"],
     valid: body.map(CURSOR_ANSWER.encode),
     decode: CURSOR_ANSWER.decode,
     encode: CURSOR_ANSWER.encode,
@@ -72,7 +78,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "members that were removed automatically",
-    covers: ["cluster/layout/removal-log.ts PAST_REMOVALS"],
+    covers: ["cluster/membership/layout/removal-log.ts PAST_REMOVALS"],
     valid: fc
       .array(fc.record({ name: fc.string(), atMs: whole }), { maxLength: 4 })
       .map(PAST_REMOVALS.encode),
@@ -82,7 +88,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "script that was loaded",
-    covers: ["cluster/broadcast/shared-scripts.ts SCRIPT_NEWS"],
+    covers: ["cluster/whole-buckets/broadcast/shared-scripts.ts SCRIPT_NEWS"],
     valid: body.map(SCRIPT_NEWS.encode),
     decode: SCRIPT_NEWS.decode,
     encode: SCRIPT_NEWS.encode,
@@ -90,7 +96,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "remembered versions of members",
-    covers: ["cluster/node/remembered-versions.ts REMEMBERED"],
+    covers: ["cluster/local/node/remembered-versions.ts REMEMBERED"],
     valid: fc
       .array(fc.record({ id: fc.stringMatching(/^[0-9a-f]{16}$/), version: fc.nat(255) }))
       .map(REMEMBERED.encode),
@@ -100,7 +106,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question about channels",
-    covers: ["cluster/broadcast/shared-channels.ts CHANNEL_QUESTION"],
+    covers: ["cluster/whole-buckets/broadcast/shared-channels.ts CHANNEL_QUESTION"],
     valid: fc
       .oneof(
         fc.record({
@@ -128,7 +134,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer about channels",
-    covers: ["cluster/broadcast/shared-channels.ts CHANNEL_ANSWER"],
+    covers: ["cluster/whole-buckets/broadcast/shared-channels.ts CHANNEL_ANSWER"],
     valid: fc
       .record({
         counts: fc.array(fc.nat(), { maxLength: 3 }),
@@ -147,7 +153,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "report of an outage",
-    covers: ["cluster/layout/removal-conditions.ts OUTAGE_REPORT"],
+    covers: ["cluster/membership/layout/removal-conditions.ts OUTAGE_REPORT"],
     valid: fc
       .record({
         leftMs: fc.option(whole, { nil: undefined }),
@@ -163,7 +169,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "strain of a node",
-    covers: ["cluster/admin/strain.ts STRAIN_ANSWER"],
+    covers: ["cluster/interface/admin/strain.ts STRAIN_ANSWER"],
     valid: fc
       .record({
         delayMs: fc.nat(),
@@ -183,7 +189,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "request that is passed on",
-    covers: ["cluster/admin/other-nodes.ts PASSED_REQUEST"],
+    covers: ["cluster/interface/admin/other-nodes.ts PASSED_REQUEST"],
     valid: fc.record({ method: word, target: word, headers, body }).map(PASSED_REQUEST.encode),
     decode: PASSED_REQUEST.decode,
     encode: PASSED_REQUEST.encode,
@@ -191,7 +197,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a request that was passed on",
-    covers: ["cluster/admin/other-nodes.ts PASSED_ANSWER"],
+    covers: ["cluster/interface/admin/other-nodes.ts PASSED_ANSWER"],
     valid: fc
       .record({ status: fc.integer({ min: 200, max: 599 }), headers, body })
       .map(PASSED_ANSWER.encode),

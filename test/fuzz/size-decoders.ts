@@ -1,6 +1,9 @@
 /** The messages about the sizes of buckets. */
 import fc from "fast-check";
-import { SIZES_ANSWER, SIZES_QUESTION } from "../../src/cluster/sizes/size-messages.ts";
+import {
+  SIZES_ANSWER,
+  SIZES_QUESTION,
+} from "../../src/cluster/whole-buckets/sizes/size-messages.ts";
 import { type Decoder, decoder } from "./decoder.ts";
 
 const bucket = fc.constantFrom("a", "orders");
@@ -9,7 +12,7 @@ const share = fc.record({ bucket, keys: fc.nat(), bytes: fc.nat(), partitions: f
 export const SIZE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "question for the sizes of buckets",
-    covers: ["cluster/sizes/size-messages.ts"],
+    covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
     valid: fc.array(bucket, { maxLength: 3 }).map(SIZES_QUESTION.encode),
     decode: SIZES_QUESTION.decode,
     encode: SIZES_QUESTION.encode,
@@ -17,7 +20,7 @@ export const SIZE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "sizes of buckets",
-    covers: ["cluster/sizes/size-messages.ts"],
+    covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
     valid: fc.array(share, { maxLength: 3 }).map(SIZES_ANSWER.encode),
     decode: SIZES_ANSWER.decode,
     encode: SIZES_ANSWER.encode,

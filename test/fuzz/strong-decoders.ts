@@ -6,13 +6,13 @@ import { decodeChange } from "../../src/causality/change.ts";
 import { changedJson } from "../../src/causality/plain-change.ts";
 import { type Payload, tombstone } from "../../src/causality/payload.ts";
 import { type Mark, marked, markOf } from "../../src/causality/timeline.ts";
-import { Terms } from "../../src/cluster/replica/terms.ts";
-import * as message from "../../src/cluster/strong/strong-messages.ts";
+import { Terms } from "../../src/cluster/local/replica/terms.ts";
+import * as message from "../../src/cluster/keys/strong/strong-messages.ts";
 import { arbitraryReply, arbitraryRequest } from "../support/models/arbitrary-peer-message.ts";
 import { bytes, nodeId, u32, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded } from "./decoder.ts";
 import { storeOf } from "./own-entries-decoders.ts";
-import { ARCHIVED_RETRY } from "../../src/cluster/strong/retry-archive.ts";
+import { ARCHIVED_RETRY } from "../../src/cluster/keys/strong/retry-archive.ts";
 import type { CoordinateMessage } from "../../src/cluster/peers/peer-messages.ts";
 
 const COUNTER = 77;
@@ -81,7 +81,7 @@ const row = <T>(
 ): Decoder =>
   decoder({
     name,
-    covers: [`cluster/strong/strong-messages.ts ${symbol}`],
+    covers: [`cluster/keys/strong/strong-messages.ts ${symbol}`],
     valid: valid.map(encode),
     decode,
     encode,
@@ -105,7 +105,7 @@ export const STRONG_DECODERS: readonly Decoder[] = [
   ),
   decoder({
     name: "archived retry",
-    covers: ["cluster/strong/retry-archive.ts ARCHIVED_RETRY"],
+    covers: ["cluster/keys/strong/retry-archive.ts ARCHIVED_RETRY"],
     valid: fc
       .record({ expiresAtMs: whole, isOnMajority: fc.boolean(), retry })
       .map(ARCHIVED_RETRY.encode),
@@ -125,7 +125,7 @@ export const STRONG_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "promise of an owner, as it is kept",
-    covers: ["cluster/replica/terms.ts"],
+    covers: ["cluster/local/replica/terms.ts"],
     valid: promised.map(({ term, node }) =>
       encoded((writer) => {
         writer.u8(1);

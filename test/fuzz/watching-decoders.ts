@@ -1,10 +1,13 @@
 /** What nodes and clients say about changes. */
 import fc from "fast-check";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import * as message from "../../src/cluster/watching/changes-message.ts";
-import * as losses from "../../src/cluster/watching/lost-history.ts";
-import { Marker } from "../../src/cluster/watching/marker.ts";
-import { decodePairs, encodePairs } from "../../src/cluster/watching/sequence-clock.ts";
+import * as message from "../../src/cluster/whole-buckets/watching/changes-message.ts";
+import * as losses from "../../src/cluster/whole-buckets/watching/lost-history.ts";
+import { Marker } from "../../src/cluster/whole-buckets/watching/marker.ts";
+import {
+  decodePairs,
+  encodePairs,
+} from "../../src/cluster/whole-buckets/watching/sequence-clock.ts";
 import { bytes, nodeId, whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, REFUSED } from "./decoder.ts";
 
@@ -14,7 +17,7 @@ const time = fc.nat(2_000_000_000);
 export const WATCHING_DECODERS: readonly Decoder[] = [
   decoder({
     name: "question for changes",
-    covers: ["cluster/watching/changes-message.ts CHANGES_QUESTION"],
+    covers: ["cluster/whole-buckets/watching/changes-message.ts CHANGES_QUESTION"],
     valid: fc
       .record({
         isFromNow: fc.boolean(),
@@ -30,7 +33,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "changes",
-    covers: ["cluster/watching/changes-message.ts CHANGES"],
+    covers: ["cluster/whole-buckets/watching/changes-message.ts CHANGES"],
     valid: fc
       .record({
         reached: position,
@@ -44,7 +47,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "hour of the sequence clock",
-    covers: ["cluster/watching/sequence-clock.ts decodePairs"],
+    covers: ["cluster/whole-buckets/watching/sequence-clock.ts decodePairs"],
     valid: fc.array(fc.record({ ms: whole, sequence: whole }), { maxLength: 5 }).map(encodePairs),
     decode: decodePairs,
     encode: encodePairs,
@@ -52,7 +55,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "time of a recovery",
-    covers: ["cluster/watching/lost-history.ts RECOVERED_AT"],
+    covers: ["cluster/whole-buckets/watching/lost-history.ts RECOVERED_AT"],
     valid: whole.map(losses.RECOVERED_AT.encode),
     decode: losses.RECOVERED_AT.decode,
     encode: losses.RECOVERED_AT.encode,
@@ -60,7 +63,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question about losses",
-    covers: ["cluster/watching/lost-history.ts LOSSES_QUESTION"],
+    covers: ["cluster/whole-buckets/watching/lost-history.ts LOSSES_QUESTION"],
     valid: whole.map(losses.LOSSES_QUESTION.encode),
     decode: losses.LOSSES_QUESTION.decode,
     encode: losses.LOSSES_QUESTION.encode,
@@ -68,7 +71,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "response about losses",
-    covers: ["cluster/watching/lost-history.ts LOSSES_ANSWER"],
+    covers: ["cluster/whole-buckets/watching/lost-history.ts LOSSES_ANSWER"],
     valid: fc.boolean().map(losses.LOSSES_ANSWER.encode),
     decode: losses.LOSSES_ANSWER.decode,
     encode: losses.LOSSES_ANSWER.encode,
@@ -76,7 +79,7 @@ export const WATCHING_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "marker of a watch",
-    covers: ["cluster/watching/marker.ts parse"],
+    covers: ["cluster/whole-buckets/watching/marker.ts parse"],
     valid: fc
       .tuple(time, fc.array(fc.tuple(nodeId, time), { maxLength: 3 }))
       .map(([ms, behind]) => utf8(`${new Marker(ms, new Map(behind))}`)),

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { ScaleQuestion } from "../../src/quorum/scaling.ts";
+import type { ScaleQuestion } from "../../src/administration/scaling.ts";
 import { fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const PATH = "GET /v1/cluster/scale";

@@ -8,7 +8,7 @@ export const ABSENCES: readonly PlantedBug[] = [
     foundBy: "absent scenarios",
     edits: [
       {
-        file: "cluster/layout/ring-change.ts",
+        file: "cluster/membership/layout/ring-change.ts",
         find: "if (!current.isStale(from) || !FENCED.has(kind)) return;",
         replace: "if (current !== undefined) return;",
       },
@@ -19,7 +19,11 @@ export const ABSENCES: readonly PlantedBug[] = [
     what: "A returning member drops the partitions that it no longer replicates before it has pushed them.",
     foundBy: "absent scenarios",
     edits: [
-      { file: "cluster/layout/layout-manager.ts", find: "if (this.isAbsent) return;", replace: "" },
+      {
+        file: "cluster/membership/layout/layout-manager.ts",
+        find: "if (this.isAbsent) return;",
+        replace: "",
+      },
     ],
   },
   {
@@ -28,7 +32,7 @@ export const ABSENCES: readonly PlantedBug[] = [
     foundBy: "absent scenarios",
     edits: [
       {
-        file: "cluster/layout/pass-over.ts",
+        file: "cluster/membership/layout/pass-over.ts",
         find: "set.filter(isPresent).length * 2 > set.length",
         replace: "set.some(isPresent)",
       },
@@ -40,7 +44,7 @@ export const ABSENCES: readonly PlantedBug[] = [
     foundBy: "absent scenarios",
     edits: [
       {
-        file: "cluster/tombstones/collect-answers.ts",
+        file: "cluster/repair/tombstones/collect-answers.ts",
         find: "view.state.isHeldByAbsent(request.partition)",
         replace: "false",
       },

@@ -8,7 +8,7 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/replicated/recall-attempt.ts",
+        file: "cluster/keys/replicated/recall-attempt.ts",
         find: "request.isFirstAttempt !== true || !mayBeMintedTwice(request)",
         replace: "request.isFirstAttempt !== true",
       },
@@ -20,7 +20,7 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/replicated/choose-coordinator.ts",
+        file: "cluster/keys/replicated/choose-coordinator.ts",
         find: "this.#write = asRetry(this.#write);",
         replace: "asRetry(this.#write);",
       },
@@ -32,7 +32,7 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/node/steadiness.ts",
+        file: "cluster/local/node/steadiness.ts",
         find: "view !== this.#view || silentMs > PAUSE_MS_MAX",
         replace: "view !== this.#view",
       },

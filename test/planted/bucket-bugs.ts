@@ -10,37 +10,37 @@ const bug = (name: string, foundBy: OwnRun, what: string, ...edits: Edit[]): Pla
 
 export const BUCKETS: readonly PlantedBug[] = [
   bug("full-table-drops-entries", "many buckets", "A merge ignores new names in a full table.", {
-    file: "cluster/buckets/bucket-properties.ts",
+    file: "cluster/local/buckets/bucket-properties.ts",
     find: "if (joined !== own) news",
     replace: "if (joined !== own && this.entries.size < LISTED_BUCKETS_MAX) news",
   }),
   bug("whole-table-exchanged", "many buckets", "Equal leaves of two tables are compared too.", {
-    file: "cluster/node/bucket-exchange.ts",
+    file: "cluster/local/node/bucket-exchange.ts",
     find: "(hash === theirs?.[at] ? [] : at)",
     replace: "(hash === theirs?.[at] && hash === 0 ? [] : at)",
   }),
   bug("fence-lets-writes-through", "kind changes", "A fenced bucket takes client writes.", {
-    file: "cluster/request/request-gate.ts",
+    file: "cluster/keys/request/request-gate.ts",
     find: "node.fences.expectWritable(bucketName);\n    const bucket = node.bucket(bucketName);\n    refuse",
     replace: "const bucket = node.bucket(bucketName);\n    refuse",
   }),
   bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
-    file: "cluster/bucket-changes/kind-voter.ts",
+    file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",
     find: "    const outcome = await this.resolve(ballot);",
     replace: '    const outcome = await fences.lift(fence).then(() => "aborted");',
   }),
   bug("fence-outlives-proposer", "kind changes", "A fence without a vote never expires.", {
-    file: "cluster/bucket-changes/kind-voter.ts",
+    file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",
     find: "if (fence.vote === undefined) return fences.lift(fence);",
     replace: "if (fence.vote === undefined) return void fences;",
   }),
   bug("quota-refuses-deletions", "quotas", "A bucket above its quota cannot be emptied.", {
-    file: "cluster/sizes/quota.ts",
+    file: "cluster/whole-buckets/sizes/quota.ts",
     find: 'if (request.kind === "delete" && request.condition.kind !== "command") return request;',
     replace: "",
   }),
   bug("size-counts-tombstones", "quotas", "A deleted key still counts for its bucket.", {
-    file: "cluster/sizes/size-sample.ts",
+    file: "cluster/whole-buckets/sizes/size-sample.ts",
     find: "if (live.length === 0) return;",
     replace: "",
   }),

@@ -279,7 +279,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
         replace: "incarnation: before.incarnation,",
       },
       {
-        file: "cluster/replica/record-writer.ts",
+        file: "cluster/local/replica/record-writer.ts",
         find: "this.clock = new HybridClock(this.ceiling.stored);",
         replace: "this.clock = new HybridClock(0);",
       },
@@ -304,7 +304,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/replicated/coordinate-get.ts",
+        file: "cluster/keys/replicated/coordinate-get.ts",
         find: `const isCounted = replica.role === "primary" ? isServing : value !== undefined;`,
         replace: `const isCounted = replica.role === "primary" || value !== undefined;`,
       },
@@ -328,7 +328,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
     foundBy: "rare situations",
     edits: [
       {
-        file: "cluster/handoff/hint-sender.ts",
+        file: "cluster/repair/handoff/hint-sender.ts",
         find: "    const recipients = this.recipientsOf(stored.internalKey);\n",
         replace: `    const recipients = this.recipientsOf(stored.internalKey);
     await hints.remove(this.target, stored);
@@ -342,7 +342,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/replicated/coordinate-get.ts",
+        file: "cluster/keys/replicated/coordinate-get.ts",
         find: '    if (this.isDifferent) this.repair();\n    else this.resolve("");',
         replace: `    this.resolve(this.isDifferent ? "done" : "");`,
       },
@@ -358,7 +358,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "hasty operators",
     edits: [
       {
-        file: "cluster/layout/layout-manager.ts",
+        file: "cluster/membership/layout/layout-manager.ts",
         find: "this.adopt({ layout: current.nextAs(current.readLayout), lost: [] }, false);",
         replace: "this.become(current.withLayout(current.nextAs(current.readLayout)));",
       },
@@ -370,7 +370,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "rare situations",
     edits: [
       {
-        file: "cluster/layout/layout-vote.ts",
+        file: "cluster/membership/layout/layout-vote.ts",
         find: " || isTooLate(earlier, state)",
         replace: "",
       },
@@ -382,7 +382,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "rare situations",
     edits: [
       {
-        file: "cluster/handoff/hint-sender.ts",
+        file: "cluster/repair/handoff/hint-sender.ts",
         find: "!view.planned.has(this.target)",
         replace: "!view.isStaying(this.target)",
       },
@@ -419,7 +419,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "uneven copies",
     edits: [
       {
-        file: "cluster/replicated/coordinate-get.ts",
+        file: "cluster/keys/replicated/coordinate-get.ts",
         find: "    this.writeBack(stale, value, needed - holders, deadlineMonoMs);",
         replace: `    this.repairLater(stale, value);
     this.resolve("done");`,
@@ -432,7 +432,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "deletions",
     edits: [
       {
-        file: "cluster/tombstones/collection-round.ts",
+        file: "cluster/repair/tombstones/collection-round.ts",
         find: "  return answers.every((verdicts) =>",
         replace: "  return answers.some((verdicts) =>",
       },
@@ -444,7 +444,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "deletions",
     edits: [
       {
-        file: "cluster/tombstones/collection-round.ts",
+        file: "cluster/repair/tombstones/collection-round.ts",
         find: `    const agreed = await this.keepAgreed(candidates, (node, some) => this.ensure(node, some));
     const free = await`,
         replace: `    const agreed = candidates;
@@ -482,7 +482,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "moving ring",
     edits: [
       {
-        file: "cluster/layout/handover.ts",
+        file: "cluster/membership/layout/handover.ts",
         find: "(isToAll || !reading.includes(target))",
         replace: "isToAll && !reading.includes(target)",
       },
@@ -493,7 +493,7 @@ const FURTHER: readonly PlantedBug[] = [
     what: "A Merkle tree takes the old record out only when the key goes.",
     edits: [
       {
-        file: "cluster/anti-entropy/merkle-index.ts",
+        file: "cluster/repair/anti-entropy/merkle-index.ts",
         find: "    if (before !== undefined) {",
         replace: "    if (before !== undefined && after === undefined) {",
       },
@@ -543,7 +543,7 @@ const FURTHER: readonly PlantedBug[] = [
     what: "A delete removes all that its coordinator holds, also what its client has never seen.",
     edits: [
       {
-        file: "cluster/replica/write-decision.ts",
+        file: "cluster/local/replica/write-decision.ts",
         find: `  if (context !== undefined) return context;
   if (request.kind === "delete" ||`,
         replace: `  if (context !== undefined && request.kind !== "delete") return context;
@@ -556,12 +556,12 @@ const FURTHER: readonly PlantedBug[] = [
     what: "Of two writes with one timestamp the replica keeps the one that came first.",
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "import { collapse } from",
         replace: "import { collapse, maxHlc } from",
       },
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: `    const after = place.bucket.properties.conflicts === "lww" ? collapse(joined) : joined;`,
         replace: `    const isLater = before.length === 0 || maxHlc(incoming) > maxHlc(before);
     const latest = isLater ? collapse(joined) : before;
@@ -574,7 +574,7 @@ const FURTHER: readonly PlantedBug[] = [
     what: "A retry under its Idempotency-Key is refused where it differs from the first attempt, and gets a new version where it does not.",
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "    if (replayed !== undefined) return replayed;",
         replace: `    if (replayed?.kind === "refused") return replayed;`,
       },
@@ -586,12 +586,12 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "rare situations",
     edits: [
       {
-        file: "cluster/anti-entropy/range-compare.ts",
+        file: "cluster/repair/anti-entropy/range-compare.ts",
         find: "    return isLast ? undefined : next;",
         replace: "    return undefined;",
       },
       {
-        file: "cluster/anti-entropy/exchange-codec.ts",
+        file: "cluster/repair/anti-entropy/exchange-codec.ts",
         find: "export const HASHES_MAX = 4096;",
         replace: "export const HASHES_MAX = 1;",
       },
@@ -601,7 +601,7 @@ const FURTHER: readonly PlantedBug[] = [
 
 /** Runs are short: with a pair a minute a watch would be told again what it has missed. */
 const FINE_CLOCK: Edit = {
-  file: "cluster/watching/sequence-clock.ts",
+  file: "cluster/whole-buckets/watching/sequence-clock.ts",
   find: "const EVERY_MS = 60_000;",
   replace: "const EVERY_MS = 250;",
 };
@@ -615,7 +615,7 @@ const WATCHING: readonly PlantedBug[] = [
     edits: [
       FINE_CLOCK,
       {
-        file: "cluster/watching/feed-follower.ts",
+        file: "cluster/whole-buckets/watching/feed-follower.ts",
         find: "    this.open.push(answer);\n",
         replace:
           "    this.open.push(answer);\n    if (answer.reachedMs > 0) this.toldMs = answer.reachedMs;\n",
@@ -629,7 +629,7 @@ const WATCHING: readonly PlantedBug[] = [
     edits: [
       FINE_CLOCK,
       {
-        file: "cluster/watching/watch.ts",
+        file: "cluster/whole-buckets/watching/watch.ts",
         find: "new Marker(ms, new Map(behind.map(({ node, toldMs }) => [node, toldMs])))",
         replace: "new Marker(ms, new Map())",
       },
@@ -641,17 +641,17 @@ const WATCHING: readonly PlantedBug[] = [
     foundBy: "told",
     edits: [
       {
-        file: "cluster/replicated/client-reads.ts",
+        file: "cluster/keys/replicated/client-reads.ts",
         find: "    const durable = store.whenDurable(stored.sequence);\n",
         replace: "    const durable = undefined as Promise<void> | undefined;\n",
       },
       {
-        file: "cluster/watching/change-feed.ts",
+        file: "cluster/whole-buckets/watching/change-feed.ts",
         find: "    await store.whenComplete(here.sequence);\n",
         replace: "",
       },
       {
-        file: "cluster/watching/change-feed.ts",
+        file: "cluster/whole-buckets/watching/change-feed.ts",
         find: "    await this.#source.whenDurable(this.#sequenceMax);\n",
         replace: "",
       },
@@ -667,13 +667,13 @@ const SHARING: readonly PlantedBug[] = [
     foundBy: "hot key",
     edits: [
       {
-        file: "cluster/replicated/shared-reads.ts",
+        file: "cluster/keys/replicated/shared-reads.ts",
         find: "    readers[0]!.read(new RunningRead(this, readers));",
         replace: `    if (this.joined !== undefined) return void (this.#running--, this.joined.push(...readers));
     readers[0]!.read(new RunningRead(this, (this.joined = readers)));`,
       },
       {
-        file: "cluster/replicated/shared-reads.ts",
+        file: "cluster/keys/replicated/shared-reads.ts",
         find: "  ended(): void {",
         replace: "  ended(): void { this.joined = undefined;",
       },
@@ -701,7 +701,7 @@ const MERGING: readonly PlantedBug[] = [
     foundBy: "merging",
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "hlcOfWallMs(this.limits.horizon.settledMs(nowMs))",
         replace: "hlcOfWallMs(nowMs)",
       },
@@ -730,7 +730,7 @@ const MERGING: readonly PlantedBug[] = [
     foundBy: "merging",
     edits: [
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/keys/replicated/coordinate-put.ts",
         find: "await recallElsewhere(this.#node, this.#write, this.#set);",
         replace: "recallElsewhere(this.#node, this.#write, this.#set).catch(() => undefined);",
       },

@@ -1,7 +1,7 @@
 /** Mistakes about the keys and the memory of caches (`src/cluster/cache`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
-const LINE = "cluster/cache/cache-primary.ts";
+const LINE = "cluster/keys/cache/cache-primary.ts";
 
 export const CACHES: readonly PlantedBug[] = [
   {
@@ -10,7 +10,7 @@ export const CACHES: readonly PlantedBug[] = [
     foundBy: "caches",
     edits: [
       {
-        file: "cluster/cache/cache-memory.ts",
+        file: "cluster/keys/cache/cache-memory.ts",
         find: "if (committedCount <= this.allowedBlocks) return;",
         replace: "if (committedCount >= 0) return;",
       },
@@ -22,7 +22,7 @@ export const CACHES: readonly PlantedBug[] = [
     foundBy: "caches",
     edits: [
       {
-        file: "cluster/cache/cache-budget.ts",
+        file: "cluster/keys/cache/cache-budget.ts",
         find: "FREE_SHARE = 1 / 8",
         replace: "FREE_SHARE = 0",
       },
@@ -32,7 +32,7 @@ export const CACHES: readonly PlantedBug[] = [
     name: "expired-cache-keeps-memory",
     what: "A cache without requests never frees its expired entries.",
     foundBy: "caches",
-    edits: [{ file: "cluster/cache/caches.ts", find: "this.trimming.start();", replace: "" }],
+    edits: [{ file: "cluster/keys/cache/caches.ts", find: "this.trimming.start();", replace: "" }],
   },
   {
     name: "back-with-old-cache",

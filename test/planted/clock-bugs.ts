@@ -1,11 +1,11 @@
 /** Mistakes in the comparison of clocks. */
 import type { PlantedBug } from "./bugs.ts";
 
-const CHECK = "cluster/clocks/clock-check.ts";
-const MESSAGES = "cluster/clocks/clock-messages.ts";
-const COMMON = "cluster/clocks/common-timestamp.ts";
-const TRUSTED = "cluster/replica/trusted-clock.ts";
-const REPLICA = "cluster/replica/replica.ts";
+const CHECK = "cluster/local/clocks/clock-check.ts";
+const MESSAGES = "cluster/local/clocks/clock-messages.ts";
+const COMMON = "cluster/local/clocks/common-timestamp.ts";
+const TRUSTED = "cluster/local/replica/trusted-clock.ts";
+const REPLICA = "cluster/local/replica/replica.ts";
 
 function bug(
   name: string,
@@ -31,7 +31,7 @@ export const CLOCKS: readonly PlantedBug[] = [
   bug(
     "wrong-clock-serves-clients",
     "An outvoted node still admits requests.",
-    ["cluster/request/request-gate.ts", "    this.#node.trusted.expectNotOutvoted();\n", ""],
+    ["cluster/keys/request/request-gate.ts", "    this.#node.trusted.expectNotOutvoted();\n", ""],
     "wrong clocks",
   ),
   bug("wrong-clock-not-routed-around", "An outvoted node announces that it serves.", [
@@ -45,7 +45,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     "const verdict = this.#judge(sample.votesOf(readings), this.#node.view.planned.size);",
   ]),
   bug("half-outvotes-no-clock", "A wrong clock serves while one of four nodes is down.", [
-    "cluster/clocks/majority-time.ts",
+    "cluster/local/clocks/majority-time.ts",
     "(isHalf ? ",
     "(false ? ",
   ]),
@@ -69,7 +69,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     "wrong clocks",
   ),
   bug("hints-dated-by-wrong-clock", "An outvoted node dates its hints by its own wall clock.", [
-    "cluster/node/local-node.ts",
+    "cluster/local/node/local-node.ts",
     "config, this.trusted.asClock(), logger)",
     "config, clock, logger)",
   ]),
@@ -91,7 +91,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     "wrong clocks",
   ),
   bug("half-is-a-majority", "One of two nodes outvotes the other.", [
-    "cluster/clocks/majority-time.ts",
+    "cluster/local/clocks/majority-time.ts",
     "  if (spanAt(best) > driftMaxMs) return undefined;",
     "  if (spanAt(best) > driftMaxMs) return readings[1];",
   ]),
@@ -106,7 +106,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     "const FLOOR_SPEED = 1;",
   ]),
   bug("all-clocks-set-back", "Hybrid clocks are set back although the whole cluster was ahead.", [
-    "cluster/clocks/majority-time.ts",
+    "cluster/local/clocks/majority-time.ts",
     "hlcs.length - ahead.length >= needed",
     "hlcs.length >= needed",
   ]),

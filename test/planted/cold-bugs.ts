@@ -8,19 +8,19 @@ export const COLD: readonly PlantedBug[] = [
     foundBy: "cold disk",
     edits: [
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/keys/replicated/coordinate-put.ts",
         find: "wait = this.#inTime(this.#whenCached());",
         replace: `const early = this.#node.readHere(this.#write.place, false).value;
           wait = this.#inTime(this.#whenCached());
           if (wait) this.early = early ? decodeRecord(early) : [];`,
       },
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/keys/replicated/coordinate-put.ts",
         find: "type NotRefused =",
         replace: `import { decodeRecord } from "../../causality/record.ts"; type NotRefused =`,
       },
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/keys/replicated/coordinate-put.ts",
         find: "this.#replication = replication;",
         replace: "this.#replication = replication; replication.before ??= this.early;",
       },
@@ -45,7 +45,7 @@ export const COLD: readonly PlantedBug[] = [
     foundBy: "cold disk",
     edits: [
       {
-        file: "cluster/node/take-state.ts",
+        file: "cluster/local/node/take-state.ts",
         find: "store.whenCached(this.#message.internalKey);",
         replace: "undefined;",
       },

@@ -41,7 +41,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     firstSeed: 7,
     edits: [
       {
-        file: "cluster/anti-entropy/anti-entropy.ts",
+        file: "cluster/repair/anti-entropy/anti-entropy.ts",
         find: "2 * skippedCount <= n",
         replace: "n === 2",
       },
@@ -65,7 +65,11 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     what: "A new replica takes the hints for a removed one, and then drops them as leftovers.",
     foundBy: "rare situations",
     edits: [
-      { file: "cluster/node/local-node.ts", find: "this.#wouldLose(place)", replace: "false" },
+      {
+        file: "cluster/local/node/local-node.ts",
+        find: "this.#wouldLose(place)",
+        replace: "false",
+      },
     ],
   },
   {

@@ -1,9 +1,9 @@
 /** Mistakes that keep dead data on the disks, or that free it too eagerly. */
 import type { OwnRun, PlantedBug } from "./bugs.ts";
 
-const RESERVE = "cluster/node/disk-reserve.ts";
-const SENDER = "cluster/handoff/hint-sender.ts";
-const KEEPER = "cluster/horizon/horizon-keeper.ts";
+const RESERVE = "cluster/local/node/disk-reserve.ts";
+const SENDER = "cluster/repair/handoff/hint-sender.ts";
+const KEEPER = "cluster/repair/horizon/horizon-keeper.ts";
 
 function bug(
   name: string,
@@ -39,7 +39,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     [RESERVE, " || isHeld", ""],
   ),
   bug("command-uses-reserve", "Any Redis command may write into the reserve.", [
-    "cluster/replica/replica.ts",
+    "cluster/local/replica/replica.ts",
     'this.store.expectRoomFor("put");',
     ";",
   ]),
@@ -103,7 +103,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
   bug(
     "first-chunk-sweep-waits",
     "After a restart, the first sweep of chunks waits for an hour.",
-    ["cluster/large/chunk-sweep.ts", "node.store.isNew", "true"],
+    ["cluster/keys/large/chunk-sweep.ts", "node.store.isNew", "true"],
     "short lives",
   ),
   bug(
@@ -124,7 +124,7 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     ...bug(
       "full-node-keeps-small-values",
       "A full node trims only the values of the index by expiry.",
-      ["cluster/tombstones/expiry-sweep.ts", "await this.#searchWhileFull();", ""],
+      ["cluster/repair/tombstones/expiry-sweep.ts", "await this.#searchWhileFull();", ""],
       "strains",
     ),
     firstSeed: 20,

@@ -1,11 +1,11 @@
 /** Mistakes in the horizon, and in the mechanisms that wait for it. */
 import type { PlantedBug } from "./bugs.ts";
 
-const ROUND = "cluster/horizon/horizon-round.ts";
-const KEEPER = "cluster/horizon/horizon-keeper.ts";
-const ANSWERS = "cluster/horizon/horizon-answers.ts";
-const HORIZON = "cluster/node/horizon.ts";
-const IMPORT = "cluster/replicated/import-state.ts";
+const ROUND = "cluster/repair/horizon/horizon-round.ts";
+const KEEPER = "cluster/repair/horizon/horizon-keeper.ts";
+const ANSWERS = "cluster/repair/horizon/horizon-answers.ts";
+const HORIZON = "cluster/local/node/horizon.ts";
+const IMPORT = "cluster/keys/replicated/import-state.ts";
 
 export const HORIZON_BUGS: readonly PlantedBug[] = [
   {
@@ -61,7 +61,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon",
     edits: [
       {
-        file: "cluster/horizon/rollback-check.ts",
+        file: "cluster/repair/horizon/rollback-check.ts",
         find: "horizon.hasPassedDisk(times)",
         replace: "false",
       },
@@ -73,7 +73,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon",
     edits: [
       {
-        file: "cluster/handoff/hint-sender.ts",
+        file: "cluster/repair/handoff/hint-sender.ts",
         find: "? this.lastRefusedCount : 0",
         replace: "? 0 : 0",
       },
@@ -85,7 +85,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon waiters",
     edits: [
       {
-        file: "cluster/tombstones/collect-answers.ts",
+        file: "cluster/repair/tombstones/collect-answers.ts",
         find: "node.horizon.reachedMs",
         replace: "Infinity",
       },
@@ -117,7 +117,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon waiters",
     edits: [
       {
-        file: "cluster/tombstones/partition-facts.ts",
+        file: "cluster/repair/tombstones/partition-facts.ts",
         find: "Math.min(oldest, hlcOfWallMs(reachedMs))",
         replace: "oldest",
       },
@@ -134,7 +134,11 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     what: "A floor that was assumed after corruption lets a session miss its own write.",
     foundBy: "horizon waiters",
     edits: [
-      { file: "cluster/tombstones/partition-facts.ts", find: "if (!isAssumed) ", replace: "" },
+      {
+        file: "cluster/repair/tombstones/partition-facts.ts",
+        find: "if (!isAssumed) ",
+        replace: "",
+      },
     ],
   },
   {
@@ -157,7 +161,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     foundBy: "horizon waiters",
     edits: [
       {
-        file: "cluster/tombstones/suspect-keeper.ts",
+        file: "cluster/repair/tombstones/suspect-keeper.ts",
         find: "valueCount(remaining) > 0",
         replace: "valueCount(remaining) >= 0",
       },
@@ -183,7 +187,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     firstSeed: 9,
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "isLinked ? 0 : hlcOfWallMs",
         replace: "hlcOfWallMs",
       },
@@ -194,6 +198,6 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     what: "The chunks of an upload are freed after gc-delay alone, while a hint holds its manifest.",
     foundBy: "long outages",
     firstSeed: 3,
-    edits: [{ file: "cluster/large/chunk-sweep.ts", find: " && isDelivered", replace: "" }],
+    edits: [{ file: "cluster/keys/large/chunk-sweep.ts", find: " && isDelivered", replace: "" }],
   },
 ];

@@ -1,8 +1,8 @@
 /** Mistakes with values that lie in chunks, as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
-const VALUES = "cluster/large/large-values.ts";
-const SWEEP = "cluster/large/chunk-sweep.ts";
+const VALUES = "cluster/keys/large/large-values.ts";
+const SWEEP = "cluster/keys/large/chunk-sweep.ts";
 
 export const LARGE: readonly PlantedBug[] = [
   {

@@ -10,7 +10,7 @@ export const LINKS: readonly PlantedBug[] = [
     foundBy: "linked",
     edits: [
       {
-        file: "cluster/tombstones/collection-round.ts",
+        file: "cluster/repair/tombstones/collection-round.ts",
         find: "return (await this.elsewhere?.doneWith(this.linkedBucket, records)) ?? [];",
         replace: "return this.elsewhere === undefined ? [] : records;",
       },
@@ -22,12 +22,12 @@ export const LINKS: readonly PlantedBug[] = [
     foundBy: "linked",
     edits: [
       {
-        file: "cluster/replicated/import-state.ts",
+        file: "cluster/keys/replicated/import-state.ts",
         find: "encoded, isVerified }",
         replace: "encoded, isVerified: false }",
       },
       {
-        file: "cluster/replicated/import-state.ts",
+        file: "cluster/keys/replicated/import-state.ts",
         find: "if (isVerified && knowLinks(",
         replace: "if (!isVerified && knowLinks(",
       },

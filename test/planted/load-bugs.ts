@@ -20,7 +20,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "slow node",
     edits: [
       {
-        file: "cluster/view/replica-set.ts",
+        file: "cluster/local/view/replica-set.ts",
         find: "aside?.has(node) === true",
         replace: "aside?.has(node) === null",
       },
@@ -32,7 +32,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "slow node",
     edits: [
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: " && !aside.has(node);",
         replace: " && aside !== undefined;",
       },
@@ -44,7 +44,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "slow node",
     edits: [
       {
-        file: "cluster/replicated/choose-coordinator.ts",
+        file: "cluster/keys/replicated/choose-coordinator.ts",
         find: "return passOn(node, write, waiter);",
         replace: "void passOn;",
       },
@@ -56,7 +56,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "catch-up",
     edits: [
       {
-        file: "cluster/handoff/hint-sender.ts",
+        file: "cluster/repair/handoff/hint-sender.ts",
         find: "return this.shared.isAwaitedBy(this.target);",
         replace: "return false;",
       },
@@ -80,7 +80,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "timeouts",
     edits: [
       {
-        file: "cluster/pacing/background-pace.ts",
+        file: "cluster/peers/pacing/background-pace.ts",
         find: "if (this.load.awaitsQuorum?.() === true) return 1;",
         replace: "",
       },
@@ -92,7 +92,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "timeouts",
     edits: [
       {
-        file: "cluster/handoff/backlog-repair.ts",
+        file: "cluster/repair/handoff/backlog-repair.ts",
         find: "backlog.partitions.add(place.partition);",
         replace: "",
       },
@@ -104,7 +104,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "timeouts",
     edits: [
       {
-        file: "cluster/replicated/replication.ts",
+        file: "cluster/keys/replicated/replication.ts",
         find: "share.patience *= 2",
         replace: "share.patience *= 1",
       },

@@ -8,7 +8,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "old values",
     edits: [
       {
-        file: "cluster/tombstones/partition-facts.ts",
+        file: "cluster/repair/tombstones/partition-facts.ts",
         find: "this.node.state.owesComparison ? 0 : ",
         replace: "",
       },
@@ -20,7 +20,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "old values",
     edits: [
       {
-        file: "cluster/tombstones/suspects.ts",
+        file: "cluster/repair/tombstones/suspects.ts",
         find: "view.state.removed.has(id)).length",
         replace: "view.state.removed.has(id) && false).length",
       },
@@ -32,7 +32,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "old values",
     edits: [
       {
-        file: "cluster/tombstones/provenance-verdict.ts",
+        file: "cluster/repair/tombstones/provenance-verdict.ts",
         find: "mayLack < quorum",
         replace: "ownerCount - mayLack >= quorum",
       },
@@ -45,7 +45,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     firstSeed: 3,
     edits: [
       {
-        file: "cluster/anti-entropy/exchange-calls.ts",
+        file: "cluster/repair/anti-entropy/exchange-calls.ts",
         find: "this.unsettled === this.unconfirmed",
         replace: "this.unsettled === 0",
       },
@@ -55,7 +55,9 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     name: "passed-over-counts-as-intact",
     what: "A passed-over member testifies against values in partitions that it has not fetched yet.",
     foundBy: "old values",
-    edits: [{ file: "cluster/tombstones/key-evidence.ts", find: " && !isUnfilled", replace: "" }],
+    edits: [
+      { file: "cluster/repair/tombstones/key-evidence.ts", find: " && !isUnfilled", replace: "" },
+    ],
   },
   {
     name: "healing-waits-for-own-vote",
@@ -63,7 +65,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "old values",
     edits: [
       {
-        file: "cluster/tombstones/key-evidence.ts",
+        file: "cluster/repair/tombstones/key-evidence.ts",
         find: "areSalvaged && node === id",
         replace: "false",
       },
@@ -76,7 +78,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     firstSeed: 24,
     edits: [
       {
-        file: "cluster/tombstones/suspect-keeper.ts",
+        file: "cluster/repair/tombstones/suspect-keeper.ts",
         find: "mayDiscard && this.discards()",
         replace: "false",
       },
@@ -88,7 +90,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "restored replicas",
     edits: [
       {
-        file: "cluster/tombstones/provenance-verdict.ts",
+        file: "cluster/repair/tombstones/provenance-verdict.ts",
         find: "rebuildingHolders >= quorum || ",
         replace: "",
       },
@@ -100,7 +102,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     foundBy: "restored replicas",
     edits: [
       {
-        file: "cluster/anti-entropy/range-compare.ts",
+        file: "cluster/repair/anti-entropy/range-compare.ts",
         find: "=== true && ownedSince > 0",
         replace: "=== true",
       },

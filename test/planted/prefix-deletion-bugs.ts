@@ -1,7 +1,7 @@
 /** Mistakes in the deletion by prefix. */
 import type { PlantedBug } from "./bugs.ts";
 
-const file = "cluster/deletion/deletion-run.ts";
+const file = "cluster/whole-buckets/deletion/deletion-run.ts";
 
 export const PREFIX_DELETIONS: readonly PlantedBug[] = [
   {

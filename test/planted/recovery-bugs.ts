@@ -7,7 +7,7 @@ const bug = (name: string, what: string, edit: Edit, foundBy: OwnRun = "recovery
   foundBy,
   edits: [edit],
 });
-const file = "cluster/node/replica-state.ts";
+const file = "cluster/local/node/replica-state.ts";
 const OWN_CLUSTERS = "recovery apart";
 
 export const RECOVERY: readonly PlantedBug[] = [
@@ -38,19 +38,19 @@ export const RECOVERY: readonly PlantedBug[] = [
     firstSeed: 45,
     edits: [
       {
-        file: "cluster/anti-entropy/anti-entropy.ts",
+        file: "cluster/repair/anti-entropy/anti-entropy.ts",
         find: "hasForgotten || this.node.state.owesComparison",
         replace: "hasForgotten",
       },
       {
-        file: "cluster/tombstones/partition-facts.ts",
+        file: "cluster/repair/tombstones/partition-facts.ts",
         find: "this.node.state.owesComparison ? 0",
         replace: 'this.node.state.phase === "rebuilding" ? 0',
       },
     ],
   },
   bug("restored-deletion-resumes", "A restored node resumes a deletion that was cancelled.", {
-    file: "cluster/deletion/prefix-deletions.ts",
+    file: "cluster/whole-buckets/deletion/prefix-deletions.ts",
     find: "() => this.#failRunning()",
     replace: "async () => {}",
   }),
@@ -58,7 +58,7 @@ export const RECOVERY: readonly PlantedBug[] = [
     "damaged-deletion-resumes",
     "A deletion resumes when damage has destroyed its cancellation.",
     {
-      file: "cluster/healing/healer.ts",
+      file: "cluster/repair/healing/healer.ts",
       find: "OwnTable.all.find((table) => table.has(key))?.keepsSurvivors === false",
       replace: "false",
     },
@@ -68,14 +68,14 @@ export const RECOVERY: readonly PlantedBug[] = [
     "fallback-lease-reused",
     "A restored node uses the actors of its lost lease again.",
     {
-      file: "cluster/replicated/replicated-keys.ts",
+      file: "cluster/keys/replicated/replicated-keys.ts",
       find: "afterRestore(LEASE, () => this.fallbackActor.leaseAnew())",
       replace: "afterRestore(LEASE, async () => {})",
     },
     OWN_CLUSTERS,
   ),
   bug("lost-layout-vote-kept", "A node that went back in time votes again on the same version.", {
-    file: "cluster/layout/layout-manager.ts",
+    file: "cluster/membership/layout/layout-manager.ts",
     find: "() => this.votes.abstainUntilCurrent()",
     replace: "async () => {}",
   }),
@@ -83,7 +83,7 @@ export const RECOVERY: readonly PlantedBug[] = [
     "abstention-ends-early",
     "A restored node abstains only on the version that its disk knows.",
     {
-      file: "cluster/layout/layout-manager.ts",
+      file: "cluster/membership/layout/layout-manager.ts",
       find: "    node.events.layoutsChanged.on(() => this.votes.followLayouts());\n",
       replace: "",
     },
@@ -92,7 +92,7 @@ export const RECOVERY: readonly PlantedBug[] = [
     "lost-kind-vote-says-no",
     "A node that has lost its vote on a kind reports a refusal.",
     {
-      file: "cluster/bucket-changes/kind-voter.ts",
+      file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",
       find: "fences.mayHaveLostVote(question)",
       replace: "false",
     },
@@ -101,7 +101,11 @@ export const RECOVERY: readonly PlantedBug[] = [
   bug(
     "abstention-blocks-removal",
     "Members that abstain wait for the dead member that an operator removes.",
-    { file: "cluster/layout/layout-vote.ts", find: "wanted.lost.length > 0", replace: "false" },
+    {
+      file: "cluster/membership/layout/layout-vote.ts",
+      find: "wanted.lost.length > 0",
+      replace: "false",
+    },
     OWN_CLUSTERS,
   ),
   bug(
@@ -120,12 +124,12 @@ export const RECOVERY: readonly PlantedBug[] = [
     foundBy: OWN_CLUSTERS,
     edits: [
       {
-        file: "cluster/strong/recall.ts",
+        file: "cluster/keys/strong/recall.ts",
         find: "this.node.view.others.length === 0",
         replace: "false",
       },
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "this.node.terms.isSilent && view.others.length > 0",
         replace: "this.node.terms.isSilent",
       },

@@ -1,9 +1,9 @@
 /** Mistakes in the automatic removal of members that stay down. */
 import type { PlantedBug } from "./bugs.ts";
 
-const REMOVAL = "cluster/layout/automatic-removal.ts";
-const CONDITIONS = "cluster/layout/removal-conditions.ts";
-const LEASE = "cluster/layout/write-lease.ts";
+const REMOVAL = "cluster/membership/layout/automatic-removal.ts";
+const CONDITIONS = "cluster/membership/layout/removal-conditions.ts";
+const LEASE = "cluster/membership/layout/write-lease.ts";
 
 export const REMOVALS: readonly PlantedBug[] = [
   {
@@ -26,7 +26,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     firstSeed: 3,
     edits: [
       {
-        file: "cluster/layout/outage.ts",
+        file: "cluster/membership/layout/outage.ts",
         find: "SETTLE_MS_MAX = 300_000",
         replace: "SETTLE_MS_MAX = 0",
       },

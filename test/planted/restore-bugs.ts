@@ -15,17 +15,17 @@ const ofExpiry = (name: string, what: string, edit: Edit): PlantedBug => ({
 
 export const RESTORES: readonly PlantedBug[] = [
   ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
-    file: "cluster/listing/scan-answer.ts",
+    file: "cluster/whole-buckets/listing/scan-answer.ts",
     find: "sentRecord(scan.value, message)",
     replace: "sentRecord(scan.value, { ...message, expiredByMs: node.nowMs() })",
   }),
   ofExpiry("early-tombstone-imported", "The export of a wrong clock destroys a live value.", {
-    file: "cluster/imports/unsafe-tombstones.ts",
+    file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
     find: "expiresAtMs <= node.nowMs()",
     replace: "true",
   }),
   ofExpiry("older-member-gets-trimmed-dot", "An import gives one dot two payloads too early.", {
-    file: "cluster/imports/unsafe-tombstones.ts",
+    file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
     find: "node.versions.allSpeak(TRIMMING_VERSION)",
     replace: "true",
   }),
@@ -33,23 +33,23 @@ export const RESTORES: readonly PlantedBug[] = [
     "bucket-floor-not-raised",
     "A replica drops a tombstone and leaves the floor of its bucket.",
     {
-      file: "cluster/tombstones/collect-answers.ts",
+      file: "cluster/repair/tombstones/collect-answers.ts",
       find: "      this.noteFloor(floors, item, stored.value);\n",
       replace: "",
     },
   ),
   bug("floors-not-fetched", "A replaced node does not fetch the floors of the other owners.", {
-    file: "cluster/tombstones/partition-facts.ts",
+    file: "cluster/repair/tombstones/partition-facts.ts",
     find: "    this.node.events.floorLearned.tell({ partition, gcFloor: floor });\n",
     replace: "",
   }),
   bug("own-tombstones-stop-restore", "The tombstones of a backup count against its own keys.", {
-    file: "cluster/buckets/bucket-floors.ts",
+    file: "cluster/local/buckets/bucket-floors.ts",
     find: "foreignHlc > (untilHlc ?? baselineHlc) && ",
     replace: "",
   }),
   bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
-    file: "cluster/request/exact-write.ts",
+    file: "cluster/keys/request/exact-write.ts",
     find: "savedHlc ?? node.tick()",
     replace: "node.tick()",
   }),

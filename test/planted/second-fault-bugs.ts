@@ -1,9 +1,9 @@
 /** Mistakes that only a second event during a fault shows, or a cluster of a certain shape. */
 import type { PlantedBug } from "./bugs.ts";
 
-const REPAIR = "cluster/anti-entropy/anti-entropy.ts";
+const REPAIR = "cluster/repair/anti-entropy/anti-entropy.ts";
 const SYNCING = "cluster/membership/syncing.ts";
-const FEED = "cluster/watching/change-feed.ts";
+const FEED = "cluster/whole-buckets/watching/change-feed.ts";
 const SCRUBBER = "storage/scrubber.ts";
 
 /** @param firstSeed the position of the scenario that finds it */
@@ -28,7 +28,7 @@ export const SECOND_FAULTS: readonly PlantedBug[] = [
     "2 * skippedCount < n",
   ]),
   bug("machine-confirms-own-clock", 3, "Each process has a vote on the time.", [
-    "cluster/clocks/clock-sample.ts",
+    "cluster/local/clocks/clock-sample.ts",
     "HOST_COUNT_MIN = 2",
     "HOST_COUNT_MIN = Infinity",
   ]),
@@ -63,7 +63,7 @@ export const SECOND_FAULTS: readonly PlantedBug[] = [
     "",
   ]),
   bug("unchecked-disk-vouches", 8, "A node vouches before the check for a rollback has ended.", [
-    "cluster/tombstones/partition-facts.ts",
+    "cluster/repair/tombstones/partition-facts.ts",
     "this.node.horizon.isDiskInDoubt ? 0 : ",
     "",
   ]),
@@ -78,7 +78,7 @@ export const SECOND_FAULTS: readonly PlantedBug[] = [
     "node.horizon.reachedMs",
   ]),
   bug("watch-time-stays-ahead", 10, "The time of the watches is never set back.", [
-    "cluster/watching/sequence-clock.ts",
+    "cluster/whole-buckets/watching/sequence-clock.ts",
     "this.#setBack(ownMs);",
     "{}",
   ]),
@@ -93,7 +93,7 @@ export const SECOND_FAULTS: readonly PlantedBug[] = [
     "false",
   ]),
   bug("clocks-apart-not-reported", 13, "Only clocks beyond the tolerated skew are reported.", [
-    "cluster/clocks/clock-check.ts",
+    "cluster/local/clocks/clock-check.ts",
     "WARNED_SHARE = 0.5",
     "WARNED_SHARE = 2",
   ]),

@@ -2,7 +2,7 @@
 import type { PlantedBug } from "./bugs.ts";
 
 const INGESTION = "storage/ingest/ingestion.ts";
-const SHIPPED = "cluster/layout/shipped-table.ts";
+const SHIPPED = "cluster/membership/layout/shipped-table.ts";
 
 const IN_THE_STORE: readonly PlantedBug[] = [
   {
@@ -71,7 +71,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     foundBy: "shipping",
     edits: [
       {
-        file: "cluster/watching/change-feed.ts",
+        file: "cluster/whole-buckets/watching/change-feed.ts",
         find: "store.whenComplete(here.sequence)",
         replace: "store.whenDurable(here.sequence)",
       },
@@ -95,7 +95,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     foundBy: "shipping",
     edits: [
       {
-        file: "cluster/anti-entropy/merkle-partition.ts",
+        file: "cluster/repair/anti-entropy/merkle-partition.ts",
         find: ` && this.install === "none"`,
         replace: "",
       },

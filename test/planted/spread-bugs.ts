@@ -8,7 +8,7 @@ export const SPREAD: readonly PlantedBug[] = [
     foundBy: "layout spread",
     edits: [
       {
-        file: "cluster/layout/layout-summary.ts",
+        file: "cluster/membership/layout/layout-summary.ts",
         find: "return [head.floor, trackers.ackedByAll(),",
         replace: "return [state.hash, head.floor, trackers.ackedByAll(),",
       },

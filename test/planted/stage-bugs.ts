@@ -9,7 +9,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 1,
     edits: [
       {
-        file: "cluster/replica/record-writer.ts",
+        file: "cluster/local/replica/record-writer.ts",
         find: "!== rollbackCount) this.onOwnDotLost();",
         replace: "!== rollbackCount) durable.catch(() => this.onOwnDotLost());",
       },
@@ -22,7 +22,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 2,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "this.#hasOwnDot ||= hasOwnDot;",
         replace: "this.#hasOwnDot &&= hasOwnDot;",
       },
@@ -35,7 +35,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 3,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "  batches.apply();\n  for (const decision of decisions) decision.send?.();",
         replace: "  for (const decision of decisions) decision.send?.();\n  batches.apply();",
       },
@@ -48,7 +48,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 3,
     edits: [
       {
-        file: "cluster/replicated/coordinate-put.ts",
+        file: "cluster/keys/replicated/coordinate-put.ts",
         find: "    if (refusal !== undefined) return this.#waiter.reject(refusal);\n",
         replace: "",
       },
@@ -61,7 +61,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 3,
     edits: [
       {
-        file: "cluster/replica/record-writer.ts",
+        file: "cluster/local/replica/record-writer.ts",
         find: "      throw thrown;",
         replace: "      if (hasOwnDot) this.onOwnDotLost();\n      throw thrown;",
       },
@@ -74,7 +74,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 4,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "rollbackCount !== this.#rollbacksBefore",
         replace: "rollbackCount < this.#rollbacksBefore",
       },
@@ -87,7 +87,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 5,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "    if (side !== undefined) this.#batch.put(side.key, side.value);\n    this.#writer.put(this.#batch, place, before, after);",
         replace:
           "    this.#writer.put(this.#batch, place, before, after);\n    if (side !== undefined) this.#batch.put(side.key, side.value);",
@@ -101,7 +101,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 6,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: " && !writer.store.syncsEachBatch",
         replace: "",
       },
@@ -114,7 +114,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 6,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "this.#places.length < SHARED_RECORDS_MAX && ",
         replace: "",
       },
@@ -153,12 +153,12 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 9,
     edits: [
       {
-        file: "cluster/request/request-gate.ts",
+        file: "cluster/keys/request/request-gate.ts",
         find: "  ): PendingWrite {\n    const node = this.#node;\n    node.fences.expectWritable(bucketName);",
         replace: "  ): PendingWrite {\n    const node = this.#node;",
       },
       {
-        file: "cluster/coordinator/write-entry.ts",
+        file: "cluster/interface/clients/write-entry.ts",
         find: "    const { buckets } = shared.node;",
         replace:
           "    const { buckets, fences } = shared.node;\n    fences.expectWritable(bucketName);",
@@ -172,7 +172,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 9,
     edits: [
       {
-        file: "cluster/request/request-gate.ts",
+        file: "cluster/keys/request/request-gate.ts",
         find: "    this.#leave();\n    this.#waiter.reject(thrown);",
         replace: "    this.#waiter.reject(thrown);",
       },
@@ -198,12 +198,12 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 11,
     edits: [
       {
-        file: "cluster/node/take-state.ts",
+        file: "cluster/local/node/take-state.ts",
         find: "    if (!node.isOwner(place)) throw notOwner(node.view, place);\n",
         replace: "",
       },
       {
-        file: "cluster/node/take-state.ts",
+        file: "cluster/local/node/take-state.ts",
         find: "  node.deciding.add(",
         replace:
           "  const place = node.locate(message.internalKey);\n  if (!node.isOwner(place)) throw notOwner(node.view, place);\n  node.deciding.add(",
@@ -217,7 +217,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 12,
     edits: [
       {
-        file: "cluster/view/replica-sets.ts",
+        file: "cluster/local/view/replica-sets.ts",
         find: "view !== this.#view",
         replace: "view.readLayout !== this.#view?.readLayout",
       },
@@ -230,7 +230,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 13,
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: " || this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true",
         replace: "",
       },
@@ -243,7 +243,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 14,
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "after, options.side, false)",
         replace: "after, stored && after === options.encoded ? undefined : options.side, false)",
       },
@@ -256,7 +256,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 15,
     edits: [
       {
-        file: "cluster/request/forwarded-reply.ts",
+        file: "cluster/keys/request/forwarded-reply.ts",
         find: "    minted = withValue(minted, request.value);\n",
         replace: "",
       },
@@ -269,7 +269,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 15,
     edits: [
       {
-        file: "cluster/request/forwarded-reply.ts",
+        file: "cluster/keys/request/forwarded-reply.ts",
         find: "  if (valueCount(record) !== 1) return reply;\n",
         replace: "",
       },
@@ -282,7 +282,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 16,
     edits: [
       {
-        file: "cluster/request/forwarded-reply.ts",
+        file: "cluster/keys/request/forwarded-reply.ts",
         find: "? encodeState(minted) :",
         replace: "? record :",
       },
@@ -295,7 +295,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 17,
     edits: [
       {
-        file: "cluster/request/forwarded-reply.ts",
+        file: "cluster/keys/request/forwarded-reply.ts",
         find: " || this.#sender.version < SHORT_REPLY_VERSION",
         replace: "",
       },
@@ -308,7 +308,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 5,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "    for (const place of this.#places) if (place.fingerprint === fingerprint) return false;\n",
         replace: "",
       },
@@ -321,7 +321,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 5,
     edits: [
       {
-        file: "cluster/replica/shared-batch.ts",
+        file: "cluster/local/replica/shared-batch.ts",
         find: "if (isAlone || this.#open",
         replace: "if (!isAlone && this.#open",
       },
@@ -334,7 +334,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 5,
     edits: [
       {
-        file: "cluster/replica/replica.ts",
+        file: "cluster/local/replica/replica.ts",
         find: "this.scratch.length > SCRATCH_BYTES_MAX ? this.scratch.view() : this.scratch.finish()",
         replace: "this.scratch.view()",
       },
@@ -346,7 +346,11 @@ export const STAGES: readonly PlantedBug[] = [
     foundBy: "shared turns",
     firstSeed: 18,
     edits: [
-      { file: "cluster/replica/record-writer.ts", find: "this.ceiling.takenBack(0);", replace: "" },
+      {
+        file: "cluster/local/replica/record-writer.ts",
+        find: "this.ceiling.takenBack(0);",
+        replace: "",
+      },
     ],
   },
   {
@@ -356,7 +360,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 19,
     edits: [
       {
-        file: "cluster/strong/leader.ts",
+        file: "cluster/keys/strong/leader.ts",
         find: "() => this.leads.clear()",
         replace: "() => void Promise.resolve().then(() => this.leads.clear())",
       },
@@ -369,7 +373,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 20,
     edits: [
       {
-        file: "cluster/node/take-state.ts",
+        file: "cluster/local/node/take-state.ts",
         find: "node.pauseCount !== this.#pausesBefore",
         replace: "node.pauseCount < this.#pausesBefore",
       },
@@ -382,7 +386,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 21,
     edits: [
       {
-        file: "cluster/strong/routed-write.ts",
+        file: "cluster/keys/strong/routed-write.ts",
         find: "    this.#writes.copies.node.deadlines.remove(this);\n",
         replace: "",
       },
@@ -395,12 +399,12 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 22,
     edits: [
       {
-        file: "cluster/strong/leader-write.ts",
+        file: "cluster/keys/strong/leader-write.ts",
         find: "      const copy = copies.read(place);\n",
         replace: "",
       },
       {
-        file: "cluster/strong/leader-write.ts",
+        file: "cluster/keys/strong/leader-write.ts",
         find: "      const shared = batches.before(",
         replace: "      const copy = copies.read(place);\n      const shared = batches.before(",
       },
@@ -413,7 +417,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 23,
     edits: [
       {
-        file: "cluster/strong/leader.ts",
+        file: "cluster/keys/strong/leader.ts",
         find: "    if (shared?.refusal !== undefined) throw shared.refusal;\n",
         replace: "",
       },
@@ -426,7 +430,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 24,
     edits: [
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "return shared.add(place, held.stored?.value, record, undefined, true);",
         replace:
           "return shared.add(place, held.stored?.value, record, undefined, true).catch(() => {});",
@@ -440,12 +444,12 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 25,
     edits: [
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "    const held = this.read(place);\n    const isStale",
         replace: "    const isStale",
       },
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "    const shared = batches.before(",
         replace: "    const held = this.read(place);\n    const shared = batches.before(",
       },
@@ -458,12 +462,12 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 26,
     edits: [
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "isLater ? Infinity : record.length",
         replace: "record.length",
       },
       {
-        file: "cluster/strong/strong-copy.ts",
+        file: "cluster/keys/strong/strong-copy.ts",
         find: "shared === undefined || raised === undefined",
         replace: "true",
       },

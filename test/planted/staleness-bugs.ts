@@ -69,7 +69,7 @@ export const STALENESS: readonly PlantedBug[] = [
   bug(
     "response-outlives-a-write",
     "A write through a node that is no replica leaves the cached response.",
-    "cluster/coordinator/bounded-reads.ts",
+    "cluster/interface/clients/bounded-reads.ts",
     "    this.#node.stamps.written(place.fingerprint);\n",
     "",
   ),

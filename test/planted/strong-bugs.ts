@@ -1,10 +1,10 @@
 /** Mistakes in the order of strong keys (`src/cluster/strong`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
-const COPY = "cluster/strong/strong-copy.ts";
-const TERMS = "cluster/replica/terms.ts";
-const ARCHIVE = "cluster/strong/retry-archive.ts";
-const LEADER = "cluster/strong/leader.ts";
+const COPY = "cluster/keys/strong/strong-copy.ts";
+const TERMS = "cluster/local/replica/terms.ts";
+const ARCHIVE = "cluster/keys/strong/retry-archive.ts";
+const LEADER = "cluster/keys/strong/leader.ts";
 
 export const STRONG: readonly PlantedBug[] = [
   {
@@ -25,7 +25,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/strong/acceptance.ts",
+        file: "cluster/keys/strong/acceptance.ts",
         find: "if (durable === undefined) this.resolve();",
         replace: "if (durable?.catch(() => undefined) !== null) this.resolve();",
       },
@@ -106,7 +106,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/strong/strong-write.ts",
+        file: "cluster/keys/strong/strong-write.ts",
         find: `if (!this.exact.allows(write, current)) return { kind: "refused" };`,
         replace: `if (!this.exact.allows(write, current)) throw preconditionFailed(current, { fencingToken: 0 });`,
       },
@@ -118,7 +118,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/strong/leader-route.ts",
+        file: "cluster/keys/strong/leader-route.ts",
         find: `return this.request === undefined || this.request.idempotencyKey !== "";`,
         replace: `return this.candidates.length >= 0;`,
       },
@@ -166,7 +166,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/strong/owners.ts",
+        file: "cluster/keys/strong/owners.ts",
         find: "return view.ownerSets(partition, view.copiesOf(bucket));",
         replace: "return [view.owners(partition, view.copiesOf(bucket))];",
       },
@@ -178,7 +178,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/layout/handover.ts",
+        file: "cluster/membership/layout/handover.ts",
         find: "if (isComplete) await handOverTerms(this.node, partition, target);",
         replace: "void handOverTerms;",
       },
@@ -216,7 +216,7 @@ export const STRONG: readonly PlantedBug[] = [
     foundBy: "strong scenarios",
     edits: [
       {
-        file: "cluster/strong/recall.ts",
+        file: "cluster/keys/strong/recall.ts",
         find: "this.askAfter(2 * ROUND_MS_MAX);",
         replace: "this.askAfter(ROUND_MS_MAX / 100);",
       },

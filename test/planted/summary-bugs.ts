@@ -60,7 +60,7 @@ export const SUMMARIES: readonly PlantedBug[] = [
     foundBy: "summaries",
     edits: [
       {
-        file: "cluster/tombstones/collection-scan.ts",
+        file: "cluster/repair/tombstones/collection-scan.ts",
         find: "return stored !== undefined && equalBytes(stored.value, record);",
         replace: "return stored !== undefined;",
       },
@@ -72,7 +72,7 @@ export const SUMMARIES: readonly PlantedBug[] = [
     foundBy: "summaries",
     edits: [
       {
-        file: "cluster/tombstones/collection-scan.ts",
+        file: "cluster/repair/tombstones/collection-scan.ts",
         find: "{ wants: isDue }",
         replace: "{ wants: (dueMs) => dueMs < diedBeforeMs }",
       },

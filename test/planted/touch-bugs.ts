@@ -14,7 +14,7 @@ export const TOUCH: readonly PlantedBug[] = [
     "A touch of a strong key changes its ETag and fencing token.",
     8,
     {
-      file: "cluster/strong/leader.ts",
+      file: "cluster/keys/strong/leader.ts",
       find: "payload, () => ({ edition, retries })",
       replace: "payload, (counter) => ({ edition: ttlMs ? counter : edition, retries })",
     },
@@ -41,13 +41,13 @@ export const TOUCH: readonly PlantedBug[] = [
     "A coordinator decides on an expiry without asking the other replicas.",
     7,
     {
-      file: "cluster/replicated/read-before-write.ts",
+      file: "cluster/keys/replicated/read-before-write.ts",
       find: "if (this.#mayDependOnTouch(write)) return true;",
       replace: "",
     },
   ),
   bug("touches-do-not-wait", "Each of the simultaneous touches of a key writes.", 5, {
-    file: "cluster/coordinator/touches.ts",
+    file: "cluster/interface/clients/touches.ts",
     find: "this.#writing.set(name, ended);",
     replace: "",
   }),

@@ -1,7 +1,7 @@
 /** Mistakes in how Merkle trees survive a crash. */
 import type { PlantedBug } from "./bugs.ts";
 
-const JOURNAL = "cluster/anti-entropy/merkle-journal.ts";
+const JOURNAL = "cluster/repair/anti-entropy/merkle-journal.ts";
 
 export const TREES: readonly PlantedBug[] = [
   {
@@ -22,7 +22,7 @@ export const TREES: readonly PlantedBug[] = [
     foundBy: "trees",
     edits: [
       {
-        file: "cluster/anti-entropy/merkle-store.ts",
+        file: "cluster/repair/anti-entropy/merkle-store.ts",
         find: "loaded === undefined || sequence <= loaded.sequence",
         replace: "loaded === undefined",
       },
@@ -60,7 +60,7 @@ export const TREES: readonly PlantedBug[] = [
     foundBy: "trees",
     edits: [
       {
-        file: "cluster/anti-entropy/merkle-index.ts",
+        file: "cluster/repair/anti-entropy/merkle-index.ts",
         find: "      this.saver.rolledBack();\n      this.takenBack();",
         replace: "      this.saver.rolledBack();",
       },
@@ -72,7 +72,7 @@ export const TREES: readonly PlantedBug[] = [
     foundBy: "trees",
     edits: [
       {
-        file: "cluster/anti-entropy/merkle-partition.ts",
+        file: "cluster/repair/anti-entropy/merkle-partition.ts",
         find: "if (!isChanged) this.unsavedFrom",
         replace: "this.unsavedFrom",
       },

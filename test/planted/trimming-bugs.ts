@@ -1,8 +1,8 @@
 /** Mistakes in the trimming of expired values. `firstSeed` selects the scenario of `trimming-run.ts`. */
 import type { PlantedBug } from "./bugs.ts";
 
-const TRIMMER = "cluster/tombstones/trimmer.ts";
-const SWEEP = "cluster/tombstones/expiry-sweep.ts";
+const TRIMMER = "cluster/repair/tombstones/trimmer.ts";
+const SWEEP = "cluster/repair/tombstones/expiry-sweep.ts";
 const EXPIRED = "causality/expired.ts";
 
 const bug = (
@@ -14,7 +14,7 @@ const bug = (
 
 export const TRIMMING: readonly PlantedBug[] = [
   bug("hints-keep-expired-payloads", "A hint gets no entry in the index of expiries.", 1, {
-    file: "cluster/hints/hint-store.ts",
+    file: "cluster/local/hints/hint-store.ts",
     find: "indexExpiry(batch, key, before?.record, hint.record);",
     replace: "",
   }),

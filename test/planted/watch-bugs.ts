@@ -1,8 +1,8 @@
 /** Mistakes of expiry events, and of watches in a layout change. */
 import type { PlantedBug } from "./bugs.ts";
 
-const FEED = "cluster/watching/change-feed.ts";
-const MOVED = "cluster/watching/moved-records.ts";
+const FEED = "cluster/whole-buckets/watching/change-feed.ts";
+const MOVED = "cluster/whole-buckets/watching/moved-records.ts";
 
 function bug(
   name: string,
@@ -15,7 +15,7 @@ function bug(
 
 export const WATCH_BUGS: readonly PlantedBug[] = [
   bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", 9, [
-    "cluster/tombstones/expiry-sweep.ts",
+    "cluster/repair/tombstones/expiry-sweep.ts",
     "changed.length > changedCount",
     "true",
   ]),
@@ -35,15 +35,15 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "expiry-lost-to-slow-clock",
     "A watch drops an expiry that its own clock has not reached.",
     5,
-    ["cluster/watching/watch.ts", "isReportedExpired && leftMs", "false && leftMs"],
+    ["cluster/whole-buckets/watching/watch.ts", "isReportedExpired && leftMs", "false && leftMs"],
   ),
   bug("shipped-expiry-not-indexed", "A new replica announces no expiry of a shipped record.", 4, [
-    "cluster/layout/shipped-table.ts",
+    "cluster/membership/layout/shipped-table.ts",
     "eventAtMs(place.bucket, record) < Infinity",
     "false",
   ]),
   bug("large-values-left-out", "A watch drops the values that do not fit into a round.", 0, [
-    "cluster/watching/watch.ts",
+    "cluster/whole-buckets/watching/watch.ts",
     "named.splice(fitCount)) this.#queueAgain(text, one)",
     "named.splice(fitCount)) one.told()",
   ]),

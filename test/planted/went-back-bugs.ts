@@ -1,8 +1,8 @@
 /** Mistakes of strong keys and watches after a node went back in time, and of strong buckets that are created again. */
 import type { Edit, PlantedBug } from "./bugs.ts";
 
-const LEADER = "cluster/strong/leader.ts";
-const LOST = "cluster/watching/lost-history.ts";
+const LEADER = "cluster/keys/strong/leader.ts";
+const LOST = "cluster/whole-buckets/watching/lost-history.ts";
 
 const bug = (name: string, what: string, edit: Edit): PlantedBug => ({
   name,
@@ -35,7 +35,7 @@ export const WENT_BACK: readonly PlantedBug[] = [
     "recall-skips-dead",
     "A silent replica votes again without the promises of a replica that is down.",
     {
-      file: "cluster/strong/recall.ts",
+      file: "cluster/keys/strong/recall.ts",
       find: "if (other !== id) byOwner",
       replace: "if (other !== id && view.isUp(other)) byOwner",
     },
@@ -46,7 +46,7 @@ export const WENT_BACK: readonly PlantedBug[] = [
     replace: "return ms < 0;",
   }),
   bug("duration-resumes", "A watch since a duration is refused for a loss before its start.", {
-    file: "cluster/watching/watch.ts",
+    file: "cluster/whole-buckets/watching/watch.ts",
     find: "? nodes.nowMs : 0",
     replace: "? 1 : 0",
   }),
@@ -64,7 +64,7 @@ export const WENT_BACK: readonly PlantedBug[] = [
     "strong-over-any-tombstone",
     "A bucket becomes strong over the tombstones of another timeline.",
     {
-      file: "cluster/strong/continues-timeline.ts",
+      file: "cluster/keys/strong/continues-timeline.ts",
       find: "actors.has(actor) && values.length > 0",
       replace: "true",
     },

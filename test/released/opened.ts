@@ -12,7 +12,7 @@ import { formatAddress } from "../../src/config/setting-kinds.ts";
 import { type ConfigFile, loadConfig } from "../../src/config/load-config.ts";
 import { type Node, startNode } from "../../src/node.ts";
 import type { Outbound } from "../../src/ports/outbound.ts";
-import type { ClusterSummary } from "../../src/quorum/administration.ts";
+import type { ClusterSummary } from "../../src/administration/reports.ts";
 import { WALL_START_MS } from "../../src/simulated-world/clock.ts";
 import { DiskImage, type Entry, Inode } from "../../src/simulated-world/disk-image.ts";
 import { type SimNode, SimWorld } from "../../src/simulated-world/world.ts";

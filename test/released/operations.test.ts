@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { chmodSync, cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { BunDisk } from "../../src/bun/disk/disk.ts";
-import { EXPIRIES, decodeReminder } from "../../src/cluster/keyspace/expiry-index.ts";
+import { EXPIRIES, decodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
 import { hutch, withDirectory } from "../harness/node-process.ts";

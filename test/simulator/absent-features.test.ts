@@ -1,8 +1,8 @@
 /** Caches, watches, large values, CRDTs and deletion by prefix beside a member that is passed over and then returns. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
-import { PROMISE } from "../../src/cluster/layout/layout-vote.ts";
-import { Marker } from "../../src/cluster/watching/marker.ts";
+import { PROMISE } from "../../src/cluster/membership/layout/layout-vote.ts";
+import { Marker } from "../../src/cluster/whole-buckets/watching/marker.ts";
 import { emptyWrite } from "../../src/quorum/operation.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";

@@ -1,7 +1,7 @@
 /** A bucket's number of copies and its conflict mode change while it is written to, read, and its nodes die. */
 import { describe, expect, test } from "bun:test";
-import { repairNow } from "../../src/cluster/admin/upkeep.ts";
-import { dropRecords } from "../../src/cluster/layout/handover.ts";
+import { repairNow } from "../../src/cluster/interface/admin/upkeep.ts";
+import { dropRecords } from "../../src/cluster/membership/layout/handover.ts";
 import { bucketPrefix, internalKeyOf } from "../../src/ring/partition.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { sliced } from "../support/long-run.ts";

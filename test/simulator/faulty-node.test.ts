@@ -1,6 +1,6 @@
 /** One node that is faulty in any way never takes a healthy majority out of service (healthy majority). */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { FindingsReport } from "../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../src/administration/findings.ts";
 import type { Heard } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { FirewallRule } from "../../src/simulator/plan.ts";

@@ -1,6 +1,6 @@
 /** The faults that leave every node alive: each has its effect, and the check of recovery can fail. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { NodeSummary } from "../../src/quorum/administration.ts";
+import type { NodeSummary } from "../../src/administration/reports.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../src/simulator/nemesis.ts";

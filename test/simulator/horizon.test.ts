@@ -1,6 +1,6 @@
 /** The horizon waits for every write that is still on its way, and operators see what it waits for. */
 import { expect, test } from "bun:test";
-import type { FindingsReport } from "../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../src/administration/findings.ts";
 import { SimOperator } from "../../src/simulator/operator.ts";
 import {
   GC_DELAY_MS,

@@ -1,6 +1,6 @@
 /** What a client sees of a node whose machine misbehaves, in virtual time. */
 import { expect, test } from "bun:test";
-import type { ExplainAnswer } from "../../src/quorum/administration.ts";
+import type { ExplainAnswer } from "../../src/administration/reports.ts";
 import { NodeOnSim } from "../support/sim-node.ts";
 import { damageOf } from "../support/disk-damage.ts";
 

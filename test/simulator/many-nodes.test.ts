@@ -1,10 +1,10 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { MeasuredCluster } from "../harness/scale/measured-cluster.ts";
 import { runScenario } from "../harness/scale/scenario.ts";
-import { Handover } from "../../src/cluster/layout/handover.ts";
+import { Handover } from "../../src/cluster/membership/layout/handover.ts";
 import { SEEDS_ASKED_MAX } from "../../src/cluster/membership/formation.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../src/cluster/peers/peer-client.ts";
-import { ClusterView } from "../../src/cluster/view/cluster-view.ts";
+import { ClusterView } from "../../src/cluster/local/view/cluster-view.ts";
 
 const NODES = LINKS_KEPT + 3;
 const PARTITIONS = 256;

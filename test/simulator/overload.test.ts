@@ -2,7 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { Admission } from "../../src/http/gate/admission.ts";
 import type { Clock } from "../../src/ports/clock.ts";
-import type { NodeSummary } from "../../src/quorum/administration.ts";
+import type { NodeSummary } from "../../src/administration/reports.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { FloodRun, runFlood } from "../support/scenarios/flood-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";

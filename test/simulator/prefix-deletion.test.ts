@@ -1,5 +1,8 @@
 import { expect, test } from "bun:test";
-import { DELETIONS_RUNNING_MAX, type PrefixDeletion } from "../../src/quorum/prefix-deletion.ts";
+import {
+  DELETIONS_RUNNING_MAX,
+  type PrefixDeletion,
+} from "../../src/administration/prefix-deletion.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";

@@ -1,7 +1,7 @@
 /** Every cause of loss against every feature that keeps state on a node (`support/recovery/matrix.ts`). */
 import { expect, test } from "bun:test";
-import { OwnTable } from "../../src/cluster/keyspace/own-table.ts";
-import { LOSSES } from "../../src/cluster/node/replica-state.ts";
+import { OwnTable } from "../../src/cluster/local/keyspace/own-table.ts";
+import { LOSSES } from "../../src/cluster/local/node/replica-state.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 import { CAUSES } from "../support/recovery/causes.ts";

@@ -1,6 +1,6 @@
 /** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
-import type { NodeSummary } from "../../src/quorum/administration.ts";
+import type { NodeSummary } from "../../src/administration/reports.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";

@@ -1,8 +1,8 @@
 /** A few nodes that collect deletions: `many-nodes.ts` and what a node needs for that. Sweeps happen when a test says so, or with `start`. */
 import { stateDigest } from "../../src/kernels/kernels.ts";
-import { encodeState } from "../../src/cluster/replica/join-states.ts";
-import type { Collected } from "../../src/cluster/tombstones/tombstone-collector.ts";
-import { Tombstones } from "../../src/cluster/tombstones/tombstones.ts";
+import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
+import type { Collected } from "../../src/cluster/repair/tombstones/tombstone-collector.ts";
+import { Tombstones } from "../../src/cluster/repair/tombstones/tombstones.ts";
 import {
   DRIFT_MAX_MS,
   HOUR_MS,

@@ -1,8 +1,8 @@
 /** A simulated cluster in which a test decides when a node's turn ends, and so which requests share it. */
 import { expect } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
-import type { KeyPlace } from "../../src/cluster/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../src/cluster/node/local-node.ts";
+import type { KeyPlace } from "../../src/cluster/local/buckets/bucket-properties.ts";
+import type { LocalNode } from "../../src/cluster/local/node/local-node.ts";
 import type { NodePorts } from "../../src/node/node-ports.ts";
 import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";

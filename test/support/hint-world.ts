@@ -8,11 +8,11 @@ import { joinActor } from "../../src/causality/actor.ts";
 import { NO_METADATA } from "../../src/causality/payload.ts";
 import { type Record, decodeRecord, encodeRecord } from "../../src/causality/record.ts";
 import { merge } from "../../src/causality/siblings.ts";
-import { ClusterView } from "../../src/cluster/view/cluster-view.ts";
-import type { ViewHolder } from "../../src/cluster/view/view-holder.ts";
-import type { HintOptions, HintStore } from "../../src/cluster/hints/hint-store.ts";
-import { HintedHandoff } from "../../src/cluster/handoff/hinted-handoff.ts";
-import type { LocalNode } from "../../src/cluster/node/local-node.ts";
+import { ClusterView } from "../../src/cluster/local/view/cluster-view.ts";
+import type { ViewHolder } from "../../src/cluster/local/view/view-holder.ts";
+import type { HintOptions, HintStore } from "../../src/cluster/local/hints/hint-store.ts";
+import { HintedHandoff } from "../../src/cluster/repair/handoff/hinted-handoff.ts";
+import type { LocalNode } from "../../src/cluster/local/node/local-node.ts";
 import {
   type MergeMessage,
   type PeerReply,

@@ -9,14 +9,14 @@ import { ByteWriter } from "../../src/base/byte-writer.ts";
 import { hex, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Record, decodeRecord } from "../../src/causality/record.ts";
-import { ClusterView } from "../../src/cluster/view/cluster-view.ts";
-import { Coordinator } from "../../src/cluster/coordinator/coordinator.ts";
-import type { ExplainAnswer } from "../../src/quorum/administration.ts";
-import type { HintStore } from "../../src/cluster/hints/hint-store.ts";
-import { HintedHandoff } from "../../src/cluster/handoff/hinted-handoff.ts";
+import { ClusterView } from "../../src/cluster/local/view/cluster-view.ts";
+import { Coordinator } from "../../src/cluster/interface/clients/coordinator.ts";
+import type { ExplainAnswer } from "../../src/administration/reports.ts";
+import type { HintStore } from "../../src/cluster/local/hints/hint-store.ts";
+import { HintedHandoff } from "../../src/cluster/repair/handoff/hinted-handoff.ts";
 import { failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
-import type { LocalNode } from "../../src/cluster/node/local-node.ts";
-import type { NodeConfig } from "../../src/cluster/node/node-config.ts";
+import type { LocalNode } from "../../src/cluster/local/node/local-node.ts";
+import type { NodeConfig } from "../../src/cluster/local/node/node-config.ts";
 import type { Topics } from "../../src/cluster/peers/topics.ts";
 import { NodePeerHandler } from "../../src/cluster/peer-handler.ts";
 import {
@@ -36,7 +36,7 @@ import {
   writeReplyFrame,
   writeRequestFrame,
 } from "../../src/cluster/peers/peer-protocol.ts";
-import { BucketExchange } from "../../src/cluster/node/bucket-exchange.ts";
+import { BucketExchange } from "../../src/cluster/local/node/bucket-exchange.ts";
 import type { Liveness, Member, MemberRecord, NodeId } from "../../src/gossip/member.ts";
 import type { Clock, Timer } from "../../src/ports/clock.ts";
 import type {

@@ -1,7 +1,7 @@
 /** One node's trees over a real store on a simulated disk, next to a plain scan that says what the trees must be. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
-import { MerkleIndex } from "../../src/cluster/anti-entropy/merkle-index.ts";
+import { MerkleIndex } from "../../src/cluster/repair/anti-entropy/merkle-index.ts";
 import { EntryHasher } from "../../src/merkle/entry-hash.ts";
 import { BRANCH_COUNT } from "../../src/merkle/merkle-tree.ts";
 import { bucketNameOf } from "../../src/ring/partition.ts";

@@ -1,9 +1,9 @@
 /** A few nodes with trees and anti-entropy: `many-nodes.ts` and what a node needs to become equal to the others. */
-import { AntiEntropy } from "../../src/cluster/anti-entropy/anti-entropy.ts";
-import type { MerkleIndex } from "../../src/cluster/anti-entropy/merkle-index.ts";
+import { AntiEntropy } from "../../src/cluster/repair/anti-entropy/anti-entropy.ts";
+import type { MerkleIndex } from "../../src/cluster/repair/anti-entropy/merkle-index.ts";
 import type { Topics } from "../../src/cluster/peers/topics.ts";
-import type { MergeGate } from "../../src/cluster/replica/merge-gate.ts";
-import { Tombstones } from "../../src/cluster/tombstones/tombstones.ts";
+import type { MergeGate } from "../../src/cluster/local/replica/merge-gate.ts";
+import { Tombstones } from "../../src/cluster/repair/tombstones/tombstones.ts";
 import {
   HOUR_MS,
   type ManyNode,

@@ -1,6 +1,6 @@
 /** A simulated cluster whose disks stay full until their nodes free space. Its methods throw what is wrong. */
 import { Prng } from "../../src/base/prng.ts";
-import type { FindingsReport } from "../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../src/administration/findings.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { leaveFree } from "../../src/simulator/disks.ts";

@@ -1,5 +1,5 @@
 /** The reports of a made-up cluster of 1,000 nodes, of which two are down and one is slow. */
-import type { ClusterSummary, NodeSummary, RingSummary } from "../../src/quorum/administration.ts";
+import type { ClusterSummary, NodeSummary, RingSummary } from "../../src/administration/reports.ts";
 
 const COUNT = 1000;
 const Q = 16_384;

@@ -27,12 +27,16 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   merkle: { folders: ["base", "kernels"] },
   gossip: { folders: ["base", "kernels"] },
   quorum: { folders: ["base", "causality"] },
+  administration: { folders: ["base", "causality"] },
   storage: { folders: ["base", "kernels", "ports"] },
-  redis: { folders: ["base", "ports", "quorum"], packages: ["hash-wasm", "luaparse"] },
-  cluster: { folders: [...CORE, "redis", "storage/store.ts"] },
+  redis: {
+    folders: ["base", "ports", "quorum", "administration"],
+    packages: ["hash-wasm", "luaparse"],
+  },
+  cluster: { folders: [...CORE, "administration", "redis", "storage/store.ts"] },
   records: { folders: ["base", "redis"], packages: ["csv-parse/sync", "hash-wasm"] },
   http: {
-    folders: ["base", "ports", "causality", "quorum", "records", "redis"],
+    folders: ["base", "ports", "causality", "quorum", "administration", "records", "redis"],
     packages: ["hono", "hono/*", "zod", "@hono/zod-validator"],
   },
   client: {
@@ -60,15 +64,15 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
       "base",
       "client",
       "http/api/live-api.ts",
-      "quorum/administration.ts",
-      "quorum/scaling.ts",
+      "administration/reports.ts",
+      "administration/scaling.ts",
     ],
     packages: ["diff", "preact", "preact/*", "uplot"],
   },
   // The composition root takes ports: it knows neither world.
   node: {
     folders: [
-      ...["base", "kernels", "ports", "ring", "gossip", "quorum"],
+      ...["base", "kernels", "ports", "ring", "gossip", "quorum", "administration"],
       ...["redis", "storage", "cluster", "http", "config"],
     ],
   },
@@ -189,6 +193,35 @@ function allowsPath(rule: FolderRule, folder: string, target: string): boolean {
   const targetFolder = folderOf(target);
   if (targetFolder === folder || rule.folders.includes("*")) return true;
   return rule.folders.includes(targetFolder) || rule.folders.includes(target.slice("src/".length));
+}
+
+/** The subjects of `src/cluster`. Each imports only those before it. */
+export const SUBJECTS = [
+  "peers",
+  "local",
+  "keys",
+  "repair",
+  "membership",
+  "whole-buckets",
+  "interface",
+  "links",
+];
+
+/** Files of `src/cluster` in a ninth subject, and imports of a later subject. */
+export function subjectComplaints(source: SourceText): string[] {
+  const subjectOf = (path = ""): string | undefined => /^src\/cluster\/([^/]+)\//.exec(path)?.[1];
+  const own = subjectOf(source.path);
+  if (own === undefined) return [];
+  if (!SUBJECTS.includes(own)) return [`${source.path}:1: ${own}/ is none of the eight subjects`];
+  const later = SUBJECTS.slice(SUBJECTS.indexOf(own) + 1);
+  return importsOf(source)
+    .filter(({ specifier }) =>
+      later.includes(subjectOf(resolveImport(source.path, specifier)) ?? ""),
+    )
+    .map(
+      ({ specifier, line }) =>
+        `${source.path}:${line}: "${specifier}" is of a subject after ${own}/`,
+    );
 }
 
 /** The folders inside `cluster`, `http` and `cli` from the ground up, as `src/README.md` lists them. */

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { LiveSample, PastSample } from "../../src/http/api/live-api.ts";
 import { EventParser } from "../../src/client/wire/event-parser.ts";
-import type { LinkSummary } from "../../src/quorum/administration.ts";
+import type { LinkSummary } from "../../src/administration/reports.ts";
 import {
   SAMPLES_MAX,
   latencyIn,

@@ -5,7 +5,7 @@ import {
   LINKS_MAX,
   SIBLINGS_MAX_MAX,
   VALUE_BYTES_MAX_MAX,
-} from "../../../src/cluster/buckets/property-rules.ts";
+} from "../../../src/cluster/local/buckets/property-rules.ts";
 import { CACHE_BYTES, N_MAX } from "../../../src/http/admin/bucket-routes.ts";
 import { TTL_MS_MAX } from "../../../src/http/request/header-values.ts";
 import {

@@ -13,31 +13,31 @@ import { FILE_BYTES_MAX } from "../../../src/cli/keys/import.ts";
 import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
 import { DECODED_BYTES_MAX } from "../../../src/client/values/content-encoding.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
-import { JOBS_MAX } from "../../../src/cluster/admin/admin-jobs.ts";
-import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/admin/paced-survey.ts";
+import { JOBS_MAX } from "../../../src/cluster/interface/admin/admin-jobs.ts";
+import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/interface/admin/paced-survey.ts";
 import { INLINE_DESCRIPTORS_MAX, RECOUNT_MS } from "../../../src/bun/meters/descriptor-counts.ts";
 import { NODE_ROWS_MAX } from "../../../src/cli/admin/node-rows.ts";
-import * as survey from "../../../src/cluster/admin/node-survey.ts";
-import * as buckets from "../../../src/cluster/buckets/bucket-limits.ts";
-import * as properties from "../../../src/cluster/buckets/property-rules.ts";
-import { METERED_BUCKETS_MAX } from "../../../src/cluster/sizes/local-sizes.ts";
-import { CACHES_MAX } from "../../../src/cluster/cache/cache-counts.ts";
-import { QUEUE_BYTES_MAX } from "../../../src/cluster/broadcast/shared-channels.ts";
-import { HINTS_BYTES_MAX } from "../../../src/cluster/hints/hint-store.ts";
-import * as listing from "../../../src/cluster/listing/listing.ts";
+import * as survey from "../../../src/cluster/interface/admin/node-survey.ts";
+import * as buckets from "../../../src/cluster/local/buckets/bucket-limits.ts";
+import * as properties from "../../../src/cluster/local/buckets/property-rules.ts";
+import { METERED_BUCKETS_MAX } from "../../../src/cluster/whole-buckets/sizes/local-sizes.ts";
+import { CACHES_MAX } from "../../../src/cluster/keys/cache/cache-counts.ts";
+import { QUEUE_BYTES_MAX } from "../../../src/cluster/whole-buckets/broadcast/shared-channels.ts";
+import { HINTS_BYTES_MAX } from "../../../src/cluster/local/hints/hint-store.ts";
+import * as listing from "../../../src/cluster/whole-buckets/listing/listing.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
 import * as keyRing from "../../../src/cluster/peers/sealed/key-ring.ts";
-import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/replica/idempotency.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import {
   SUSPECTS_BYTES_MAX,
   SUSPECTS_COUNT_MAX,
   SUSPECTS_KEPT_MS,
-} from "../../../src/cluster/tombstones/suspect-store.ts";
+} from "../../../src/cluster/repair/tombstones/suspect-store.ts";
 import { SETTINGS } from "../../../src/config.ts";
 import { BODY_BOUNDS } from "../../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../../src/http/exchange/key-path.ts";
 import { TRANSFERS_MAX, WATCHERS_MAX } from "../../../src/http/exchange/services.ts";
-import * as deletion from "../../../src/quorum/prefix-deletion.ts";
+import * as deletion from "../../../src/administration/prefix-deletion.ts";
 import { PLACE_BYTES } from "../../../src/http/exchange/streams.ts";
 import { FAILING_LINKS_MAX } from "../../../src/http/findings/node-facts.ts";
 import * as admission from "../../../src/http/gate/admission.ts";

@@ -1,7 +1,7 @@
 /** Findings as text, for `hutch doctor` and `hutch status`. */
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import type { Finding, FindingsReport } from "../../quorum/findings.ts";
+import type { Finding, FindingsReport } from "../../administration/findings.ts";
 import { ask } from "../console/answers.ts";
 import { counted } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";

@@ -11,8 +11,8 @@ import type {
   PreviewSummary,
   SpreadSummary,
   StagedChange,
-} from "../../quorum/administration.ts";
-import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
+} from "../../administration/reports.ts";
+import { thinNodeFindings } from "../../administration/thin-nodes.ts";
 import {
   type Cell,
   type Column,

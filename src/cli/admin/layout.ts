@@ -13,7 +13,7 @@ import type {
   LayoutNode,
   LayoutSummary,
   NodeChange,
-} from "../../quorum/administration.ts";
+} from "../../administration/reports.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectBeside } from "../console/connect.ts";
 import { askChange, followJob } from "../console/follow-job.ts";

@@ -1,5 +1,5 @@
 /** Tables with one row for each node, shortened in a large cluster to the rows that matter most. */
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import type { Options } from "../console/option-values.ts";
 import { type Column, countText, tableLines } from "../console/table.ts";
 import { styled } from "../console/terminal.ts";

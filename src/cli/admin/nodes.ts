@@ -6,8 +6,8 @@
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
-import type { NodeSummary, ClusterSummary, Zone } from "../../quorum/administration.ts";
-import type { FindingsReport } from "../../quorum/findings.ts";
+import type { NodeSummary, ClusterSummary, Zone } from "../../administration/reports.ts";
+import type { FindingsReport } from "../../administration/findings.ts";
 import { fewNames, uncountedIn } from "../../base/uncounted.ts";
 import { type Answers, ask, type HeldForNodeJson } from "../console/answers.ts";
 import {

@@ -10,7 +10,7 @@ import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob, followJob, type Standing } from "../console/follow-job.ts";
 import { ask } from "../console/answers.ts";
 import { note, styled, visible } from "../console/terminal.ts";
-import type { Job, RepairSummary } from "../../quorum/administration.ts";
+import type { Job, RepairSummary } from "../../administration/reports.ts";
 import { spanText } from "../console/progress.ts";
 import { bar, countText, counted, sizeText } from "../console/table.ts";
 import { VIEW_TIMEOUT_MS, showView } from "../console/view.ts";

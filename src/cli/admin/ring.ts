@@ -1,7 +1,7 @@
 /** `hutch ring`: the distribution of the partitions, or the replicas of one key. */
 
 import type { Client } from "../../client/client.ts";
-import type { KeyRoute, NodeSummary, RingSummary } from "../../quorum/administration.ts";
+import type { KeyRoute, NodeSummary, RingSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";
 import { splitAddress } from "../console/connect.ts";
 import { nodeTableLines, rangeText, withAll } from "./node-rows.ts";

@@ -2,7 +2,7 @@
 
 import { provenCount, writePercent } from "../../base/proven-count.ts";
 import { percentText } from "../../base/percent-text.ts";
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";
 import { hintsCell, stateCell, uncountedLines } from "./nodes.ts";
 import { uncountedIn } from "../../base/uncounted.ts";

@@ -8,7 +8,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { EventParser } from "../../client/wire/event-parser.ts";
 import type { LiveSample } from "../../http/api/live-api.ts";
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import { connect, connectBeside, connectTo } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { ask } from "../console/answers.ts";

@@ -1,8 +1,8 @@
 /**
  * The buckets that a backup has to contain. The list is complete, or the command fails.
  *
- * The cluster computes the list (`cluster/listing/bucket-inventory.ts`). While some node runs an older version, the
- * command puts it together from the lists of the nodes instead.
+ * The cluster computes the list (`cluster/whole-buckets/listing/bucket-inventory.ts`). While some node runs an older
+ * version, the command puts it together from the lists of the nodes instead.
  */
 import { HutchError } from "../../base/errors.ts";
 import { RequestError } from "../../client/values/errors.ts";

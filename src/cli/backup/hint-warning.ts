@@ -1,7 +1,7 @@
 /** A backup reads replicas, so it can lack a write whose quorum included a fallback node. */
 import { fewNames, uncountedIn } from "../../base/uncounted.ts";
 import type { Client } from "../../client/client.ts";
-import type { ClusterSummary } from "../../quorum/administration.ts";
+import type { ClusterSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";
 import { counted } from "../console/table.ts";
 import { note } from "../console/terminal.ts";

@@ -11,7 +11,7 @@ import {
   type RestoreCounts,
   type RestoreRequest,
   noCounts,
-} from "../../quorum/restore.ts";
+} from "../../administration/restore.ts";
 import { connect } from "../console/connect.ts";
 import { sendAs } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";

@@ -12,7 +12,7 @@
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import type { BackupSpan } from "../../quorum/restore.ts";
+import type { BackupSpan } from "../../administration/restore.ts";
 import type { NamedBucket } from "./bucket-list.ts";
 import { type Place, shownIn } from "./place.ts";
 import { type SavedFile, isCount, isSavedFile } from "./saved-file.ts";

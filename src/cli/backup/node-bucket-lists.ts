@@ -9,7 +9,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { isAwayOrBusy } from "../../client/transport/retry.ts";
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { type ListedBucket, ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";

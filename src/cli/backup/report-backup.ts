@@ -6,7 +6,7 @@
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import type { BackupKind, NodeSummary } from "../../quorum/administration.ts";
+import type { BackupKind, NodeSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";

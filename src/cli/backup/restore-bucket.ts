@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { base64url, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import { type RestoreCounts, noCounts } from "../../quorum/restore.ts";
+import { type RestoreCounts, noCounts } from "../../administration/restore.ts";
 import { homeFolder } from "../console/home-folder.ts";
 import { Progress } from "../console/progress.ts";
 import { countText } from "../console/table.ts";

@@ -1,6 +1,6 @@
 /** Describes the result of a restore or of its dry run. */
 
-import type { RestoreCounts, RestoreOutcome } from "../../quorum/restore.ts";
+import type { RestoreCounts, RestoreOutcome } from "../../administration/restore.ts";
 import { countText, counted } from "../console/table.ts";
 
 const CHANGES: Partial<Record<RestoreOutcome, string>> = {

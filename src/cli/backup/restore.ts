@@ -7,7 +7,7 @@
  */
 
 import { HutchError } from "../../base/errors.ts";
-import { type RestoreCounts, type RestoreMode, noCounts } from "../../quorum/restore.ts";
+import { type RestoreCounts, type RestoreMode, noCounts } from "../../administration/restore.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";

@@ -7,7 +7,7 @@
 
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import type { ClusterSummary } from "../../quorum/administration.ts";
+import type { ClusterSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";

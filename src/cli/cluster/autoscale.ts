@@ -1,6 +1,6 @@
 /** `hutch cluster --autoscale 3..8`: the cluster in the foreground grows and shrinks by itself, as the nodes advise. */
 import { HutchError } from "../../base/errors.ts";
-import type { ScaleQuestion } from "../../quorum/scaling.ts";
+import type { ScaleQuestion } from "../../administration/scaling.ts";
 import type { Options } from "../console/option-values.ts";
 import { followAdvice, questionFrom } from "../scale/advice.ts";
 import { LOCAL_NODES_MAX } from "./cluster-plan.ts";

@@ -14,10 +14,10 @@ import type {
   RepairSummary,
   RingSummary,
   SnapshotSummary,
-} from "../../quorum/administration.ts";
-import type { FindingsReport } from "../../quorum/findings.ts";
+} from "../../administration/reports.ts";
+import type { FindingsReport } from "../../administration/findings.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
-import type { ScaleSummary } from "../../quorum/scaling.ts";
+import type { ScaleSummary } from "../../administration/scaling.ts";
 
 /** `problem` stands for the properties where the node cannot serve the bucket. */
 export type ListedBucket = BucketProperties & {

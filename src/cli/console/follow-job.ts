@@ -8,7 +8,7 @@
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { withRetries } from "./with-retries.ts";
-import type { Job, ChangeSummary } from "../../quorum/administration.ts";
+import type { Job, ChangeSummary } from "../../administration/reports.ts";
 import { ask } from "./answers.ts";
 import { EXIT } from "./exit-codes.ts";
 import { Progress } from "./progress.ts";

@@ -2,7 +2,7 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { isKnownSize } from "../../base/uncounted.ts";
-import type { CacheReport, CacheSummary } from "../../quorum/administration.ts";
+import type { CacheReport, CacheSummary } from "../../administration/reports.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import {
   formatDurationMs,

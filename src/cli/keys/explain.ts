@@ -1,7 +1,7 @@
 /** `hutch explain BUCKET/KEY`: shows each replica's state of a key, and whether they agree. */
 
 import { keyPath } from "../../client/client.ts";
-import type { ExplainAnswer, ExplainedReplica } from "../../quorum/administration.ts";
+import type { ExplainAnswer, ExplainedReplica } from "../../administration/reports.ts";
 import { splitAddress } from "../console/connect.ts";
 import { type Cell, type Column, tableLines } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";

@@ -1,6 +1,6 @@
 /** `hutch link` and `hutch unlink`: change the group of clusters that share a bucket. */
 import { HutchError, messageOf } from "../../base/errors.ts";
-import type { LinkSummary } from "../../quorum/administration.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
 import { confirm } from "../console/confirm.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";

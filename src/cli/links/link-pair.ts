@@ -2,8 +2,8 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { socketOf } from "../../client/wire/node-url.ts";
-import { LINK_CHARACTERS_MAX } from "../../cluster/buckets/property-rules.ts";
-import type { LinkSummary } from "../../quorum/administration.ts";
+import { LINK_CHARACTERS_MAX } from "../../cluster/local/buckets/property-rules.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";

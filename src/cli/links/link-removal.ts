@@ -1,7 +1,7 @@
 /** Decides what `hutch unlink --from` removes: a cluster by its name or id, or only one way to it by an address. */
 import { HutchError } from "../../base/errors.ts";
 import { nodeUrl } from "../../client/wire/node-url.ts";
-import type { LinkSummary } from "../../quorum/administration.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
 import { type Named, entryOf, isSameCluster, nameOf } from "./link-pair.ts";
 
 type Link = Named & Pick<LinkSummary, "state">;

@@ -1,5 +1,5 @@
 /** `hutch links`: which clusters share a bucket. */
-import type { LinkSummary } from "../../quorum/administration.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
 import { type Answers, ask } from "../console/answers.ts";
 import type { Options } from "../console/option-values.ts";
 import { type Column, tableLines } from "../console/table.ts";

@@ -3,7 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import { loadPercent, loadText } from "../../base/load-text.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Client } from "../../client/client.ts";
-import type { ScaleLimits, ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
+import type { ScaleLimits, ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import { type Options, durationIfGiven, numberIfGiven } from "../console/option-values.ts";
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";

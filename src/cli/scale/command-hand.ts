@@ -3,7 +3,7 @@
  * nodes, and not again for the same until something has changed.
  */
 import { HutchError } from "../../base/errors.ts";
-import type { ScaleSummary } from "../../quorum/scaling.ts";
+import type { ScaleSummary } from "../../administration/scaling.ts";
 import { withReason } from "../console/with-reason.ts";
 import type { Hand } from "./advice.ts";
 

@@ -13,7 +13,7 @@
  */
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { Client } from "../../client/client.ts";
-import type { ScaleSummary } from "../../quorum/scaling.ts";
+import type { ScaleSummary } from "../../administration/scaling.ts";
 import { ask } from "../console/answers.ts";
 import { note } from "../console/terminal.ts";
 import type { Hand } from "./advice.ts";

@@ -5,7 +5,7 @@
  *   --kubernetes    the pods of a StatefulSet
  */
 import { HutchError } from "../../base/errors.ts";
-import type { ScaleQuestion } from "../../quorum/scaling.ts";
+import type { ScaleQuestion } from "../../administration/scaling.ts";
 import { connect } from "../console/connect.ts";
 import { type Options, refusedOption, wholeNumber } from "../console/option-values.ts";
 import { showView } from "../console/view.ts";

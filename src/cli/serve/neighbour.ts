@@ -4,7 +4,7 @@
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { hostOfAddress } from "../../base/this-machine.ts";
-import type { LayoutManager } from "../../cluster/layout/layout-manager.ts";
+import type { LayoutManager } from "../../cluster/membership/layout/layout-manager.ts";
 import { type Config, SETTINGS } from "../../config.ts";
 import { address, type Address, Complaint, formatAddress } from "../../config/setting-kinds.ts";
 import type { Node } from "../../node.ts";

@@ -6,7 +6,7 @@
  */
 import { EMPTY_BYTES, concatBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { forEachConcurrently } from "../../cluster/pacing/for-each-concurrently.ts";
+import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
 import { CURRENT_FILE, IDENTITY_FILE, LOCK_FILE, SPARE_FILE } from "../../storage/file-names.ts";
 import { DirectoryPlace } from "../backup/directory-place.ts";
 import type { Place } from "../backup/place.ts";

@@ -2,7 +2,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";
-import type { SnapshotFile } from "../../quorum/administration.ts";
+import type { SnapshotFile } from "../../administration/reports.ts";
 import { ContentDigest } from "../../storage/snapshot-file-source.ts";
 import { withRetries } from "../console/with-retries.ts";
 

@@ -6,7 +6,7 @@
  * A failure at any step leaves no manifest and changes no other snapshot. The next upload reuses the stored objects.
  */
 import { HutchError } from "../../base/errors.ts";
-import { forEachConcurrently } from "../../cluster/pacing/for-each-concurrently.ts";
+import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
 import { removeIfAllowed } from "../backup/place.ts";
 import type { SavedFile } from "../backup/saved-file.ts";
 import { Progress } from "../console/progress.ts";

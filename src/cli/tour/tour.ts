@@ -7,7 +7,7 @@
 import { STATUS_CODES } from "node:http";
 import { createInterface } from "node:readline/promises";
 import { HutchError } from "../../base/errors.ts";
-import type { LayoutSummary } from "../../quorum/administration.ts";
+import type { LayoutSummary } from "../../administration/reports.ts";
 import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { terminalWidth } from "../console/screen.ts";

@@ -13,8 +13,8 @@ import { DecodeError } from "../../base/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import { Routine } from "../pacing/routine.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import { Routine } from "../peers/pacing/routine.ts";
 import {
   GREETING,
   type Greeting,

@@ -2,10 +2,10 @@
 import { readSent } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
-import type { TombstoneCollector } from "../tombstones/tombstone-collector.ts";
+import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
+import type { TombstoneCollector } from "../repair/tombstones/tombstone-collector.ts";
 import {
   GREETING,
   type Greeting,

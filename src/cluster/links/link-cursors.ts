@@ -8,9 +8,9 @@
  * the beginning. They also restart periodically (`wholeDueMs`).
  */
 import { WriteBatch } from "../../storage/store.ts";
-import { OwnTable } from "../keyspace/own-table.ts";
-import { ownEntry } from "../keyspace/replica-store.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import { OwnTable } from "../local/keyspace/own-table.ts";
+import { ownEntry } from "../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import {
   type Message,
   type ValueOf,

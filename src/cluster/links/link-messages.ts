@@ -28,9 +28,9 @@ import {
   varint,
   whole,
 } from "../../base/message-table.ts";
-import { COLLECT_KEYS_MAX } from "../tombstones/collect-messages.ts";
+import { COLLECT_KEYS_MAX } from "../repair/tombstones/collect-messages.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
-import { LINKS_MAX } from "../buckets/property-rules.ts";
+import { LINKS_MAX } from "../local/buckets/property-rules.ts";
 
 const VERSION = 1;
 const NAME_BYTES_MAX = 256;

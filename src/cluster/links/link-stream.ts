@@ -8,9 +8,9 @@
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import { forEachConcurrently } from "../pacing/for-each-concurrently.ts";
+import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import { type FarCluster, FarFailure } from "./far-cluster.ts";
 import { type LinkedState, type LinkOutcome, STATES_MAX } from "./link-messages.ts";
 

@@ -1,8 +1,8 @@
 /** The running links of this node, as the bucket properties define them. */
-import type { LinkSummary } from "../../quorum/administration.ts";
-import { isLinked } from "../buckets/bucket-entry.ts";
-import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
+import { isLinked } from "../local/buckets/bucket-entry.ts";
+import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import { forgetLinks } from "./link-cursors.ts";
 import { unpairedWith } from "./link-group.ts";
 import { Link } from "./link.ts";

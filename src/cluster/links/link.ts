@@ -1,9 +1,9 @@
 /** The link of one bucket to one remote cluster: the stream for new writes, and the check for everything else. */
 import { hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
-import type { LinkSummary } from "../../quorum/administration.ts";
-import type { Coordinator } from "../coordinator/coordinator.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
+import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import { FarCluster } from "./far-cluster.ts";
 import { LinkCheck } from "./link-check.ts";
 import { LinkCursors } from "./link-cursors.ts";

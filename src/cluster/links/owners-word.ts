@@ -9,9 +9,9 @@ import { attempt, HutchError } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { stateDigest } from "../../kernels/kernels.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
-import type { Bucket } from "../buckets/bucket-properties.ts";
-import type { KeyPlace } from "../buckets/bucket-properties.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { Bucket } from "../local/buckets/bucket-properties.ts";
+import type { KeyPlace } from "../local/buckets/bucket-properties.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import { hear } from "../peers/topics.ts";
 import {
   type Message,
@@ -22,8 +22,8 @@ import {
   struct,
   variants,
 } from "../../base/message-table.ts";
-import { type CollectItem, COLLECT_ITEM } from "../tombstones/collect-messages.ts";
-import type { PartitionFacts } from "../tombstones/partition-facts.ts";
+import { type CollectItem, COLLECT_ITEM } from "../repair/tombstones/collect-messages.ts";
+import type { PartitionFacts } from "../repair/tombstones/partition-facts.ts";
 import { type LinkWord, type Offered, STATES_MAX, linkWords } from "./link-messages.ts";
 
 const VERSION = 1;

@@ -11,11 +11,11 @@
  */
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import { OwnTable } from "../keyspace/own-table.ts";
-import { ownEntry } from "../keyspace/replica-store.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import { OwnTable } from "../local/keyspace/own-table.ts";
+import { ownEntry } from "../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import { type Message, message, u64 } from "../../base/message-table.ts";
-import { Routine } from "../pacing/routine.ts";
+import { Routine } from "../peers/pacing/routine.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
 const RESTORED = new OwnTable("link-restored", { afterDamage: "rewritten", afterRestore: "kept" });

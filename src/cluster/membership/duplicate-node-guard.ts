@@ -7,7 +7,7 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Doubt } from "../../gossip/effects.ts";
 import { type NodeId, generationOf } from "../../gossip/member.ts";
 import { LinkRefusedError } from "../../ports/transport.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import { readRefusal } from "../peers/peer-refusal.ts";

@@ -19,10 +19,10 @@ import { assignLayout } from "../../ring/assignment.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
 import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
 import type { ClusterIds } from "../../storage/store.ts";
-import { JOIN, nameTaken, newcomer } from "../layout/layout-join.ts";
-import { layouts } from "../layout/layout-store.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import type { NodeConfig, NodeDirectory } from "../node/node-config.ts";
+import { JOIN, nameTaken, newcomer } from "./layout/layout-join.ts";
+import { layouts } from "./layout/layout-store.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
 import {
   type Field,
   type Message,

@@ -8,8 +8,8 @@
 import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import { OwnTable } from "../keyspace/own-table.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import { OwnTable } from "../local/keyspace/own-table.ts";
 import { type Message, type ValueOf, message, struct, u64 } from "../../base/message-table.ts";
 
 /** By node id. */

@@ -6,15 +6,15 @@
  *   another process has this node's id                   the earlier process exits
  */
 import { defineCounters } from "../../base/counters.ts";
-import type { Mechanism } from "../node/mechanism.ts";
+import type { Mechanism } from "../local/node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import { type Metrics, type Sample, shownOf } from "../../base/metrics.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Datagrams } from "../../ports/transport.ts";
-import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
-import type { LayoutManager } from "../layout/layout-manager.ts";
-import type { BucketExchange } from "../node/bucket-exchange.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";
+import type { LayoutManager } from "./layout/layout-manager.ts";
+import type { BucketExchange } from "../local/node/bucket-exchange.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
 import { ABSENCE_VERSION } from "../peers/peer-protocol.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";

@@ -17,7 +17,7 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/spellings.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
-import type { NodeConfig } from "../node/node-config.ts";
+import type { NodeConfig } from "../local/node/node-config.ts";
 import type { ConnectionPorts } from "../peers/peer-connection.ts";
 import { EMPTY_KNOCK, knock } from "../peers/peer-knock.ts";
 import type { Hello } from "../peers/peer-protocol.ts";

@@ -13,7 +13,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { MachineSleep } from "../pacing/machine-sleep.ts";
+import { MachineSleep } from "../peers/pacing/machine-sleep.ts";
 
 export const BEAT_MS = 50;
 /** A longer gap is a pause. */

@@ -13,7 +13,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 

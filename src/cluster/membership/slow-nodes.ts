@@ -12,10 +12,10 @@ import type { Metrics } from "../../base/metrics.ts";
 import { flag, message, struct, varint } from "../../base/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
-import type { LocalNode } from "../node/local-node.ts";
-import type { Mechanism } from "../node/mechanism.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import type { Mechanism } from "../local/node/mechanism.ts";
 import { type Topics, hear } from "../peers/topics.ts";
-import { IDEMPOTENCY_WINDOW_MS } from "../replica/idempotency.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
 import type { OwnDelay } from "./own-delay.ts";
 
 /** A node is slow if its delay is at least `SLOW_MS` and at least `SLOW_RATIO` times the caller's. */

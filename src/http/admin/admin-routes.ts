@@ -3,7 +3,7 @@ import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
 import type { MetricsForm } from "../../base/exposition.ts";
 import { percentText } from "../../base/percent-text.ts";
-import { BACKUP_KINDS, type Job, type UpkeepKind } from "../../quorum/administration.ts";
+import { BACKUP_KINDS, type Job, type UpkeepKind } from "../../administration/reports.ts";
 import {
   baseHeaders,
   bytesAnswer,

@@ -5,8 +5,8 @@
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
 import { percentText } from "../../base/percent-text.ts";
-import type { ChangeRequest, LayoutSummary, NodeChange } from "../../quorum/administration.ts";
-import type { ScaleQuestion } from "../../quorum/scaling.ts";
+import type { ChangeRequest, LayoutSummary, NodeChange } from "../../administration/reports.ts";
+import type { ScaleQuestion } from "../../administration/scaling.ts";
 import { jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { readJson } from "../exchange/json-body.ts";

@@ -4,7 +4,7 @@
  */
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Job } from "../../quorum/administration.ts";
+import type { Job } from "../../administration/reports.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { parseJsonText } from "../text/json-text.ts";
 

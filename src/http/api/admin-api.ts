@@ -23,9 +23,9 @@ import type {
   SnapshotFiles,
   SnapshotSummary,
   UpkeepKind,
-} from "../../quorum/administration.ts";
-import type { SelfFacts, SurveyedNode, UncallableNode } from "../../quorum/findings.ts";
-import type { ScaleQuestion, ScaleSummary } from "../../quorum/scaling.ts";
+} from "../../administration/reports.ts";
+import type { SelfFacts, SurveyedNode, UncallableNode } from "../../administration/findings.ts";
+import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 
 export interface AdminApi {
   /** Clients should go elsewhere: each response is the last one on its connection. */

@@ -1,4 +1,4 @@
-/** The named schemas of the responses about the cluster. `quorum/administration.ts` explains the members. */
+/** The named schemas of the responses about the cluster. `administration/reports.ts` explains the members. */
 import type {
   ChangeSummary,
   ClusterSummary,
@@ -21,10 +21,10 @@ import type {
   SpreadSummary,
   StagedChange,
   Zone,
-} from "../../quorum/administration.ts";
-import { RepairTotals } from "../../quorum/administration.ts";
-import { FINDING_CODES, type Finding, type FindingsReport } from "../../quorum/findings.ts";
-import type { ScaleSummary } from "../../quorum/scaling.ts";
+} from "../../administration/reports.ts";
+import { RepairTotals } from "../../administration/reports.ts";
+import { FINDING_CODES, type Finding, type FindingsReport } from "../../administration/findings.ts";
+import type { ScaleSummary } from "../../administration/scaling.ts";
 import {
   BOOLEAN,
   INTEGER,

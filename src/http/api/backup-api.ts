@@ -1,4 +1,4 @@
-/** The interface that the backup routes need from a node (`cluster/imports/key-restore.ts`). */
+/** The interface that the backup routes need from a node (`cluster/whole-buckets/imports/key-restore.ts`). */
 import type { LargeValue } from "../../causality/large-value.ts";
 import type { BucketProperties, ExportedKey } from "../../quorum/operation.ts";
 import type {
@@ -6,7 +6,7 @@ import type {
   LargeSource,
   RestoreOutcome,
   RestoreRequest,
-} from "../../quorum/restore.ts";
+} from "../../administration/restore.ts";
 
 export interface BackupApi {
   /** The exported state of one key, and its large values in order; `undefined` for an absent key. */

@@ -6,13 +6,13 @@ import type {
   CacheSummary,
   ExplainAnswer,
   ExplainedReplica,
-} from "../../quorum/administration.ts";
+} from "../../administration/reports.ts";
 import {
   type BucketProperties,
   CACHE_POLICIES,
   type CacheProperties,
 } from "../../quorum/operation.ts";
-import { type RestoreAnswer, noCounts } from "../../quorum/restore.ts";
+import { type RestoreAnswer, noCounts } from "../../administration/restore.ts";
 import {
   BOOLEAN,
   INTEGER,

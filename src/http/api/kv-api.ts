@@ -5,8 +5,8 @@
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
-import type { NearlyFullCollection } from "../../quorum/findings.ts";
-import type { BucketSize, CacheReport, ExplainAnswer } from "../../quorum/administration.ts";
+import type { NearlyFullCollection } from "../../administration/findings.ts";
+import type { BucketSize, CacheReport, ExplainAnswer } from "../../administration/reports.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import type {
   BoundedResult,
@@ -20,7 +20,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from "../../quorum/operation.ts";
-import type { PrefixDeletionApi } from "../../quorum/prefix-deletion.ts";
+import type { PrefixDeletionApi } from "../../administration/prefix-deletion.ts";
 import type { CommandStore } from "../../redis/bucket-commands.ts";
 import type { BackupApi } from "./backup-api.ts";
 

@@ -4,7 +4,7 @@ import type {
   HeldForNode,
   NodeSummary,
   ChangeSummary,
-} from "../../quorum/administration.ts";
+} from "../../administration/reports.ts";
 
 export interface LiveSample {
   /** The name of the reporting node. */

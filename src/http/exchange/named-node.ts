@@ -8,7 +8,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { PassedAnswer, PassedHeader, PassedRequest } from "../../quorum/administration.ts";
+import type { PassedAnswer, PassedHeader, PassedRequest } from "../../administration/reports.ts";
 import { forbidden } from "../tokens/grant.ts";
 import { problemAnswer } from "./answers.ts";
 import { Exchange } from "./exchange.ts";

@@ -1,7 +1,7 @@
 /** Collects the facts of all nodes, and applies the rules of `findings.ts` to them. */
 import { utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
-import type { FindingsReport } from "../../quorum/findings.ts";
+import type { FindingsReport } from "../../administration/findings.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { type CheckedNode, type UncheckedNode, findingsOf } from "./findings.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";

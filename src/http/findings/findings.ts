@@ -6,8 +6,12 @@
  * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
  */
 import { offsetText } from "../../base/spellings.ts";
-import type { Finding, FindingsReport, NearlyFullCollection } from "../../quorum/findings.ts";
-import { thinNodeFindings } from "../../quorum/thin-nodes.ts";
+import type {
+  Finding,
+  FindingsReport,
+  NearlyFullCollection,
+} from "../../administration/findings.ts";
+import { thinNodeFindings } from "../../administration/thin-nodes.ts";
 import type { NodeFacts } from "./node-facts.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 /** The findings about buckets that are near or above their quotas. */
-import type { Finding } from "../../quorum/findings.ts";
+import type { Finding } from "../../administration/findings.ts";
 import { listed } from "./findings.ts";
 
 /** This agrees with the alert in `ops/prometheus/rules.yml`. */

@@ -5,13 +5,13 @@
  *
  * A plain request has no query and no header that changes the response; all others take the normal
  * path. Nothing here can be stale: the node moves a key's stamp in the turn in which a write
- * becomes visible (`cluster/replica/write-stamps.ts`), and a response is cached only if it was
+ * becomes visible (`cluster/local/replica/write-stamps.ts`), and a response is cached only if it was
  * produced without waiting. Measured with 100-byte values and 64 connections: 0.59x of a bare
  * handler without; 0.89x with it on 100 keys, 0.74x on 10,000.
  *
  * The response to a read with bounded staleness is cached in the same way, on any node. It serves
  * only requests with a bound, and only until its result is due for a refresh, which the normal path
- * then starts (`cluster/coordinator/bounded-reads.ts`).
+ * then starts (`cluster/interface/clients/bounded-reads.ts`).
  *
  * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first. A full cache admits
  * one in `ADMISSION_INTERVAL` of the repeated responses.

@@ -15,7 +15,7 @@ import {
   type RestoreAnswer,
   type RestoreRequest,
   noCounts,
-} from "../../quorum/restore.ts";
+} from "../../administration/restore.ts";
 import { memberSteps } from "../../records/members.ts";
 import type { BackupApi } from "../api/backup-api.ts";
 import { jsonAnswer, typedHeaders } from "../exchange/answers.ts";

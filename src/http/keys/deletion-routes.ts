@@ -9,12 +9,12 @@ import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../../bas
 import { rfc3339 } from "../../base/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
-import type { PassedAnswer } from "../../quorum/administration.ts";
+import type { PassedAnswer } from "../../administration/reports.ts";
 import {
   DELETION_STATES,
   type PrefixDeletion,
   type PrefixDeletionApi,
-} from "../../quorum/prefix-deletion.ts";
+} from "../../administration/prefix-deletion.ts";
 import { jsonAnswer } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";

@@ -1,7 +1,7 @@
 /**
  * Pub/sub on one node: the subscribers of each channel or pattern. Nothing is stored, and a message
  * arrives at most once. Channels belong to a bucket. In a cluster
- * `cluster/broadcast/shared-channels.ts` adds the other nodes.
+ * `cluster/whole-buckets/broadcast/shared-channels.ts` adds the other nodes.
  */
 import { defineCounters } from "../../base/counters.ts";
 import type { Metrics } from "../../base/metrics.ts";

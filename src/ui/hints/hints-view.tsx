@@ -1,6 +1,6 @@
 /** The hints that nodes hold for replicas that could not take a write (hinted handoff). */
 import { uncountedIn } from "../../base/uncounted.ts";
-import type { HeldForNode } from "../../quorum/administration.ts";
+import type { HeldForNode } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { formatAge, formatBytes, formatCount } from "../parts/format.ts";

@@ -3,7 +3,7 @@
  * to each replica and fallback node, and the state of each.
  */
 import { useMemo } from "preact/hooks";
-import type { RingPartition } from "../../quorum/administration.ts";
+import type { RingPartition } from "../../administration/reports.ts";
 import { byNumber, coloursOf } from "../parts/colours.ts";
 import { arcPath, bandPaths, pointAt } from "../ring/arcs.ts";
 import { type JudgedNode, VERDICT_SIGNS, VERDICT_WORDS } from "./verdicts.ts";

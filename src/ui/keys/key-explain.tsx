@@ -3,7 +3,7 @@
  * each. The picture shows this at a glance, and the table below repeats it in words, also for
  * screen readers.
  */
-import type { ExplainAnswer, RingSummary } from "../../quorum/administration.ts";
+import type { ExplainAnswer, RingSummary } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { formatMs } from "../parts/format.ts";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";

@@ -1,5 +1,5 @@
 /** Classifies the nodes in an `explain` response: which agree, which differ, and which do not respond. */
-import type { ExplainAnswer, ExplainedReplica } from "../../quorum/administration.ts";
+import type { ExplainAnswer, ExplainedReplica } from "../../administration/reports.ts";
 import { commonest } from "../ring/arcs.ts";
 
 /** A node's state, compared with that of most replicas. */

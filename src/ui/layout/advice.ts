@@ -1,6 +1,6 @@
 /** The recommended node count, as a sentence. */
 import { loadText } from "../../base/load-text.ts";
-import type { ScaleAdvice } from "../../quorum/scaling.ts";
+import type { ScaleAdvice } from "../../administration/scaling.ts";
 import { counted } from "../parts/format.ts";
 
 export function wordsOfAdvice({ nodes, wanted, load, because, hold }: ScaleAdvice): string {

@@ -1,6 +1,6 @@
 /** One change of the layout, put together by hand: shown first, staged then. */
 import { useState } from "preact/hooks";
-import type { ChangeRequest, LayoutSummary } from "../../quorum/administration.ts";
+import type { ChangeRequest, LayoutSummary } from "../../administration/reports.ts";
 import { Button } from "../parts/button.tsx";
 import { Choice } from "../parts/choice.tsx";
 

@@ -3,8 +3,8 @@
  * before that.
  */
 import { useState } from "preact/hooks";
-import type { ChangeRequest, LayoutSummary, StagedChange } from "../../quorum/administration.ts";
-import type { ScaleAdvice } from "../../quorum/scaling.ts";
+import type { ChangeRequest, LayoutSummary, StagedChange } from "../../administration/reports.ts";
+import type { ScaleAdvice } from "../../administration/scaling.ts";
 import { client } from "../api.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";

@@ -2,7 +2,7 @@
  * The effect of the staged changes: replicas and bytes that move, load before and after, spread
  * over zones, objections.
  */
-import type { PreviewSummary, SpreadCounts } from "../../quorum/administration.ts";
+import type { PreviewSummary, SpreadCounts } from "../../administration/reports.ts";
 import { counted, formatBytes } from "../parts/format.ts";
 import { usePages } from "../parts/node-pages.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";

@@ -1,5 +1,5 @@
 /** Details of caches and linked buckets. Renders nothing if there are none. */
-import type { CacheReport, CacheSummary, LinkSummary } from "../../quorum/administration.ts";
+import type { CacheReport, CacheSummary, LinkSummary } from "../../administration/reports.ts";
 import { atShownNode, useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";
 import { formatBytes, formatCount, formatPercent, listed } from "../parts/format.ts";

@@ -1,6 +1,6 @@
 /** The health of a cluster in one sentence: what works, and what it means where something does not. */
 import type { LiveSample } from "../../http/api/live-api.ts";
-import type { LinkSummary } from "../../quorum/administration.ts";
+import type { LinkSummary } from "../../administration/reports.ts";
 
 import { counted, formatAge, formatCount, listed } from "../parts/format.ts";
 

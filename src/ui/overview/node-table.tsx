@@ -1,5 +1,5 @@
 /** All nodes with state, suspicion level, load, data and hints. */
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import type { LiveSample } from "../../http/api/live-api.ts";
 import { coloursOf } from "../parts/colours.ts";
 import { formatBytes, formatCount } from "../parts/format.ts";

@@ -1,7 +1,7 @@
 /** Lists of nodes in pages, so that a large cluster shows its troubled nodes first and stays quick. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 import { Button } from "./button.tsx";
 import { formatCount } from "./format.ts";
 

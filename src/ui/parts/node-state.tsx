@@ -1,5 +1,5 @@
 /** A node's state as a mark and a word: the word is what counts, the colour only helps. */
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 
 interface NodeStateProps {
   readonly state: NodeSummary["state"];

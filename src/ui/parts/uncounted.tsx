@@ -1,6 +1,6 @@
 /** Says which nodes the figures of a page lack. */
 import { fewNames, uncountedIn } from "../../base/uncounted.ts";
-import type { NodeSummary } from "../../quorum/administration.ts";
+import type { NodeSummary } from "../../administration/reports.ts";
 
 export function Uncounted({ nodes }: { readonly nodes: readonly NodeSummary[] }) {
   const names = uncountedIn(nodes);

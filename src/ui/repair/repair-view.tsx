@@ -1,6 +1,6 @@
 /** The anti-entropy of this node, and when each partition was last found or made consistent. */
 import { fewNames } from "../../base/uncounted.ts";
-import type { Job, RepairSummary, RingSummary } from "../../quorum/administration.ts";
+import type { Job, RepairSummary, RingSummary } from "../../administration/reports.ts";
 import { client } from "../api.ts";
 import { atShownNode, useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";

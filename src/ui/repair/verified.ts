@@ -1,6 +1,6 @@
 /** How long ago each partition was last compared with another replica, as cells of a strip. */
 
-import type { PartitionRepair, RingPartition } from "../../quorum/administration.ts";
+import type { PartitionRepair, RingPartition } from "../../administration/reports.ts";
 import { formatPercent } from "../parts/format.ts";
 import { partitionsPerSegment } from "../ring/arcs.ts";
 

@@ -7,7 +7,7 @@
  * has the colour of the node that most of them have.
  */
 
-import type { RingPartition } from "../../quorum/administration.ts";
+import type { RingPartition } from "../../administration/reports.ts";
 
 /** 1.4 pixels each on a ring of 460 pixels. */
 export const SEGMENTS_MAX = 1024;

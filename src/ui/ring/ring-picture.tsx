@@ -3,7 +3,7 @@
  * partition.
  */
 import { useMemo } from "preact/hooks";
-import type { RingPartition } from "../../quorum/administration.ts";
+import type { RingPartition } from "../../administration/reports.ts";
 import type { ColourOf } from "../parts/colours.ts";
 import { counted } from "../parts/format.ts";
 import { arcPath, bandPaths, partitionAt } from "./arcs.ts";

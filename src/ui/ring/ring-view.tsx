@@ -3,7 +3,7 @@
  * as a table.
  */
 import { useMemo, useState } from "preact/hooks";
-import type { NodeSummary, RingPartition, RingSummary } from "../../quorum/administration.ts";
+import type { NodeSummary, RingPartition, RingSummary } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";
 import { type ColourOf, byNumber, coloursOf } from "../parts/colours.ts";

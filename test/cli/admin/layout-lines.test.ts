@@ -5,7 +5,7 @@ import { hintsLines } from "../../../src/cli/admin/nodes.ts";
 import { changeFrom } from "../../../src/cli/admin/layout.ts";
 import { layoutLines } from "../../../src/cli/admin/layout-lines.ts";
 import { rateText } from "../../../src/cli/console/progress.ts";
-import type { LayoutSummary, SpreadSummary } from "../../../src/quorum/administration.ts";
+import type { LayoutSummary, SpreadSummary } from "../../../src/administration/reports.ts";
 import { layoutSummary } from "../../support/fakes/fake-layout.ts";
 
 const WIDE = 200;

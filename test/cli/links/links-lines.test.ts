@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { linksLines } from "../../../src/cli/links/links.ts";
-import type { LinkSummary } from "../../../src/quorum/administration.ts";
+import type { LinkSummary } from "../../../src/administration/reports.ts";
 
 const link: LinkSummary = {
   bucket: "shop",

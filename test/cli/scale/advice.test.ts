@@ -6,7 +6,7 @@ import {
   questionFrom,
 } from "../../../src/cli/scale/advice.ts";
 import { autoscaleFrom, nodesWithin } from "../../../src/cli/cluster/autoscale.ts";
-import type { ScaleSummary } from "../../../src/quorum/scaling.ts";
+import type { ScaleSummary } from "../../../src/administration/scaling.ts";
 
 const ADVICE: ScaleSummary = {
   ...{ nodes: 5, wanted: 6, load: 1.24, because: "busy", hold: "" },

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CommandHand } from "../../../src/cli/scale/command-hand.ts";
-import type { ScaleSummary } from "../../../src/quorum/scaling.ts";
+import type { ScaleSummary } from "../../../src/administration/scaling.ts";
 
 let directory = "";
 beforeAll(() => (directory = mkdtempSync(join(tmpdir(), "hutch-scale-"))));

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { StatefulSet } from "../../../src/cli/scale/kubernetes-api.ts";
 import { KubernetesHand } from "../../../src/cli/scale/kubernetes-hand.ts";
 import type { Client } from "../../../src/client/client.ts";
-import type { ScaleSummary } from "../../../src/quorum/scaling.ts";
+import type { ScaleSummary } from "../../../src/administration/scaling.ts";
 
 const SET = "/apis/apps/v1/namespaces/shop/statefulsets/hutch";
 const CLAIMS = "/api/v1/namespaces/shop/persistentvolumeclaims/";

@@ -1,8 +1,8 @@
 /** Five services on the ports of the simulated world; nothing else of a node. */
 import { describe, expect, test } from "bun:test";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
-import { ClusterView } from "../../../src/cluster/view/cluster-view.ts";
-import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
+import { ClusterView } from "../../../src/cluster/local/view/cluster-view.ts";
+import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
 import { GossipService } from "../../../src/cluster/membership/gossip-service.ts";
 import {
   PeerError,

@@ -1,7 +1,7 @@
 /** The life of a bucket of each kind: new properties under load, deletion and reuse, a full disk, and a restore. */
 import { describe, expect, test } from "bun:test";
 import { HutchClient, type Sibling, text } from "../../../src/client/index.ts";
-import type { RestoreMode } from "../../../src/quorum/restore.ts";
+import type { RestoreMode } from "../../../src/administration/restore.ts";
 import { ROOMY_BYTES } from "../../../src/simulator/disks.ts";
 import { BUCKETS, BUCKET_NAMES, type BucketName, isLinked } from "./buckets.ts";
 import { ABSENT, Cell, OK, type Stored } from "./cell.ts";

@@ -5,7 +5,7 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Job, LayoutSummary } from "../../../src/quorum/administration.ts";
+import type { Job, LayoutSummary } from "../../../src/administration/reports.ts";
 import { type Finished, hutch, NodeProcess } from "../node-process.ts";
 import { freePort } from "../free-port.ts";
 import type { NodeLine } from "../cluster-eyes.ts";

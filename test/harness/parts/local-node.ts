@@ -2,14 +2,14 @@
 import { hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Store } from "../../../src/storage/store.ts";
-import { LocalNode, type LocalNodeParts } from "../../../src/cluster/node/local-node.ts";
+import { LocalNode, type LocalNodeParts } from "../../../src/cluster/local/node/local-node.ts";
 import type {
   NodeConfig,
   NodeDirectory,
   NodeIdentity,
-} from "../../../src/cluster/node/node-config.ts";
-import { NO_PEERS, viewOfOne } from "../../../src/cluster/view/alone.ts";
-import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
+} from "../../../src/cluster/local/node/node-config.ts";
+import { NO_PEERS, viewOfOne } from "../../../src/cluster/local/view/alone.ts";
+import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
 

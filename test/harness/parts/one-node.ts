@@ -2,9 +2,9 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
-import { Coordinator } from "../../../src/cluster/coordinator/coordinator.ts";
-import { BucketExchange } from "../../../src/cluster/node/bucket-exchange.ts";
-import type { LocalNode } from "../../../src/cluster/node/local-node.ts";
+import { Coordinator } from "../../../src/cluster/interface/clients/coordinator.ts";
+import { BucketExchange } from "../../../src/cluster/local/node/bucket-exchange.ts";
+import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import type { KvApi } from "../../../src/http/api/kv-api.ts";
 import { NO_METADATA } from "../../../src/causality/payload.ts";
 import type { Consistency } from "../../../src/quorum/consistency.ts";

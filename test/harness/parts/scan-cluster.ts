@@ -10,10 +10,10 @@ import { Prng } from "../../../src/base/prng.ts";
 import { NO_METADATA, tombstone } from "../../../src/causality/payload.ts";
 import { joinActor } from "../../../src/causality/actor.ts";
 import { type Record, encodeRecord } from "../../../src/causality/record.ts";
-import type { Bucket } from "../../../src/cluster/buckets/bucket-properties.ts";
-import { ClusterView } from "../../../src/cluster/view/cluster-view.ts";
-import { ViewHolder } from "../../../src/cluster/view/view-holder.ts";
-import { Listing } from "../../../src/cluster/listing/listing.ts";
+import type { Bucket } from "../../../src/cluster/local/buckets/bucket-properties.ts";
+import { ClusterView } from "../../../src/cluster/local/view/cluster-view.ts";
+import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
+import { Listing } from "../../../src/cluster/whole-buckets/listing/listing.ts";
 import {
   PeerError,
   type PeerReply,
@@ -22,7 +22,7 @@ import {
   type ScanMessage,
   type ScanReply,
 } from "../../../src/cluster/peers/peer-messages.ts";
-import { answerScan } from "../../../src/cluster/listing/scan-answer.ts";
+import { answerScan } from "../../../src/cluster/whole-buckets/listing/scan-answer.ts";
 import type { Member, MemberRecord, NodeId } from "../../../src/gossip/member.ts";
 import {
   type BucketProperties,

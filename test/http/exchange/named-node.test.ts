@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import type { OtherNodesApi } from "../../../src/http/api/admin-api.ts";
 import { Access } from "../../../src/http/gate/access.ts";
 import { TokenTable } from "../../../src/http/tokens/token-table.ts";
-import type { PassedAnswer, PassedRequest } from "../../../src/quorum/administration.ts";
+import type { PassedAnswer, PassedRequest } from "../../../src/administration/reports.ts";
 import { ManualClock } from "../../support/fakes/fake-kv.ts";
 import { fixture, jsonOf, problemOf } from "../fixture.ts";
 

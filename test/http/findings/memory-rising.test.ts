@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { NODE_FACTS } from "../../../src/http/findings/node-facts.ts";
 import { MemoryTrend, SAMPLE_MS } from "../../../src/node/memory-trend.ts";
-import type { FindingsReport } from "../../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../../src/administration/findings.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { fakeMeter } from "../../support/fakes/fake-meter.ts";
 

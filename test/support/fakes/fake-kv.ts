@@ -23,8 +23,8 @@ import type {
   Job,
   SnapshotSummary,
   ExplainAnswer,
-} from "../../../src/quorum/administration.ts";
-import type { ScaleQuestion, ScaleSummary } from "../../../src/quorum/scaling.ts";
+} from "../../../src/administration/reports.ts";
+import type { ScaleQuestion, ScaleSummary } from "../../../src/administration/scaling.ts";
 import type { KvApi } from "../../../src/http/api/kv-api.ts";
 import { conditionHolds } from "../../../src/http/request/header-values.ts";
 import type { Clock, Timer } from "../../../src/ports/clock.ts";

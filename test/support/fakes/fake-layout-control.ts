@@ -1,6 +1,6 @@
 /** The `LayoutManager` of one node that has no peers: everything is agreed at once, and a test says how far the others are. */
 import { HutchError } from "../../../src/base/errors.ts";
-import type { ChangeSummary } from "../../../src/quorum/administration.ts";
+import type { ChangeSummary } from "../../../src/administration/reports.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
 import type { Layout } from "../../../src/ring/layout.ts";
 import type { LayoutChange } from "../../../src/ring/staged-changes.ts";

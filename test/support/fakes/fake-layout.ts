@@ -7,7 +7,7 @@ import type {
   LayoutSummary,
   NodeChange,
   SpreadSummary,
-} from "../../../src/quorum/administration.ts";
+} from "../../../src/administration/reports.ts";
 
 const SPREAD: SpreadSummary = {
   widest: { dcs: 1, racks: 1, hosts: 1 },

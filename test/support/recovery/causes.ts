@@ -1,5 +1,5 @@
 /** The rows of the recovery matrix: each cause of loss, brought about as it happens on a real machine. */
-import type { LossCause } from "../../../src/cluster/node/replica-state.ts";
+import type { LossCause } from "../../../src/cluster/local/node/replica-state.ts";
 import type { DiskImage } from "../../../src/simulated-world/disk-image.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { damageTable, tablesOf } from "../../../src/simulator/damage.ts";

@@ -1,5 +1,5 @@
 /** The columns of the recovery matrix whose state is in keys. */
-import { LOSSES } from "../../../src/cluster/node/replica-state.ts";
+import { LOSSES } from "../../../src/cluster/local/node/replica-state.ts";
 import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { SHOP } from "../linked-clusters.ts";
 import { MIB, NOTICE_MS, expectStatus } from "../outage-cluster.ts";

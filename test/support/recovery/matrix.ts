@@ -5,7 +5,7 @@
  * No cell loses an acknowledged write that another replica holds, repeats a strong version, or repeats cancelled work.
  */
 import { messageOf } from "../../../src/base/errors.ts";
-import { type LossCause, ReplicaState } from "../../../src/cluster/node/replica-state.ts";
+import { type LossCause, ReplicaState } from "../../../src/cluster/local/node/replica-state.ts";
 import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { NOTICE_MS } from "../outage-cluster.ts";
 import { CAUSES } from "./causes.ts";

@@ -1,7 +1,7 @@
 /** The columns of the recovery matrix whose state is in system tables alone. */
 import { messageOf } from "../../../src/base/errors.ts";
-import { LOST_STATE } from "../../../src/cluster/deletion/deletion-table.ts";
-import { LOSSES } from "../../../src/cluster/node/replica-state.ts";
+import { LOST_STATE } from "../../../src/cluster/whole-buckets/deletion/deletion-table.ts";
+import { LOSSES } from "../../../src/cluster/local/node/replica-state.ts";
 import { layoutHash } from "../../../src/ring/layout.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { listen } from "../listen.ts";

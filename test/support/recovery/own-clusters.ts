@@ -1,6 +1,6 @@
 /** Losses that need a cluster of their own: on a single node, on all nodes beside a dead one, and in an idle cluster. */
 import { Prng } from "../../../src/base/prng.ts";
-import { LOST_STATE } from "../../../src/cluster/deletion/deletion-table.ts";
+import { LOST_STATE } from "../../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { damageTable, tablesOf } from "../../../src/simulator/damage.ts";

@@ -1,6 +1,6 @@
 /** The cluster of one row of the recovery matrix, and the steps that its cause and its features share. */
-import type { OwnTable } from "../../../src/cluster/keyspace/own-table.ts";
-import type { LossCause } from "../../../src/cluster/node/replica-state.ts";
+import type { OwnTable } from "../../../src/cluster/local/keyspace/own-table.ts";
+import type { LossCause } from "../../../src/cluster/local/node/replica-state.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { type Headers, OutageCluster, expectStatus } from "../outage-cluster.ts";

@@ -1,6 +1,6 @@
 /** Moments in the life of a cache that random runs seldom meet, each made by hand. Each says what is wrong, "" for nothing. */
 import { utf8 } from "../../../src/base/bytes.ts";
-import type { CacheReport } from "../../../src/quorum/administration.ts";
+import type { CacheReport } from "../../../src/administration/reports.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 

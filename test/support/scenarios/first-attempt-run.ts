@@ -1,6 +1,6 @@
 /** Scenarios for writes with `X-Attempt: first` (docs/decisions/first-attempts.md). Each returns what is wrong, "" for nothing. */
 import { Prng } from "../../../src/base/prng.ts";
-import { STEADY_AFTER_MS } from "../../../src/cluster/node/steadiness.ts";
+import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 

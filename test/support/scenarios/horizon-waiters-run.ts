@@ -2,10 +2,10 @@
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { type Record, decodeRecord } from "../../../src/causality/record.ts";
 import { merge, valueCount } from "../../../src/causality/siblings.ts";
-import { partitionName } from "../../../src/cluster/keyspace/own-table.ts";
-import { encodeState } from "../../../src/cluster/replica/join-states.ts";
-import { Sessions } from "../../../src/cluster/request/sessions.ts";
-import { FACTS } from "../../../src/cluster/tombstones/partition-facts.ts";
+import { partitionName } from "../../../src/cluster/local/keyspace/own-table.ts";
+import { encodeState } from "../../../src/cluster/local/replica/join-states.ts";
+import { Sessions } from "../../../src/cluster/keys/request/sessions.ts";
+import { FACTS } from "../../../src/cluster/repair/tombstones/partition-facts.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { announceRelease } from "../announce-release.ts";
 import { firstFailure } from "./first-failure.ts";

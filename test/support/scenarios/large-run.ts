@@ -7,7 +7,7 @@
 import { HutchError, messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
-import type { Coordinator } from "../../../src/cluster/coordinator/coordinator.ts";
+import type { Coordinator } from "../../../src/cluster/interface/clients/coordinator.ts";
 import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
 import type { ReadRequest, WriteRequest } from "../../../src/quorum/operation.ts";
 import { decodeRecord } from "../../../src/causality/record.ts";

@@ -1,5 +1,5 @@
 /** Three clusters that hold keys become a group pair by pair, and one of them leaves. */
-import type { FindingsReport } from "../../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../../src/administration/findings.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters, SHOP } from "../linked-clusters.ts";
 

@@ -5,8 +5,8 @@
  *   - all nodes converge on one table, also one that was cut off
  *   - one bucket more costs less than 20 KB between the nodes
  */
-import { type BucketEntry, FIRST_STAMP } from "../../../src/cluster/buckets/bucket-entry.ts";
-import { LISTED_BUCKETS_MAX } from "../../../src/cluster/buckets/bucket-limits.ts";
+import { type BucketEntry, FIRST_STAMP } from "../../../src/cluster/local/buckets/bucket-entry.ts";
+import { LISTED_BUCKETS_MAX } from "../../../src/cluster/local/buckets/bucket-limits.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 

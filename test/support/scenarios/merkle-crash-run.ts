@@ -5,7 +5,7 @@
  */
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { SLOT_COUNT } from "../../../src/cluster/anti-entropy/merkle-journal.ts";
+import { SLOT_COUNT } from "../../../src/cluster/repair/anti-entropy/merkle-journal.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";

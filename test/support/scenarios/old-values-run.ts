@@ -5,10 +5,10 @@
  */
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { dropRecords } from "../../../src/cluster/layout/handover.ts";
-import { PartitionScan } from "../../../src/cluster/keyspace/partition-scan.ts";
+import { dropRecords } from "../../../src/cluster/membership/layout/handover.ts";
+import { PartitionScan } from "../../../src/cluster/local/keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../../../src/cluster/peers/peer-messages.ts";
-import { SUSPECTS_COUNT_MAX } from "../../../src/cluster/tombstones/suspect-store.ts";
+import { SUSPECTS_COUNT_MAX } from "../../../src/cluster/repair/tombstones/suspect-store.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { damageTable, tablesOf } from "../../../src/simulator/damage.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";

@@ -1,6 +1,6 @@
 /** Sizes and quotas of each kind of bucket, on four nodes in virtual time. A run throws where one is wrong. */
-import { SIZE_AGE_MS } from "../../../src/cluster/sizes/local-sizes.ts";
-import type { BucketSize } from "../../../src/quorum/administration.ts";
+import { SIZE_AGE_MS } from "../../../src/cluster/whole-buckets/sizes/local-sizes.ts";
+import type { BucketSize } from "../../../src/administration/reports.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 
 export const KINDS = {

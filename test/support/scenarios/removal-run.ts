@@ -3,7 +3,7 @@
  * which members must be removed at which point, and ends with three replicas of every acknowledged key.
  */
 import { Prng } from "../../../src/base/prng.ts";
-import type { FindingsReport } from "../../../src/quorum/findings.ts";
+import type { FindingsReport } from "../../../src/administration/findings.ts";
 import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
 import { checkCutOffHost } from "../../../src/simulator/cut-off-host.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";

@@ -7,18 +7,18 @@ import { joinActor } from "../../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { plainValue } from "../../../src/causality/payload.ts";
 import { decodeRecord, recordOf } from "../../../src/causality/record.ts";
-import type { LocalNode } from "../../../src/cluster/node/local-node.ts";
-import { takeState } from "../../../src/cluster/node/take-state.ts";
+import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
+import { takeState } from "../../../src/cluster/local/node/take-state.ts";
 import type { MergeMessage, PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import { SHORT_REPLY_VERSION, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
-import { ClockCeiling } from "../../../src/cluster/replica/clock-ceiling.ts";
-import { idempotencyKeyOf } from "../../../src/cluster/replica/idempotency.ts";
-import { encodeState } from "../../../src/cluster/replica/join-states.ts";
+import { ClockCeiling } from "../../../src/cluster/local/replica/clock-ceiling.ts";
+import { idempotencyKeyOf } from "../../../src/cluster/local/replica/idempotency.ts";
+import { encodeState } from "../../../src/cluster/local/replica/join-states.ts";
 import {
   SHARED_RECORDS_MAX,
   SHARING_BYTES_MAX,
-} from "../../../src/cluster/replica/shared-batch.ts";
-import { OMITTED_BYTES_MIN } from "../../../src/cluster/request/forwarded-reply.ts";
+} from "../../../src/cluster/local/replica/shared-batch.ts";
+import { OMITTED_BYTES_MIN } from "../../../src/cluster/keys/request/forwarded-reply.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { ALL, ARRIVAL_MS, HeldTurns, placeOf, putOf, statusesOf } from "../held-turns.ts";
 import { LinkedClusters, SHOP } from "../linked-clusters.ts";

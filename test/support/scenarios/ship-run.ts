@@ -8,8 +8,8 @@
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { ChangeFeed } from "../../../src/cluster/watching/change-feed.ts";
-import type { FeedPosition } from "../../../src/cluster/watching/changes-message.ts";
+import { ChangeFeed } from "../../../src/cluster/whole-buckets/watching/change-feed.ts";
+import type { FeedPosition } from "../../../src/cluster/whole-buckets/watching/changes-message.ts";
 import { bucketPrefix, PARTITION_BYTES } from "../../../src/ring/partition.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";

@@ -4,7 +4,7 @@
  * missed an announcement catches up, and that a leaving node learns of its removal.
  */
 import { Prng } from "../../../src/base/prng.ts";
-import { aggregatorOf } from "../../../src/cluster/layout/layout-spread.ts";
+import { aggregatorOf } from "../../../src/cluster/membership/layout/layout-spread.ts";
 import type { PeerPorts } from "../../../src/ports/transport.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 

@@ -4,14 +4,14 @@
  */
 import { type Dotted, decodeSingle } from "../../../src/causality/record.ts";
 import { groupOf, termOf } from "../../../src/causality/timeline.ts";
-import { ROUND_MS_MAX } from "../../../src/cluster/strong/round.ts";
-import { encodedSingle } from "../../../src/cluster/strong/strong-copy.ts";
+import { ROUND_MS_MAX } from "../../../src/cluster/keys/strong/round.ts";
+import { encodedSingle } from "../../../src/cluster/keys/strong/strong-copy.ts";
 import {
   type ReplicaReply,
   type StrongQuestion,
   REPLICA_REPLY,
   STRONG_QUESTION,
-} from "../../../src/cluster/strong/strong-messages.ts";
+} from "../../../src/cluster/keys/strong/strong-messages.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 
 const SYNC_MS = 300;

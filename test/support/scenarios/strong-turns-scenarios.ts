@@ -4,11 +4,14 @@ import { HutchError } from "../../../src/base/errors.ts";
 import { promised } from "../../../src/base/waiter.ts";
 import { type Dotted, decodeSingle } from "../../../src/causality/record.ts";
 import { TERM_STEPS, groupOf, termOf } from "../../../src/causality/timeline.ts";
-import type { LocalNode } from "../../../src/cluster/node/local-node.ts";
+import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import type { PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import { bodyOf } from "../../../src/cluster/peers/topics.ts";
-import { encodedSingle } from "../../../src/cluster/strong/strong-copy.ts";
-import { REPLICA_REPLY, STRONG_QUESTION } from "../../../src/cluster/strong/strong-messages.ts";
+import { encodedSingle } from "../../../src/cluster/keys/strong/strong-copy.ts";
+import {
+  REPLICA_REPLY,
+  STRONG_QUESTION,
+} from "../../../src/cluster/keys/strong/strong-messages.ts";
 import { ARRIVAL_MS, type Call, HeldTurns, placeOf, putOf, statusesOf } from "../held-turns.ts";
 
 const LEADER = 0;

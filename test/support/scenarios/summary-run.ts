@@ -5,9 +5,9 @@
 import { EMPTY_BYTES, hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { deathOf } from "../../../src/causality/retention.ts";
-import { TreeScan } from "../../../src/cluster/anti-entropy/tree-scan.ts";
-import { PartitionScan } from "../../../src/cluster/keyspace/partition-scan.ts";
-import { ChangeScan } from "../../../src/cluster/watching/change-scan.ts";
+import { TreeScan } from "../../../src/cluster/repair/anti-entropy/tree-scan.ts";
+import { PartitionScan } from "../../../src/cluster/local/keyspace/partition-scan.ts";
+import { ChangeScan } from "../../../src/cluster/whole-buckets/watching/change-scan.ts";
 import { EntryHasher } from "../../../src/merkle/entry-hash.ts";
 import { GC_DELAY_MS, collectAll, sleep, startCollecting } from "../collecting-cluster.ts";
 import { HOUR_MS, Q } from "../many-nodes.ts";

@@ -1,6 +1,6 @@
 /** Scenarios in which a timeout could cause more work or a longer outage. Each returns what is wrong, "" for nothing. */
-import { UNACKNOWLEDGED_KEYS_MAX } from "../../../src/cluster/handoff/unacknowledged-keys.ts";
-import { SHARE_MIN } from "../../../src/cluster/pacing/background-pace.ts";
+import { UNACKNOWLEDGED_KEYS_MAX } from "../../../src/cluster/repair/handoff/unacknowledged-keys.ts";
+import { SHARE_MIN } from "../../../src/cluster/peers/pacing/background-pace.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 

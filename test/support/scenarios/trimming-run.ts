@@ -1,7 +1,7 @@
 /** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
 import { messageOf } from "../../../src/base/errors.ts";
 import { TRIMMING_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
-import { EXPIRIES } from "../../../src/cluster/keyspace/expiry-index.ts";
+import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
 import { announceRelease } from "../announce-release.ts";

@@ -1,6 +1,6 @@
 /** Strong keys and watches on nodes that went back in time, and strong buckets that are created again. Each throws. */
 import { groupOf, termOf } from "../../../src/causality/timeline.ts";
-import { STEP_ACCEPTED_AFTER_MS } from "../../../src/cluster/replica/trusted-clock.ts";
+import { STEP_ACCEPTED_AFTER_MS } from "../../../src/cluster/local/replica/trusted-clock.ts";
 import type { DiskImage } from "../../../src/simulated-world/disk-image.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";

@@ -1,0 +1,72 @@
+/**
+ * The administration of node snapshots: they are taken as jobs, listed and removed (`storage/disk-snapshots.ts`).
+ *
+ * Nodes take their snapshots independently. Together these form a snapshot of the cluster, because an acknowledged
+ * write is on W nodes: each write acknowledged before the first snapshot began is in W of them.
+ */
+import { HutchError } from "../../../base/errors.ts";
+import type { Job, SnapshotFiles, SnapshotSummary } from "../../../administration/reports.ts";
+import type { SelfFacts } from "../../../administration/findings.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { AdminJobs } from "./admin-jobs.ts";
+
+/** Less is not worth a finding, and neither is less than the store itself has. */
+const REPORTED_BYTES_MIN = 16 * 1024 * 1024;
+
+export class NodeSnapshots {
+  readonly #node: LocalNode;
+  readonly #jobs: AdminJobs;
+  /** The most recently started snapshot. */
+  #last: { readonly name: string; readonly job: Job } | undefined;
+
+  constructor(node: LocalNode, jobs: AdminJobs) {
+    this.#node = node;
+    this.#jobs = jobs;
+  }
+
+  get source(): SnapshotFiles {
+    return this.#node.store.diskSnapshots.source;
+  }
+
+  facts(): Pick<SelfFacts, "snapshotBytes"> {
+    const { store } = this.#node;
+    const snapshotBytes = store.diskSnapshots.keptBytes;
+    const isMuch = snapshotBytes >= REPORTED_BYTES_MIN && snapshotBytes > store.stats().tableBytes;
+    return isMuch ? { snapshotBytes } : {};
+  }
+
+  list(): readonly SnapshotSummary[] {
+    return this.#node.store.diskSnapshots.list();
+  }
+
+  /**
+   * Returns the job that takes the snapshot, or the running one on a retry. Throws `bad-request`, `snapshot-conflict`,
+   * `disk-full`.
+   */
+  take(name: string): Job {
+    const { directory, store } = this.#node;
+    const { diskSnapshots } = store;
+    const running = this.#last?.job.state === "running" ? this.#last : undefined;
+    if (running?.name === name) return running.job;
+    diskSnapshots.refuseUnfit(name);
+    if (running !== undefined)
+      throw new HutchError(
+        "snapshot-conflict",
+        `Cannot take snapshot "${name}": "${running.name}" is being taken`,
+        { retry: "safe" },
+      );
+    const job = this.#jobs.begin("snapshot", async () => {
+      // The identity records which node the snapshot belongs to.
+      const identity = directory.identityOfSnapshot();
+      const { tables, bytes } = await diskSnapshots.take(name, identity);
+      return `"${name}" has ${tables} tables (${bytes} bytes)`;
+    });
+    this.#last = { name, job };
+    return job;
+  }
+
+  /** Rejects with `no-such-snapshot`. */
+  remove(name: string): Promise<void> {
+    return this.#node.store.diskSnapshots.remove(name);
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * Sends one GET request to every other node, with a bound on concurrency and on time.
+ *
+ * Invariant: the result has one entry for each other node that has not left, whether or not it was reached.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { PassedAnswer, PassedRequest } from "../../../administration/reports.ts";
+import type { SurveyedNode } from "../../../administration/findings.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { isExpected } from "../../peers/topics.ts";
+
+/** Further nodes wait for their turn. */
+export const SURVEY_REQUESTS_MAX = 128;
+/** A node whose turn has not come by then counts as silent. This is below the timeout of `hutch status`. */
+export const SURVEY_MS_MAX = 2000;
+const NODE_TIMEOUT_MS = 1000;
+const NOT_IMPLEMENTED = 501;
+
+export interface SurveyTarget {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly isDown: boolean;
+}
+
+type Send = (node: NodeId, request: PassedRequest, timeoutMs: number) => Promise<PassedAnswer>;
+
+export function surveyNodes(
+  nodes: readonly SurveyTarget[],
+  target: string,
+  send: Send,
+  clock: Pick<Clock, "monoMs">,
+): Promise<SurveyedNode[]> {
+  const request = { method: "GET", target, headers: [], body: EMPTY_BYTES };
+  const deadlineMs = clock.monoMs() + SURVEY_MS_MAX;
+  const turns = new Semaphore(SURVEY_REQUESTS_MAX);
+  const askOne = async ({ id, name, isDown }: SurveyTarget): Promise<SurveyedNode> => {
+    if (isDown) return { name, outcome: "down" };
+    const timeoutMs = Math.min(NODE_TIMEOUT_MS, Math.floor(deadlineMs - clock.monoMs()));
+    if (timeoutMs <= 0) return { name, outcome: "silent" };
+    try {
+      const { status, body } = await send(id, request, timeoutMs);
+      if (status === 200) return { name, outcome: "responded", body };
+      return { name, outcome: status === NOT_IMPLEMENTED ? "too-old" : "silent" };
+    } catch (thrown) {
+      if (!isExpected(thrown)) throw thrown;
+      const isOld = thrown instanceof HutchError && thrown.code === "not-implemented";
+      return { name, outcome: isOld ? "too-old" : "silent" };
+    }
+  };
+  return Promise.all(nodes.map((node) => turns.run(() => askOne(node))));
+}

@@ -1,0 +1,76 @@
+/**
+ * Finds the nodes that are slow or refuse requests, for the list of nodes. Each node reports its own figures and the
+ * leases that it holds (`peers/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
+ * node of version `1f0a7ed` does not know the request, and is shown as neither.
+ */
+import { LastMinute } from "../../../base/last-minute.ts";
+import { list, message, node as nodeId, struct, varint } from "../../../base/message-table.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { NodeStrain } from "../../../administration/reports.ts";
+import type { OwnDelay } from "../../membership/own-delay.ts";
+import { SLOW_MS } from "../../membership/slow-nodes.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { type Topics, hear, survey } from "../../peers/topics.ts";
+
+/** Short, because an operator waits for the slowest response. */
+const ANSWER_TIMEOUT_MS = 300;
+/** Further slow nodes report themselves. */
+const NAMED_MAX = 64;
+const FORMAT = 1;
+
+interface StrainAnswer {
+  readonly delayMs: number;
+  readonly refusedLastMinute: number;
+  readonly slowNodes: readonly NodeId[];
+}
+
+export const STRAIN_ANSWER = message(
+  struct<StrainAnswer>({
+    delayMs: varint,
+    refusedLastMinute: varint,
+    slowNodes: list(nodeId, NAMED_MAX),
+  }),
+  FORMAT,
+);
+const QUESTION = { topic: "strain", body: new Uint8Array(0) } as const;
+
+export class Strain {
+  readonly topics: Topics = { strain: async () => STRAIN_ANSWER.encode(this.#own()) };
+  /** Admission control counts its refusals here. */
+  readonly refusals = new LastMinute();
+  readonly #node: LocalNode;
+  readonly #delay: OwnDelay | undefined;
+
+  /** @param delay omitted on a single node */
+  constructor(node: LocalNode, delay?: OwnDelay) {
+    this.#node = node;
+    this.#delay = delay;
+  }
+
+  /** Asks these nodes. The result can be queried for any node, and is empty for a healthy one. */
+  async survey(nodes: readonly NodeId[]): Promise<(node: NodeId) => NodeStrain> {
+    const { id, peers } = this.#node;
+    const answers = await survey(nodes, (node) =>
+      node === id
+        ? this.#own()
+        : hear(peers, node, QUESTION, STRAIN_ANSWER, ANSWER_TIMEOUT_MS, "client"),
+    );
+    const slow = new Set([...answers.values()].flatMap(({ slowNodes }) => slowNodes));
+    return (node) => {
+      const { delayMs = 0, refusedLastMinute = 0 } = answers.get(node) ?? {};
+      return {
+        ...(slow.has(node) && { slow: true, ...(delayMs >= SLOW_MS && { delayMs }) }),
+        ...(refusedLastMinute > 0 && { refusedLastMinute }),
+      };
+    };
+  }
+
+  #own(): StrainAnswer {
+    const { aside, clock, id } = this.#node;
+    return {
+      delayMs: Math.round(this.#delay?.ms ?? 0),
+      refusedLastMinute: this.refusals.count(clock.monoMs()),
+      slowNodes: aside.has(id) ? [id] : aside.all.slice(0, NAMED_MAX),
+    };
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * A client's touch: it reads the key, and writes only if the expiry is due for an extension. The protocol of the bucket
+ * carries out that write (docs/decisions/touch.md).
+ *
+ * A touch that finds another one of its key under way waits for it and reads again, so the simultaneous requests of one
+ * page cost one write.
+ */
+import { hex } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { isTouchDue } from "../../../causality/touch.ts";
+import {
+  type ReadRequest,
+  type ReadResult,
+  type WriteRequest,
+  type WriteResult,
+  emptyWrite,
+} from "../../../quorum/operation.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { expectMembers } from "../../local/node/member-versions.ts";
+import { TOUCH_VERSION } from "../../peers/peer-protocol.ts";
+import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
+
+interface Keys {
+  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+}
+
+export class Touches {
+  readonly #node: LocalNode;
+  readonly #keys: Keys;
+  /** The writes under way, by internal key. Admission control bounds their number. */
+  readonly #writing = new Map<string, Promise<unknown>>();
+
+  constructor(node: LocalNode, keys: Keys) {
+    this.#node = node;
+    this.#keys = keys;
+  }
+
+  /** Returns the state of the key after the touch. */
+  async touch(
+    bucketName: string,
+    key: Uint8Array,
+    read: ReadRequest,
+    ttlMs: number,
+  ): Promise<ReadResult> {
+    const node = this.#node;
+    const bucket = node.bucket(bucketName);
+    // A refusal must not depend on the time that is left, or it would first appear minutes after a successful trial.
+    if (bucket.properties.links.length > 0)
+      throw refusal("its bucket is linked to another cluster");
+    if (!node.versions.allSpeak(TOUCH_VERSION))
+      await expectMembers(node, TOUCH_VERSION, "touch a key");
+    const request = emptyWrite("touch", read.consistency, read.timeoutMs);
+    request.expiry = { kind: "after", ttlMs };
+    const write = pendingWrite(node.clock, node.placeOf(bucket, key), key, request, read.timeoutMs);
+    const name = hex(write.place.internalKey);
+    const readNow = (): ReadResult | Promise<ReadResult> =>
+      this.#keys.read(bucketName, key, { ...read, timeoutMs: this.#leftMs(write.deadlineMonoMs) });
+
+    let state = await readNow();
+    if (!this.#isDue(state, ttlMs)) return state;
+    const other = this.#writing.get(name);
+    if (other !== undefined) {
+      await inTime(node, other, write);
+      state = await readNow();
+      if (!this.#isDue(state, ttlMs)) return state;
+    }
+    request.timeoutMs = this.#leftMs(write.deadlineMonoMs);
+    const writing = this.#keys.write(bucketName, key, request);
+    // Its own caller reports a failure. The waiting touches then find the key still due.
+    const ended = Promise.allSettled([writing]).then(() => {
+      if (this.#writing.get(name) === ended) this.#writing.delete(name);
+    });
+    this.#writing.set(name, ended);
+    await writing;
+    return readNow();
+  }
+
+  #leftMs(deadlineMonoMs: number): number {
+    return Math.max(1, Math.ceil(deadlineMonoMs - this.#node.clock.monoMs()));
+  }
+
+  #isDue({ siblings, conflictMode }: ReadResult, ttlMs: number): boolean {
+    const expiring = siblings.filter(({ isDeleted, expiresAtMs }) => !isDeleted && expiresAtMs > 0);
+    if (expiring.some(({ large }) => large !== undefined)) throw refusal("it is a large value");
+    const takesUpdates =
+      conflictMode !== "lww" && siblings.every((each) => each.isMerged || each.isDeleted);
+    if (!takesUpdates && expiring.some(({ isMerged }) => isMerged))
+      throw refusal("it is a CRDT beside a plain value, or in an lww bucket");
+    return expiring.some(({ expiresAtMs }) => isTouchDue(expiresAtMs, ttlMs, this.#node.nowMs()));
+  }
+}
+
+function refusal(why: string): HutchError {
+  return new HutchError(
+    "not-implemented",
+    `Cannot touch the key: ${why}; write it again with If-Match and a new TTL`,
+  );
+}

@@ -1,0 +1,258 @@
+/**
+ * Chooses the coordinator of one client write, and hands the write to it. The code calls the coordinator, which assigns
+ * the version, the minter.
+ *
+ *   coordinator   for a write without a context: the first serving replica in ring order
+ *                 with a context: this node if it is a serving replica, and otherwise the first
+ *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
+ *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
+ *   this node     coordinate it (`coordinate-put.ts`)
+ *
+ * A coordinator that has certainly not stored the write is skipped, even if it is this node. A forwarded write whose
+ * coordinator fails goes to the next one, because two versions of one write hold equal values, which readers see as
+ * one. A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
+ * PATCH, which would be applied twice.
+ *
+ * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
+ * the same counts.
+ *
+ * A replica that stands aside (docs/decisions/slow-nodes.md) passes a write on. If no other replica accepts it, the
+ * first of those in ring order has to coordinate it.
+ *
+ * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
+ */
+import { HutchError } from "../../../base/errors.ts";
+import { type Waiter, detour } from "../../../base/waiter.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
+import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { expectMembers } from "../../local/node/member-versions.ts";
+import { PeerError } from "../../peers/peer-messages.ts";
+import { MERGING_VERSION } from "../../peers/peer-protocol.ts";
+import { type StandAside, isPassedOn, standingAside } from "../../peers/stand-aside.ts";
+import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
+import { isRefusal } from "../../local/replica/replica-rules.ts";
+import { unavailable } from "../request/errors.ts";
+import { lateForward, ForwardedWrite } from "../request/forward-write.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  mayBeMintedTwice,
+  inTime,
+} from "../request/pending-write.ts";
+import type { ReplicaSet } from "../../local/view/replica-set.ts";
+import type { WriteCoordination } from "./coordinate-put.ts";
+import { asRetry } from "./recall-attempt.ts";
+
+/** A write is offered to at most this many coordinators. */
+const MINTERS_MAX = 3;
+const NO_NODES: readonly NodeId[] = [];
+
+/** A write that this node has received from a client. It waits for one coordinator after the other. */
+export class WriteRoute implements Waiter<CoordinatedWrite> {
+  readonly #here: WriteCoordination;
+  readonly #node: LocalNode;
+  readonly #waiter: Waiter<CoordinatedWrite>;
+  #write: PendingWrite;
+  #set: ReplicaSet;
+  #minters: readonly NodeId[] = NO_NODES;
+  /** The index of the coordinator that has the write. */
+  #attempt = 0;
+  #refusal: HutchError | undefined = undefined;
+  /** Set once a node may have stored the write. A refusal by another node then does not make the outcome certain. */
+  #doubt: HutchError | undefined = undefined;
+  /** The replicas that stand aside, and have passed the write on. */
+  #passing: readonly NodeId[] = NO_NODES;
+
+  constructor(here: WriteCoordination, write: PendingWrite, waiter: Waiter<CoordinatedWrite>) {
+    this.#here = here;
+    this.#node = here.shared.node;
+    this.#waiter = waiter;
+    this.#write = withQuorumOfOwners(write);
+    this.#set = this.#node.replicaSets.of(write.place);
+  }
+
+  begin(): void {
+    const drained = whenDrained(this.#node, this.#write);
+    if (drained === undefined) return this.#check();
+    detour(drained, this.#waiter, () => {
+      this.#set = this.#node.replicaSets.of(this.#write.place);
+      this.#check();
+    });
+  }
+
+  #check(): void {
+    const node = this.#node;
+    const { request } = this.#write;
+    refuseHopeless(this.#set, request);
+    if (request.kind !== "patch" || node.store.format >= MERGING_FORMAT) return this.#choose();
+    // From the first CRDT value on, nodes of older versions are not admitted.
+    const upgraded = expectMembers(node, MERGING_VERSION, "change the key");
+    detour(upgraded, this.#waiter, () => this.#choose());
+  }
+
+  #choose(): void {
+    this.#minters = mintersOf(this.#set, this.#node.aside, this.#write.request);
+    this.#offer();
+  }
+
+  get #leftMs(): number {
+    return this.#write.deadlineMonoMs - this.#node.clock.monoMs();
+  }
+
+  #offer(): void {
+    const attemptsLeft = Math.min(this.#minters.length, MINTERS_MAX) - this.#attempt;
+    const leftMs = this.#leftMs;
+    if (attemptsLeft === 0 || leftMs <= 0) return this.#giveUp();
+    const node = this.#node;
+    const minter = this.#minters[this.#attempt]!;
+    if (minter !== node.id)
+      new ForwardedWrite(node, this.#write, minter, this).begin(leftMs, attemptsLeft === 1);
+    else if (isPassingOn(node, this.#set)) passOn(node, this.#write, this);
+    else this.#here.coordinate(this.#write, this.#set, this);
+  }
+
+  resolve(written: CoordinatedWrite): void {
+    this.#waiter.resolve(written);
+  }
+
+  reject(thrown: unknown): void {
+    const set = this.#set;
+    const { request } = this.#write;
+    const minter = this.#minters[this.#attempt++]!;
+    if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
+      const isStuck = request.condition.kind === "command" && set.isAliveForOthers(minter);
+      return isStuck ? this.#waiter.reject(minterUnreachable(set, minter)) : this.#offer();
+    }
+    if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
+    else if (isPassedOn(thrown)) this.#passing = [...this.#passing, minter];
+    else if (isRefusal(thrown)) this.#refusal = isHealing(thrown, set) ? this.#refusal : thrown;
+    else if (this.#doubt === undefined || !isSiblingLimit(thrown))
+      return this.#waiter.reject(thrown);
+    if (this.#doubt !== undefined && !mayBeMintedTwice(request))
+      return this.#waiter.reject(this.#doubt);
+    this.#write = asRetry(this.#write);
+    this.#offer();
+  }
+
+  #giveUp(): void {
+    const lastResort = this.#set.owners.find((node) => this.#passing.includes(node));
+    if (lastResort === undefined) this.#fail(this.#refusal);
+    else this.#insist(lastResort);
+  }
+
+  #insist(minter: NodeId): void {
+    const leftMs = this.#leftMs;
+    if (leftMs <= 0) return this.#fail();
+    const write = { ...this.#write, isLastResort: true };
+    const last: Waiter<CoordinatedWrite> = {
+      resolve: (written) => this.resolve(written),
+      reject: (thrown) => {
+        if (!(thrown instanceof PeerError)) this.#fail(thrown);
+        else if (thrown.outcome === "not-sent") this.#fail();
+        else this.#fail(lateForward(this.#set, minter, write.request));
+      },
+    };
+    if (minter === this.#node.id) this.#here.coordinate(write, this.#set, last);
+    else new ForwardedWrite(this.#node, write, minter, last).begin(leftMs, true);
+  }
+
+  #fail(cause?: unknown): void {
+    const { w } = this.#write.request.consistency;
+    this.#waiter.reject(this.#doubt ?? cause ?? unavailable("write", 0, w));
+  }
+}
+
+/** Coordinates a write that another node has forwarded. Throws if this node must not coordinate it. */
+export function coordinateForwarded(
+  here: WriteCoordination,
+  forwarded: PendingWrite,
+  waiter: Waiter<CoordinatedWrite>,
+): void {
+  const { node } = here.shared;
+  const write = withQuorumOfOwners(forwarded);
+  const set = node.replicaSets.of(write.place);
+  const isMinter = set.hasSelf
+    ? set.view.isServing(set.view.self)
+    : write.request.consistency.isSloppy && set.minters().length === 0;
+  if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
+  if (write.isLastResort !== true && isPassingOn(node, set)) return passOn(node, write, waiter);
+  refuseHopeless(set, write.request);
+  here.coordinate(write, set, waiter);
+}
+
+function isPassingOn({ aside, id }: LocalNode, set: ReplicaSet): boolean {
+  return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
+}
+
+/** Sends the waiter to the next replica. */
+function passOn(node: LocalNode, write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+  const drained = whenDrained(node, write);
+  if (drained === undefined) waiter.reject(standingAside());
+  else detour(drained, waiter, () => waiter.reject(standingAside()));
+}
+
+/** The next replica must not decide on a stored value before the earlier writes of this node have ended. */
+function whenDrained(node: LocalNode, write: PendingWrite): Promise<void> | undefined {
+  const { draining } = node.aside;
+  return draining !== undefined && dependsOnStored(write.request)
+    ? inTime(node, draining, write)
+    : undefined;
+}
+
+function refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
+  for (let at = 0; at < set.ownerSets.length; at++) {
+    const owners = set.ownerSets[at]!;
+    const { all, primary } = set.countPossible(consistency.isSloppy, owners);
+    const { w, pw } = neededOf(consistency, owners.length, at === 0);
+    if (all < w || primary < pw) throw unavailable("write", all, w);
+  }
+}
+
+function mintersOf(set: ReplicaSet, aside: StandAside, request: WriteRequest): readonly NodeId[] {
+  if (request.condition.kind === "command") return commandMinters(set, aside);
+  const { self } = set.view;
+  const minters = set.minters(aside);
+  if (request.context !== "" && minters.includes(self) && !aside.has(self))
+    return [self, ...minters.toSpliced(minters.indexOf(self), 1)];
+  return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
+}
+
+/** The coordinators as for other writes, except that a replica which only this node cannot reach keeps its position. */
+function commandMinters(set: ReplicaSet, aside: StandAside): readonly NodeId[] {
+  const minters = set.minters(aside);
+  const isFit = (node: NodeId): boolean =>
+    !aside.has(node) && (set.isAliveForOthers(node) || set.isReachable(node));
+  const first = set.owners.filter((node) => minters.includes(node) && isFit(node));
+  return [...new Set([...first, ...minters])];
+}
+
+function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {
+  return new HutchError(
+    "unavailable",
+    `Cannot run the command: node "${view.nameOf(node)}" has the key and is up, but this node cannot reach it; ` +
+      "use another node, or a strong bucket",
+  );
+}
+
+/** A conditional write needs a quorum of primary replicas, whatever its level. */
+function withQuorumOfOwners(write: PendingWrite): PendingWrite {
+  const { request } = write;
+  if (!dependsOnStored(request)) return write;
+  const { consistency } = request;
+  const quorum = quorumOf(consistency.n);
+  const w = Math.max(consistency.w, quorum);
+  const pw = Math.max(consistency.pw, quorum);
+  return { ...write, request: { ...request, consistency: { ...consistency, w, pw } } };
+}
+
+/** Corruption on one of several replicas passes, so the client is told to retry, as for a read. */
+function isHealing({ code }: HutchError, { owners }: ReplicaSet): boolean {
+  return code === "data-corrupt" && owners.length > 1;
+}
+
+/** The sibling that exceeds the limit may come from the first attempt of the same write. */
+function isSiblingLimit(thrown: unknown): boolean {
+  return thrown instanceof HutchError && thrown.code === "too-many-siblings";
+}

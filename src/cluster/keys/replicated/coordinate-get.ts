@@ -1,0 +1,550 @@
+/**
+ * One quorum read, as a state machine that replies drive.
+ *
+ *   ask r replicas (the local one first, then the fastest) -> merge their states
+ *     a failure, or a reply that does not count       ask the next one
+ *     the slowest peer's p95 has passed               ask one more (a hedged request)
+ *   enough replies, and the session is satisfied      replies are equal: respond
+ *                                                     replies differ: write the merge back until a quorum holds it
+ *                                                     (read repair), then respond
+ *
+ * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
+ * an absence, from a fallback node whose replica is down. A value from a syncing replica does not count.
+ */
+import { assert } from "../../../base/assert.ts";
+import { DecodeError } from "../../../base/byte-reader.ts";
+import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
+import { attempt, HutchError } from "../../../base/errors.ts";
+import type { TraceContext } from "../../../base/trace-context.ts";
+import { type Waiter, promised } from "../../../base/waiter.ts";
+import { type Record, decodeRecord } from "../../../causality/record.ts";
+import { stateDigest } from "../../../kernels/kernels.ts";
+import type { Consistency } from "../../../quorum/consistency.ts";
+import type { WaitObserver } from "../../../quorum/operation.ts";
+import { levelConsistency, neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
+import { ReadQuorum } from "../../../quorum/read-quorum.ts";
+import { readTimeout, type Expiring } from "../../peers/pacing/deadlines.ts";
+import { sessionUnsatisfied, unavailable } from "../request/errors.ts";
+import { timeoutForReading } from "../../peers/transfer-time.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { Coordination } from "./coordination.ts";
+import { errorOfReply } from "../../peers/peer-failure.ts";
+import { PeerError, type PeerReply, type RecordReply } from "../../peers/peer-messages.ts";
+import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import { joinStates } from "../../local/replica/join-states.ts";
+import { notOwner } from "../../local/replica/replica-rules.ts";
+
+/** No hedged request is sent earlier, because smaller differences in latency are noise. */
+const HEDGE_MS_MIN = 5;
+/** The fraction of all reads that may send a hedged request. */
+const HEDGE_SHARE = 0.05;
+/** A shorter record is fetched and compared, which costs less than its digest on two nodes. */
+export const DIGESTED_BYTES_MIN = 256;
+
+export interface ReadOutcome {
+  /** The encoded merged state, which the receiver may keep; `undefined` if no replica has one. */
+  readonly value: Uint8Array | undefined;
+  readonly replies: ReadQuorum;
+  readonly readRepair: "" | "done" | "incomplete";
+}
+
+export interface ReadOptions {
+  readonly consistency: Consistency;
+  readonly deadlineMonoMs: number;
+  readonly timeoutMs: number;
+  /** Replies are gathered until their merge satisfies it. */
+  readonly isSatisfied?: ((record: Record) => boolean) | undefined;
+  readonly trace?: TraceContext | undefined;
+  readonly waits?: WaitObserver | undefined;
+}
+
+interface Reply {
+  readonly replica: ActingReplica;
+  /** `undefined` for an absence. */
+  readonly value: Uint8Array | undefined;
+}
+
+/** The request to one other replica. */
+class RemoteRead implements Waiter<PeerReply> {
+  readonly replica: ActingReplica;
+  /** The state that the read had merged when it asked. */
+  readonly known: Uint8Array | undefined;
+  cancelAlarm: (() => void) | undefined = undefined;
+  readonly #read: ReadOperation;
+
+  constructor(read: ReadOperation, replica: ActingReplica, known: Uint8Array | undefined) {
+    this.replica = replica;
+    this.known = known;
+    this.#read = read;
+  }
+
+  resolve(reply: PeerReply): void {
+    this.cancelAlarm?.();
+    this.#read.answered(this.replica, reply, this.known);
+  }
+
+  reject(thrown: unknown): void {
+    this.cancelAlarm?.();
+    this.#read.failed(this.replica, thrown);
+  }
+}
+
+export class ReadOperation implements Expiring {
+  slot = -1;
+  /** The time of the next alarm: first for a hedge, if a replica is left to ask, and then for the deadline. */
+  deadlineMonoMs: number;
+  private readonly shared: Coordination;
+  private readonly node: LocalNode;
+  private readonly place: KeyPlace;
+  private readonly options: ReadOptions;
+  private readonly set: ReplicaSet;
+  private readonly candidates: readonly ActingReplica[];
+  private readonly quorum: ReadQuorum;
+  private readonly replies: Reply[] = [];
+  private readonly waiter: Waiter<ReadOutcome>;
+  private readonly startedMs: number;
+  private nextCandidate = 0;
+  private outstanding = 0;
+  private merged: Uint8Array | undefined;
+  private isDifferent = false;
+  private hasUnprovenAbsence = false;
+  private hasTimeout = false;
+  private failure: HutchError | undefined;
+  private isDone = false;
+  /** The node whose reply came last, and for which the read waited. */
+  private lastHeard = "";
+
+  constructor(
+    shared: Coordination,
+    place: KeyPlace,
+    options: ReadOptions,
+    waiter: Waiter<ReadOutcome>,
+  ) {
+    this.shared = shared;
+    this.node = shared.node;
+    this.place = place;
+    this.waiter = waiter;
+    this.startedMs = shared.node.clock.monoMs();
+    this.deadlineMonoMs = options.deadlineMonoMs;
+    this.set = shared.node.replicaSets.of(place);
+    const consistency = neededOf(options.consistency, this.set.owners.length, true);
+    this.options = consistency === options.consistency ? options : { ...options, consistency };
+    this.candidates = this.inOrder(this.set.acting(consistency.isSloppy));
+    let primaries = 0;
+    for (const { role } of this.candidates) if (role === "primary") primaries++;
+    const fallbacks = this.candidates.length - primaries;
+    this.quorum = new ReadQuorum(consistency, primaries, fallbacks);
+  }
+
+  /**
+   * Orders the replicas: the local one, then serving replicas by latency, and last those that are unlikely to respond
+   * or count.
+   */
+  private inOrder(acting: ActingReplica[]): ActingReplica[] {
+    // An insertion sort, because there are only a few.
+    const costs: number[] = [];
+    for (let next = 0; next < acting.length; next++) {
+      const replica = acting[next]!;
+      const cost = this.costOf(replica);
+      let at = costs.push(cost) - 1;
+      for (; at > 0 && costs[at - 1]! > cost; at--) {
+        costs[at] = costs[at - 1]!;
+        acting[at] = acting[at - 1]!;
+      }
+      costs[at] = cost;
+      acting[at] = replica;
+    }
+    return acting;
+  }
+
+  private costOf({ node, role, isSelf, isServing }: ActingReplica): number {
+    if (!isServing) return 3_000_000;
+    if (isSelf) return role === "primary" ? -1 : 1_000_000;
+    if (!this.node.peers.isReachable(node)) return 2_000_000;
+    const rank = role === "fallback" ? 1_000_000 : this.node.aside.has(node) ? 500_000 : 0;
+    return this.node.peers.latencyMeanMs(node, this.startedMs) + rank;
+  }
+
+  /** Fails with `unavailable`, `absence-unproven`, `session-unsatisfied`, `read-timeout` or `data-corrupt`. */
+  begin(): void {
+    const { r } = this.options.consistency;
+    if (this.quorum.state === "unreachable")
+      return this.waiter.reject(unavailable("read", this.candidates.length, r));
+    this.shared.hedges.earn(HEDGE_SHARE);
+    try {
+      for (let asked = 0; asked < r; asked++) this.askNext(this.startedMs);
+    } catch (thrown) {
+      if (this.isDone) throw thrown;
+      this.reject(thrown);
+    }
+    if (!this.isDone) this.arm();
+  }
+
+  private askNext(nowMs = this.node.clock.monoMs()): boolean {
+    const replica = this.candidates[this.nextCandidate];
+    if (replica === undefined) return false;
+    this.nextCandidate++;
+    this.outstanding++;
+    if (replica.isSelf) this.readHere(replica);
+    else this.readThere(replica, nowMs);
+    return true;
+  }
+
+  /** An uncached local read is awaited like a remote reply, so the read can hedge and time out. */
+  private readHere(replica: ActingReplica): void {
+    const { node, place } = this;
+    const fetching = node.whenCached(place.internalKey, replica.role === "fallback");
+    if (fetching === undefined) this.readCached(replica, replica.isServing);
+    else this.readFetched(replica, fetching);
+  }
+
+  private readFetched(replica: ActingReplica, fetching: Promise<void>): void {
+    const { node, place } = this;
+    void fetching.then(() => {
+      // The key may have moved to other replicas meanwhile, and been dropped here.
+      if (replica.role === "primary" && !node.isOwner(place))
+        this.failed(replica, notOwner(node.view, place));
+      else this.readCached(replica, node.view.isServing(replica.node));
+    });
+  }
+
+  private readCached(replica: ActingReplica, isServing: boolean): void {
+    let durable: Promise<void> | undefined;
+    let value: Uint8Array | undefined;
+    try {
+      const local = this.node.readHere(this.place, replica.role === "fallback");
+      value = local.value;
+      durable = local.durable;
+    } catch (thrown) {
+      this.failed(replica, thrown);
+      return;
+    }
+    if (durable === undefined) this.replied(replica, value, isServing);
+    else
+      durable.then(
+        () => this.replied(replica, value, isServing),
+        (thrown: unknown) => this.failed(replica, thrown),
+      );
+  }
+
+  private readThere(replica: ActingReplica, nowMs: number): void {
+    const { node, options } = this;
+    const leftMs = Math.max(1, options.deadlineMonoMs - nowMs);
+    const own = this.merged;
+    const message = {
+      kind: "read",
+      internalKey: this.place.internalKey,
+      knownDigest: isDigested(own) ? stateDigest(own) : EMPTY_BYTES,
+      trace: options.trace,
+    } as const;
+    const { replicaTimeoutMs } = node.config;
+    const timeoutMs = Math.min(
+      timeoutForReading(replicaTimeoutMs, this.place.bucket.properties),
+      leftMs,
+    );
+    const remote = new RemoteRead(this, replica, own);
+    node.peers.send(replica.node, message, timeoutMs, "replica", remote);
+    if (timeoutMs > replicaTimeoutMs) this.askNextUnless(remote, nowMs + replicaTimeoutMs);
+  }
+
+  /** A replica that may be sending a large value keeps its time. It may also be dead, so the next one is asked too. */
+  private askNextUnless(remote: RemoteRead, repliesByMs: number): void {
+    remote.cancelAlarm = this.node.deadlines.alarm(repliesByMs, () => {
+      if (!this.isDone) this.askNext();
+    });
+  }
+
+  answered(replica: ActingReplica, reply: PeerReply, own: Uint8Array | undefined): void {
+    if (reply.kind === "failed") this.failed(replica, errorOfReply(reply));
+    else if (reply.kind === "record" && isKnown(reply, own))
+      this.replied(replica, own, reply.isServing);
+    else if (reply.kind !== "record" || isGarbage(reply))
+      this.failed(replica, new HutchError("internal", "Cannot use a reply that is no state"));
+    else
+      this.replied(replica, reply.state === "absent" ? undefined : reply.record, reply.isServing);
+  }
+
+  /** `isServing` is the replica's own report, which is more current than gossip. */
+  private replied(replica: ActingReplica, value: Uint8Array | undefined, isServing: boolean): void {
+    this.outstanding--;
+    if (this.isDone) {
+      this.late(replica, value);
+      return;
+    }
+    const isCounted = replica.role === "primary" ? isServing : value !== undefined;
+    if (!isCounted) {
+      this.contributed(replica, value);
+      return;
+    }
+    this.lastHeard = replica.node;
+    this.quorum.reply(replica.role);
+    this.take({ replica, value });
+    this.look();
+  }
+
+  /**
+   * Handles a reply after the response was sent. Stale replicas, whether this one or earlier ones, are still repaired.
+   */
+  private late(replica: ActingReplica, value: Uint8Array | undefined): void {
+    const reply = { replica, value };
+    const before = this.merged;
+    this.take(reply);
+    const { merged } = this;
+    if (merged === undefined || isSame(value, before)) return;
+    this.repairLater(isSame(merged, before) ? [reply] : this.replies, merged);
+  }
+
+  private repairLater(copies: readonly Reply[], state: Uint8Array): void {
+    for (const { replica, value } of copies)
+      if (replica.role === "primary" && !isSame(value, state))
+        this.shared.repairs.repairLater(this.place, replica, state);
+  }
+
+  /** Handles a reply that does not count towards the quorum. */
+  private contributed(replica: ActingReplica, value: Uint8Array | undefined): void {
+    this.quorum.fail(replica.role);
+    if (value === undefined) this.hasUnprovenAbsence = true;
+    else if (this.takesUncounted) this.take({ replica, value });
+    if (this.quorum.state === "pending") this.askNext();
+    this.look();
+  }
+
+  /**
+   * A syncing replica that was restored may hold deleted values. The write-back of a majority read exposes them, but a
+   * weaker read has none.
+   */
+  private get takesUncounted(): boolean {
+    const { r, n } = this.options.consistency;
+    return r >= quorumOf(n);
+  }
+
+  failed(replica: ActingReplica, thrown: unknown): void {
+    this.outstanding--;
+    if (this.isDone) return;
+    this.quorum.fail(replica.role);
+    // A full queue, and a node that is up but currently unreachable, count as timeouts too.
+    if (thrown instanceof PeerError)
+      this.hasTimeout ||=
+        thrown.outcome === "unknown" ||
+        thrown.reason === "overloaded" ||
+        (thrown.reason === "unreachable" && !this.set.isDown(replica.node));
+    else if (thrown instanceof HutchError) {
+      this.failure ??= thrown;
+      this.node.store.reportDamage(thrown);
+    } else {
+      this.reject(thrown);
+      return;
+    }
+    if (this.quorum.state === "pending") this.askNext();
+    this.look();
+  }
+
+  private take(reply: Reply): void {
+    const { value } = reply;
+    if (this.replies.length > 0 && !isSame(this.merged, value)) this.isDifferent = true;
+    this.replies.push(reply);
+    if (value === undefined || isSame(this.merged, value)) return;
+    this.merged =
+      this.merged === undefined
+        ? value
+        : joinStates(this.place.bucket.properties.conflicts, this.merged, value);
+  }
+
+  private look(): void {
+    if (this.isDone) return;
+    const { state } = this.quorum;
+    if (state === "reached") this.lookAtSession();
+    else if (state === "unreachable" && this.outstanding === 0) this.reject(this.whyNot());
+  }
+
+  private lookAtSession(): void {
+    const { isSatisfied } = this.options;
+    if (isSatisfied !== undefined && !isSatisfied(this.record())) {
+      if (!this.askNext() && this.outstanding === 0) this.reject(sessionUnsatisfied());
+      return;
+    }
+    this.stopWaiting();
+    if (this.isDifferent) this.repair();
+    else this.resolve("");
+  }
+
+  private record(): Record {
+    return this.merged === undefined ? [] : decodeStored(this.merged);
+  }
+
+  private whyNot(): HutchError {
+    const { r } = this.options.consistency;
+    // With one replica, corruption is final. With several, the damaged ones are being healed.
+    if (this.failure?.code === "data-corrupt" && this.set.owners.length === 1) return this.failure;
+    if (this.hasUnprovenAbsence && this.merged === undefined)
+      return new HutchError(
+        "absence-unproven",
+        "Cannot tell whether the key is absent: too few replicas that have all of the partition responded",
+      );
+    if (this.hasTimeout) return readTimeout(this.options.timeoutMs);
+    return unavailable("read", this.quorum.ok, r);
+  }
+
+  /** Read repair: no client sees a state that the next read might not find. */
+  private repair(): void {
+    const { consistency, deadlineMonoMs } = this.options;
+    const value = this.merged!;
+    const needed = quorumOf(consistency.n);
+    const copies = this.candidates.map((replica) => ({ replica, value: this.heardFrom(replica) }));
+    const stale = copies.filter((copy) => !isSame(copy.value, value));
+    const holders = copies.length - stale.length;
+    if (consistency.r < needed || holders >= needed) {
+      this.repairLater(stale, value);
+      this.resolve(holders >= needed ? "done" : "");
+      return;
+    }
+    this.writeBack(stale, value, needed - holders, deadlineMonoMs);
+  }
+
+  private heardFrom({ node }: ActingReplica): Uint8Array | undefined {
+    return this.replies.find(({ replica }) => replica.node === node)?.value;
+  }
+
+  /** Writes to all acting nodes. A fallback node stores a hint, so that the read succeeds while replicas are down. */
+  private writeBack(
+    stale: readonly Reply[],
+    value: Uint8Array,
+    missing: number,
+    deadlineMonoMs: number,
+  ): void {
+    const startedMonoMs = this.node.clock.monoMs();
+    let stillMissing = missing;
+    let left = stale.length;
+    let isAnswered = false;
+    const answer = (isWritten: boolean): void => {
+      if (isAnswered) return;
+      isAnswered = true;
+      cancel();
+      this.options.waits?.waited("repair", this.node.clock.monoMs() - startedMonoMs, "");
+      if (isWritten) this.resolve("done", value);
+      else if (this.options.consistency.level !== "") this.waiter.reject(incomplete());
+      else this.resolve("incomplete", value);
+    };
+    const cancel = this.node.deadlines.alarm(deadlineMonoMs, () => answer(false));
+    const settle = (isWritten: boolean): void => {
+      left--;
+      if (isWritten) stillMissing--;
+      if (stillMissing <= 0) answer(true);
+      else if (left < stillMissing) answer(false);
+    };
+    if (left < stillMissing) answer(false);
+    for (const { replica } of stale)
+      void this.shared.repairs.repair(this.place, replica, value).then(settle);
+  }
+
+  /** @param value the state that was written back, without later replies */
+  private resolve(readRepair: "" | "done" | "incomplete", value = this.merged): void {
+    assert(this.quorum.state === "reached", "a read responds only with its quorum");
+    this.waiter.resolve({ value, replies: this.quorum, readRepair });
+  }
+
+  private reject(thrown: unknown): void {
+    this.stopWaiting();
+    this.waiter.reject(thrown);
+  }
+
+  private stopWaiting(): void {
+    this.isDone = true;
+    this.node.deadlines.remove(this);
+    const { waits, timeoutMs, deadlineMonoMs } = this.options;
+    const waitedMs = timeoutMs - (deadlineMonoMs - this.node.clock.monoMs());
+    if (waits === undefined || waitedMs < waits.tellingMs) return;
+    const { view } = this.set;
+    const node = this.quorum.state === "reached" ? this.lastHeard : this.silentNode();
+    waits.waited(node === view.self ? "sync" : "replicas", waitedMs, view.nameOf(node));
+  }
+
+  private silentNode(): string {
+    const heard = this.replies.map(({ replica }) => replica.node);
+    return this.candidates.find(({ node }) => !heard.includes(node))?.node ?? this.lastHeard;
+  }
+
+  private arm(): void {
+    if (this.nextCandidate < this.candidates.length && this.outstanding > 0)
+      this.deadlineMonoMs = Math.min(this.deadlineMonoMs, this.startedMs + HEDGE_MS_MIN);
+    this.node.deadlines.add(this);
+  }
+
+  /** A hedge is due when the replicas that were asked have exceeded their p95 latency. */
+  private hedgeAfterMs(): number {
+    let slowestMs = HEDGE_MS_MIN;
+    for (let i = 0; i < this.nextCandidate; i++) {
+      const { node, isSelf } = this.candidates[i]!;
+      if (isSelf) continue;
+      slowestMs = Math.max(slowestMs, this.node.peers.latencyP95Ms(node) ?? 0);
+    }
+    return slowestMs;
+  }
+
+  expire(): void {
+    const { deadlineMonoMs, timeoutMs } = this.options;
+    if (this.deadlineMonoMs === deadlineMonoMs) return this.reject(readTimeout(timeoutMs));
+    // Few reads last until the first alarm, so only they compute the time of their hedge.
+    const hedgeMs = this.startedMs + this.hedgeAfterMs();
+    const isDue = this.node.clock.monoMs() >= hedgeMs;
+    this.deadlineMonoMs = isDue ? deadlineMonoMs : Math.min(hedgeMs, deadlineMonoMs);
+    this.node.deadlines.add(this);
+    if (isDue && this.shared.hedges.take()) this.askNext();
+  }
+}
+
+/** One `ReadOperation` that begins at once, for callers that use promises. */
+export function gatherQuorum(
+  shared: Coordination,
+  place: KeyPlace,
+  options: ReadOptions,
+): Promise<ReadOutcome> {
+  return promised((waiter) => new ReadOperation(shared, place, options, waiter).begin());
+}
+
+/**
+ * Reads the merged stored state of a key from its primary replicas at `level`, without fallback nodes; `undefined` if
+ * there is none. Rejects if they do not respond in time.
+ */
+export async function gatherState(
+  shared: Coordination,
+  place: KeyPlace,
+  level: "QUORUM" | "ALL",
+  timeoutMs: number,
+): Promise<Uint8Array | undefined> {
+  const { clock, view } = shared.node;
+  const n = view.effectiveN(view.copiesOf(place.bucket));
+  const consistency = levelConsistency(level, n, true);
+  const options = { consistency, deadlineMonoMs: clock.monoMs() + timeoutMs, timeoutMs };
+  return (await gatherQuorum(shared, place, options)).value;
+}
+
+function isDigested(own: Uint8Array | undefined): own is Uint8Array {
+  return own !== undefined && own.length >= DIGESTED_BYTES_MIN;
+}
+
+/** True if the replica has the state that the read had when it asked. */
+function isKnown({ state, record }: RecordReply, own: Uint8Array | undefined): boolean {
+  return state === "same" ? isDigested(own) : state === "present" && isSame(record, own);
+}
+
+/** True for a reply with another state that no correct replica sends. */
+function isGarbage({ state, record }: RecordReply): boolean {
+  if (state !== "present") return state === "same";
+  const read = attempt(DecodeError, () => decodeRecord(record));
+  return read === undefined || read.length === 0;
+}
+
+function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+  if (a === b) return true;
+  return a !== undefined && b !== undefined && equalBytes(a, b);
+}
+
+function incomplete(): HutchError {
+  return new HutchError(
+    "unavailable",
+    "Cannot respond: replicas differ, and the merged value could not be written back to a quorum in time",
+  );
+}

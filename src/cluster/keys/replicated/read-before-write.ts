@@ -1,0 +1,143 @@
+/** The quorum read before a write that depends on more than the coordinator's own replica may hold. */
+import { HutchError } from "../../../base/errors.ts";
+import { decodeChange, takesAway } from "../../../causality/change.ts";
+import { type Dots, satisfies, seenOf } from "../../../causality/session-token.ts";
+import { type Record, decodeRecord } from "../../../causality/record.ts";
+import { deathOf } from "../../../causality/retention.ts";
+import { knowsAll } from "../../../causality/siblings.ts";
+import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
+import { quorumOf } from "../../../quorum/parse-consistency.ts";
+import { unavailable } from "../request/errors.ts";
+import type { Coordination } from "./coordination.ts";
+import { gatherQuorum } from "./coordinate-get.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import { type PendingWrite, inTime } from "../request/pending-write.ts";
+import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
+import { isRefusal, isSuspectState } from "../../local/replica/replica-rules.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+
+export class ReadBeforeWrite {
+  readonly #shared: Coordination;
+  readonly #node: LocalNode;
+
+  constructor(shared: Coordination) {
+    this.#shared = shared;
+    this.#node = shared.node;
+  }
+
+  /**
+   * Decides whether the write needs a quorum read first. A condition is evaluated against a quorum, and a delete
+   * without a context deletes the values that a quorum holds. Neither a session's earlier writes nor the single dots of
+   * the context may become siblings of this write.
+   */
+  isNeeded(write: PendingWrite): boolean {
+    const { request, place } = write;
+    if (dependsOnStored(request)) return true;
+    if (request.context === "" && isTakingAway(request)) return true;
+    if (this.#mayDependOnTouch(write)) return true;
+    if (request.session === "" && request.context === "") return false;
+    const { store, tokens } = this.#node;
+    const seen = this.#seenBefore(write);
+    // A memo records the totals of the counters that a write removes (`causality/memos.ts`). If the key may have
+    // counters, the local replica therefore has to hold everything that the context covers.
+    const hasCounts = store.format >= MERGING_FORMAT && request.context !== "";
+    const counts = hasCounts ? tokens.decode(place.fingerprint, request.context).entries : [];
+    const dots = [...seen, ...counts];
+    return dots.length > 0 && !satisfies(this.#held(place), dots);
+  }
+
+  /**
+   * The local replica may have missed an extension of the expiry. A put with `keep` would copy the old one, and an
+   * update would take a live CRDT for an expired one, and remove its parts.
+   */
+  #mayDependOnTouch({ request, place }: PendingWrite): boolean {
+    if (request.kind !== "patch") return request.expiry.kind === "keep";
+    const stored = this.#node.replica.read(place);
+    return stored !== undefined && deathOf(stored.value) <= this.#node.nowMs();
+  }
+
+  /** The local replica's state. Its values are views, valid until the next `await`. */
+  #held(place: KeyPlace): Record {
+    const stored = this.#node.replica.read(place);
+    return stored === undefined ? [] : decodeStored(stored.value);
+  }
+
+  /**
+   * The dots that the write must know. The vector of a context is applied with the write, but its single dots can be
+   * replaced only if they are stored here.
+   */
+  #seenBefore({ request: { session, context }, place }: PendingWrite): Dots {
+    const { sessions } = this.#shared;
+    const seen = session === "" ? [] : seenOf(sessions.decode(session), place)?.dots;
+    const named = context === "" ? [] : this.#node.tokens.decode(place.fingerprint, context).dots;
+    return [...(seen ?? []), ...named];
+  }
+
+  /** Merges the state of a quorum into the local replica, so that the write is decided on both. */
+  async read(write: PendingWrite): Promise<void> {
+    const value = await this.#readQuorum(write);
+    if (value !== undefined) await this.#join(write, value);
+  }
+
+  /** Conditions and strict deletes require the quorum. Other deletes continue with the replicas that were reached. */
+  async #readQuorum(write: PendingWrite): Promise<Uint8Array | undefined> {
+    const { place, request, deadlineMonoMs } = write;
+    const { n, isSloppy } = request.consistency;
+    const r = quorumOf(n);
+    const pr = isSloppy && !dependsOnStored(request) ? 0 : r;
+    const consistency = { ...request.consistency, r, pr, level: "" } as const;
+    const { timeoutMs, trace, waits } = request;
+    const dots = this.#seenBefore(write);
+    const outlivedHlc = pr === r ? this.#shared.sessions.outlivedHlc() : 0;
+    const isSatisfied = (record: Record): boolean => satisfies(record, dots, outlivedHlc);
+    const options = { consistency, deadlineMonoMs, timeoutMs, isSatisfied, trace, waits };
+    try {
+      return (await gatherQuorum(this.#shared, place, options)).value;
+    } catch (thrown) {
+      const needsQuorum = dependsOnStored(request) || (!isSloppy && request.consistency.w >= r);
+      if (needsQuorum || !(thrown instanceof HutchError)) throw thrown;
+      return undefined;
+    }
+  }
+
+  /**
+   * No version may be assigned before this settles. A new local dot would imply that this replica had seen `value`, and
+   * the others would drop it.
+   */
+  async #join(write: PendingWrite, value: Uint8Array): Promise<void> {
+    const { place, request } = write;
+    const shown = decodeRecord(value);
+    const { store } = this.#node;
+    // Most commands are no deletes, and must not fetch missed values into the reserve. Another replica runs them.
+    const isShort = request.condition.kind === "command" && !store.hasRoomFor("put");
+    if (isShort && !knowsAll(this.#held(place), shown)) store.expectRoomFor("put");
+    const options = { encoded: value, isFromPeer: true };
+    const merging = this.#node.replica.mergeAhead(place, shown, options);
+    try {
+      const { durable } = await inTime(this.#node, merging, write);
+      durable?.catch(() => undefined); // the write itself follows it in the log
+    } catch (thrown) {
+      if (mayGoOnWithout(thrown, request)) return;
+      throw thrown;
+    }
+    // A replica may know a version that has replaced it, and that has not arrived here yet.
+    if (dependsOnStored(request) && !knowsAll(this.#held(place), shown))
+      throw unavailable("write", 0, request.consistency.w);
+  }
+}
+
+/**
+ * True for a delete, or a PATCH that removes something. Without a context, these remove the state that a quorum holds.
+ */
+function isTakingAway({ kind, value }: WriteRequest): boolean {
+  return kind === "delete" || (kind === "patch" && takesAway(decodeChange(value)));
+}
+
+/** True if a write may be decided without the state from its quorum read, which `thrown` has kept from being merged. */
+function mayGoOnWithout(thrown: unknown, request: WriteRequest): boolean {
+  // A quorum of the replicas lacks the state and none vouches for it, so it is quarantined.
+  if (isSuspectState(thrown)) return true;
+  // A temporary or local error does not justify leaving values behind that a delete should remove.
+  return thrown instanceof HutchError && !dependsOnStored(request) && !isRefusal(thrown);
+}

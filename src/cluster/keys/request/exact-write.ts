@@ -1,0 +1,129 @@
+/**
+ * Applies a client's write to a key that has one value at a time and a single deciding node: a strong key at its
+ * leader, or a cache key at its primary. A condition is an atomic compare-and-swap there, and a PATCH changes plain
+ * JSON.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { decodeChange } from "../../../causality/change.ts";
+import type { Payload } from "../../../causality/payload.ts";
+import { changedJson } from "../../../causality/plain-change.ts";
+import { type Dotted, recordOf } from "../../../causality/record.ts";
+import { contextOf } from "../../../causality/siblings.ts";
+import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../../quorum/operation.ts";
+import { expectRoomFor } from "../../../quorum/whole-value.ts";
+import { decodeValue, kindOf } from "../../../redis/values/typed-value.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { extendedTo } from "../../local/replica/change-decision.ts";
+import { type CommandWrite, runCommand } from "../../local/replica/command-write.ts";
+import { holds } from "../../local/replica/conditions.ts";
+import type { KeyAnswer } from "../../local/replica/key-state.ts";
+import { collectionBytes } from "../../local/replica/large-collections.ts";
+import { refuseOversized } from "../../local/replica/replica-rules.ts";
+import { payloadOf } from "../../local/replica/write-decision.ts";
+import type { PendingWrite } from "./pending-write.ts";
+
+export class ExactWrites {
+  private readonly node: LocalNode;
+
+  constructor(node: LocalNode) {
+    this.node = node;
+  }
+
+  /** A causal context acts like an ETag here, and must match exactly. Throws `bad-context` for an invalid one. */
+  allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
+    if (savedHlc !== undefined)
+      return current.siblings.every((held) => isBefore(held, savedHlc, request.expiry));
+    const { condition, context } = request;
+    if ("etags" in condition && !holds(condition, current)) return false;
+    if (context === "" || context === current.context) return true;
+    this.node.tokens.decode(place.fingerprint, context);
+    return false;
+  }
+
+  /** The write to apply. A Redis command computes it from the current value. */
+  changeOf(write: PendingWrite, current: KeyAnswer): CommandWrite {
+    const nowMs = this.node.nowMs();
+    if (current.newestLive !== undefined) this.#noteSize(write, current.newestLive, nowMs);
+    const made = this.#computed(write, current, nowMs);
+    if (made.change !== undefined) this.#noteSize(write, made.change, nowMs);
+    return made;
+  }
+
+  #noteSize({ request, place }: PendingWrite, held: Sibling | WriteRequest, nowMs: number): void {
+    const bytes = request.kind === "patch" ? held.value.length : collectionBytes(held);
+    this.node.replica.collections.note(place, bytes, nowMs);
+  }
+
+  #computed({ request, place }: PendingWrite, current: KeyAnswer, nowMs: number): CommandWrite {
+    const { properties } = place.bucket;
+    if (request.kind === "patch")
+      return { change: patched(request, current, properties, nowMs), result: EMPTY_BYTES };
+    if (request.condition.kind !== "command") return { change: request, result: EMPTY_BYTES };
+    const seed = `${nowMs}/${this.node.tick()}`;
+    return runCommand(request, current, properties, nowMs, seed, this.node.turnWork);
+  }
+
+  payloadOf(
+    { place, savedHlc }: PendingWrite,
+    change: WriteRequest,
+    held: Dotted | undefined,
+  ): Payload {
+    const { node } = this;
+    const before = recordOf(held);
+    const hlc = savedHlc ?? node.tick();
+    const { properties } = place.bucket;
+    const nowMs = node.trusted.nowMsForWrite();
+    refuseOversized(change.value.length, 0, 1);
+    return payloadOf(before, contextOf(before), change, { properties, nowMs }, hlc);
+  }
+}
+
+/** A restored value follows an earlier one, and itself before a touch. */
+function isBefore({ hlc, expiresAtMs }: Sibling, savedHlc: number, expiry: Expiry): boolean {
+  if (hlc !== savedHlc) return hlc < savedHlc;
+  return expiresAtMs !== 0 && expiry.kind === "at" && expiresAtMs < expiry.wallMs;
+}
+
+const JSON_TYPE = "application/json";
+const JSON_TYPES = /^application\/(?:[^;]+\+)?json\s*(?:;|$)/i;
+
+/** The PUT or DELETE that results from a PATCH. */
+export function madeBy(patch: WriteRequest, value: Uint8Array | undefined): WriteRequest {
+  if (value === undefined) return { ...patch, kind: "delete", value: EMPTY_BYTES };
+  return { ...patch, kind: "put", value, contentType: JSON_TYPE };
+}
+
+function patched(
+  request: WriteRequest,
+  { newestLive }: KeyAnswer,
+  properties: BucketProperties,
+  nowMs: number,
+): WriteRequest {
+  const value = changedJson(newestLive?.value, decodeChange(request.value));
+  if (value !== undefined) expectRoomFor(value.length, properties);
+  const made = madeBy(request, value);
+  if (newestLive === undefined) return made;
+  const expiry = expiryAfter(newestLive, request, nowMs);
+  return { ...made, ...(value !== undefined && describedAs(newestLive, value)), expiry };
+}
+
+/** A changed value keeps its metadata, and a JSON type of its own: `application/ld+json`, or that of a Redis hash. */
+function describedAs(
+  { contentType, meta }: Sibling,
+  bytes: Uint8Array,
+): Pick<WriteRequest, "contentType" | "meta"> {
+  const kind = kindOf(contentType);
+  if (kind !== "string" && decodeValue({ bytes, contentType }).kind !== kind)
+    throw new HutchError(
+      "wrong-type",
+      `Cannot change the key: it would no longer be a Redis ${kind}; use a Redis command or a PUT`,
+    );
+  return { contentType: JSON_TYPES.test(contentType) ? contentType : JSON_TYPE, meta };
+}
+
+/** A key keeps its expiry, unless the PATCH names a later one. */
+function expiryAfter({ expiresAtMs }: Sibling, { expiry }: WriteRequest, nowMs: number): Expiry {
+  const wallMs = extendedTo(expiry, nowMs);
+  return expiresAtMs > 0 && wallMs > expiresAtMs ? { kind: "at", wallMs } : { kind: "keep" };
+}

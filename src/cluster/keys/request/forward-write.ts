@@ -1,0 +1,165 @@
+/**
+ * Forwards a write to its coordinator, the node that assigns its version.
+ *
+ * The coordinator gets a time budget, and assigns no version after it has expired. The forwarding node waits at least
+ * that long before it offers the write to another node. A first coordinator thus never applies a write after a second
+ * one has had it, when newer writes may have been acknowledged. At worst, the write gets two versions before that
+ * (docs/decisions/forwarded-writes.md).
+ */
+import { HutchError } from "../../../base/errors.ts";
+import { type Waiter, detour } from "../../../base/waiter.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { WriteRequest } from "../../../quorum/operation.ts";
+import { WriteQuorum } from "../../../quorum/write-quorum.ts";
+import { writeIndeterminate } from "./errors.ts";
+import { timeoutForBytes } from "../../peers/transfer-time.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { COMMAND_VERSION, FIRST_ATTEMPT_VERSION } from "../../peers/peer-protocol.ts";
+import { type CoordinateMessage, PeerError, type PeerReply } from "../../peers/peer-messages.ts";
+import { writtenOf } from "./forwarded-reply.ts";
+import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
+import type { ReplicaSet } from "../../local/view/replica-set.ts";
+
+/** The coordinator's budget ends this long before the wait does, to allow for clock drift and message delay. */
+export const MINT_MARGIN_MS = 50;
+const LOOK_MS = 20;
+const GONE_TIMEOUT_MS = 100;
+
+/**
+ * One offer of a write to one coordinator. The waiter gets a `PeerError` if there is no response, and the coordinator
+ * assigns no version to the write from that moment on.
+ */
+export class ForwardedWrite implements Waiter<PeerReply> {
+  readonly #node: LocalNode;
+  readonly #write: PendingWrite;
+  readonly #target: NodeId;
+  readonly #waiter: Waiter<CoordinatedWrite>;
+  #message: CoordinateMessage | undefined = undefined;
+  #startedMs = 0;
+  #untilMs = 0;
+
+  constructor(
+    node: LocalNode,
+    write: PendingWrite,
+    target: NodeId,
+    waiter: Waiter<CoordinatedWrite>,
+  ) {
+    this.#node = node;
+    this.#write = write;
+    this.#target = target;
+    this.#waiter = waiter;
+  }
+
+  /** @param isLast no other node will be offered the write */
+  begin(leftMs: number, isLast: boolean): void {
+    const isCommand = this.#write.request.condition.kind === "command";
+    if (!isCommand || this.#speaks(COMMAND_VERSION)) this.#forward(leftMs, isLast);
+    else detour(this.#expectCommands(), this.#waiter, () => this.#forward(leftMs, isLast));
+  }
+
+  #speaks(version: number): boolean {
+    return (this.#node.versions.of(this.#target) ?? 0) >= version;
+  }
+
+  /** An old release announces its versions in the handshake, before any response. */
+  async #expectCommands(): Promise<void> {
+    const { peers, config, view, versions } = this.#node;
+    const target = this.#target;
+    if (versions.of(target) === undefined)
+      await peers.call(target, { kind: "status" }, config.replicaTimeoutMs, "client");
+    if (this.#speaks(COMMAND_VERSION)) return;
+    throw new HutchError(
+      "not-implemented",
+      `Cannot run the command yet: node "${view.nameOf(target)}" runs an older version; upgrade it first`,
+    );
+  }
+
+  #forward(leftMs: number, isLast: boolean): void {
+    const { request, place, key } = this.#write;
+    const { config, clock } = this.#node;
+    const timeoutMs = Math.ceil(leftMs);
+    this.#message = {
+      kind: this.#kind(),
+      bucket: place.bucket.name,
+      key,
+      request: timeoutMs === request.timeoutMs ? request : { ...request, timeoutMs },
+      trace: request.trace,
+    };
+    // If no other node may be asked after this one, it gets all the remaining time.
+    const isOnly = isLast || !mayBeMintedTwice(request);
+    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, request.value.length);
+    this.#startedMs = clock.monoMs();
+    this.#untilMs = this.#startedMs + (isOnly ? leftMs : Math.min(attemptMs, leftMs));
+    this.#send(this.#startedMs);
+  }
+
+  /** An older node gets a first attempt as any other write, and looks for an earlier one. */
+  #kind(): CoordinateMessage["kind"] {
+    const { isLastResort, request } = this.#write;
+    if (isLastResort === true) return "insist";
+    return request.isFirstAttempt === true && this.#speaks(FIRST_ATTEMPT_VERSION)
+      ? "first"
+      : "coordinate";
+  }
+
+  #send(nowMs: number): void {
+    const timeoutMs = Math.max(1, this.#untilMs - nowMs);
+    this.#node.peers.send(this.#target, this.#message!, timeoutMs, "client", this);
+  }
+
+  resolve(reply: PeerReply): void {
+    const { clock, view, answers } = this.#node;
+    const { waits } = this.#write.request;
+    const waitedMs = clock.monoMs() - this.#startedMs;
+    if (waits !== undefined && waitedMs >= waits.tellingMs)
+      waits.waited("forward", waitedMs, view.nameOf(this.#target));
+    let written: CoordinatedWrite;
+    try {
+      written = writtenOf(reply, this.#write, answers);
+    } catch (thrown) {
+      return this.#waiter.reject(thrown);
+    }
+    this.#waiter.resolve(written);
+  }
+
+  /** A full queue is waited out. Otherwise there is only one attempt. */
+  reject(thrown: unknown): void {
+    const { clock } = this.#node;
+    const waiter = this.#waiter;
+    if (!(thrown instanceof PeerError)) waiter.reject(thrown);
+    else if (thrown.outcome === "unknown")
+      detour(this.#untilTooLate(), waiter, () => waiter.reject(thrown));
+    else if (thrown.reason === "overloaded" && this.#untilMs - clock.monoMs() > LOOK_MS)
+      clock.after(LOOK_MS, () => this.#send(clock.monoMs()));
+    else waiter.reject(thrown);
+  }
+
+  /** Settles when the budget has expired, or the process that had it is gone. */
+  async #untilTooLate(): Promise<void> {
+    const { clock } = this.#node;
+    while (clock.monoMs() < this.#untilMs) {
+      if (await this.#isGone()) return;
+      await clock.sleep(LOOK_MS);
+    }
+  }
+
+  /** Only a refused new connection proves that the process is gone. */
+  async #isGone(): Promise<boolean> {
+    const { peers } = this.#node;
+    try {
+      await peers.call(this.#target, { kind: "status" }, GONE_TIMEOUT_MS, "client");
+      return false;
+    } catch (thrown) {
+      if (!(thrown instanceof PeerError)) throw thrown;
+      return peers.isConnectionRefused(this.#target);
+    }
+  }
+}
+
+export function lateForward(set: ReplicaSet, node: NodeId, request: WriteRequest): HutchError {
+  const quorum = new WriteQuorum(request.consistency);
+  const name = set.view.nameOf(node);
+  quorum.send(name, set.isOwner(node) ? "primary" : "fallback");
+  quorum.fail(name, "timeout");
+  return writeIndeterminate(quorum, request.consistency.w, request.timeoutMs);
+}

@@ -1,0 +1,60 @@
+/**
+ * Rejects a write before anything is sent, if its input can never work or it asks for durability that the node does not
+ * provide.
+ */
+import { HutchError } from "../../../base/errors.ts";
+import { isManifest } from "../../../causality/large-value.ts";
+import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
+import { expectRoomFor } from "../../../quorum/whole-value.ts";
+import { YEAR_10000_MS } from "../../../base/dates.ts";
+import { kindOf } from "../../../quorum/bucket-kind.ts";
+
+/** @param isDurable does an acknowledged write survive a power loss? */
+export function refuseImpossibleWrite(
+  properties: BucketProperties,
+  { value, meta, expiry, consistency, condition }: WriteRequest,
+  isDurable: boolean,
+): void {
+  const kind = kindOf(properties);
+  // The size of a command's result is checked where the command runs.
+  if (condition.kind !== "command") expectRoomFor(value.length, properties);
+  // The properties may have changed while the chunks were uploaded.
+  if (isManifest({ meta }) && (!kind.isDurable || properties.links.length > 0))
+    throw new HutchError(
+      "value-too-large",
+      "Cannot store the large value: its bucket is a cache or linked by now; use another bucket",
+    );
+  if (properties.readOnly) throw isReadOnly();
+  if (kind.name === "strong" && consistency.level !== "STRONG")
+    throw new HutchError(
+      "bad-consistency",
+      "Cannot write to a strong bucket at another level; use STRONG, or omit X-Consistency",
+    );
+  if (!kind.isDurable && consistency.dw > 0)
+    throw new HutchError(
+      "bad-consistency",
+      'Cannot write durably to a cache: it is in memory only; omit "dw"',
+    );
+  if (!isExpirySane(expiry))
+    throw new HutchError(
+      "bad-ttl",
+      "Cannot store the value: its expiry is not before the year 10000",
+    );
+  if (consistency.dw > 0 && !isDurable)
+    throw new HutchError(
+      "unavailable",
+      "Cannot write durably: this node runs with fsync=os and promises nothing",
+    );
+}
+
+export function isReadOnly(): HutchError {
+  return new HutchError(
+    "read-only",
+    "Cannot write: the bucket follows another cluster; write there, or set its readOnly to false",
+  );
+}
+
+function isExpirySane(expiry: Expiry): boolean {
+  if (expiry.kind === "after") return expiry.ttlMs > 0 && expiry.ttlMs < YEAR_10000_MS;
+  return expiry.kind !== "at" || Number.isSafeInteger(expiry.wallMs);
+}

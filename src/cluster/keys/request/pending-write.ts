@@ -1,0 +1,81 @@
+/** The types of a client's write in flight, and of its result. */
+import type { Clock } from "../../../ports/clock.ts";
+import { type WriteRequest, type WriteResult, dependsOnStored } from "../../../quorum/operation.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { CoordinatedReply } from "../../peers/peer-messages.ts";
+import type { KeyAnswer } from "../../local/replica/key-state.ts";
+import { unavailable } from "./errors.ts";
+
+/** A write in flight: the client's request, the location of its key, and its deadlines. */
+export interface PendingWrite {
+  readonly place: KeyPlace;
+  readonly key: Uint8Array;
+  readonly request: WriteRequest;
+  /** The deadline for the response to the client. */
+  readonly deadlineMonoMs: number;
+  /** No version is assigned from then on, because the forwarding node may have offered the write to another node. */
+  readonly mintByMonoMs: number;
+  /** The same moment on the wall clock, which keeps running while the machine is suspended. */
+  readonly mintByWallMs: number;
+  /** For a restored strong key: the write keeps this timestamp, and is rejected unless the key holds an earlier one. */
+  readonly savedHlc?: number;
+  /** No other replica has accepted the write, so one that stands aside coordinates it anyway. */
+  readonly isLastResort?: boolean;
+}
+
+export function pendingWrite(
+  clock: Clock,
+  place: KeyPlace,
+  key: Uint8Array,
+  request: WriteRequest,
+  mintWithinMs: number,
+): PendingWrite {
+  const nowMs = clock.monoMs();
+  const deadlineMonoMs = nowMs + request.timeoutMs;
+  const mintByMonoMs = nowMs + mintWithinMs;
+  const mintByWallMs = clock.wallMs() + mintWithinMs;
+  return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
+}
+
+/** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */
+export function inTime<T>(
+  { deadlines }: LocalNode,
+  wait: Promise<T>,
+  { request, deadlineMonoMs }: PendingWrite,
+): Promise<T> {
+  return deadlines.within(wait, deadlineMonoMs, () =>
+    unavailable("write", 0, request.consistency.w),
+  );
+}
+
+/** The result for the client, with the additional fields of `CoordinatedReply`. */
+export interface CoordinatedWrite extends WriteResult {
+  readonly state: KeyAnswer;
+  readonly record: Uint8Array;
+  readonly nowMs: number;
+}
+
+/** The result as a reply to the forwarding node. */
+export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
+  return {
+    kind: "coordinated",
+    isReplay: write.isReplay,
+    isValueOmitted: false,
+    context: write.context,
+    record: write.record,
+    nowMs: write.nowMs,
+    conflictDropped: write.state.conflictDropped,
+    acks: write.acks,
+    session: write.session,
+    result: write.result,
+  };
+}
+
+/**
+ * Two versions of a plain write hold equal values. A condition could fail on its own first attempt, and an increment
+ * would be applied twice.
+ */
+export function mayBeMintedTwice(request: WriteRequest): boolean {
+  return !dependsOnStored(request) && request.kind !== "patch";
+}

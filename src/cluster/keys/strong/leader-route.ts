@@ -1,0 +1,113 @@
+/**
+ * Routes a request to the leader of its key. It decides which node to ask next, and whether a retry is safe at all.
+ *
+ * A replica that has promised its term to another reachable node forwards a request there, once. A write that a node
+ * may have accepted goes to no other node, unless a retry of it would be recognised.
+ */
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { PeerError } from "../../peers/peer-messages.ts";
+import type { WriteRequest } from "../../../quorum/operation.ts";
+import { isRefusal } from "../../local/replica/replica-rules.ts";
+import type { StrongCopy } from "./strong-copy.ts";
+
+/** The maximum number of nodes to which a request is offered. */
+const LEADERS_MAX = 3;
+/** A grace period after the deadline, because a late error is more informative than a timeout. */
+export const LAST_WORD_MS = 100;
+
+/** The sender of a request: a client, a node that a client has asked, or a replica that has promised this node. */
+export type RequestSource = "client" | "node" | "owner";
+
+export class LeaderRoute {
+  private readonly node: LocalNode;
+  private readonly deadlineMonoMs: number;
+  private readonly request: WriteRequest | undefined;
+  private readonly attemptMs: number;
+  private readonly candidates: NodeId[];
+  private refusal: HutchError | undefined;
+  private isInDoubt = false;
+
+  /** @param request absent for a read */
+  constructor(
+    copies: StrongCopy,
+    place: KeyPlace,
+    source: RequestSource,
+    deadlineMonoMs: number,
+    request?: WriteRequest,
+  ) {
+    const { node } = copies;
+    this.node = node;
+    this.deadlineMonoMs = deadlineMonoMs;
+    this.request = request;
+    const { replicaTimeoutMs } = node.config;
+    this.attemptMs =
+      request === undefined
+        ? timeoutForReading(replicaTimeoutMs, place.bucket.properties)
+        : timeoutForBytes(replicaTimeoutMs, request.value.length);
+    const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
+    const others = source === "client" ? node.replicaSets.of(place).minters(node.aside) : [node.id];
+    const isFirst = promised === undefined || promised === others[0];
+    const all = isFirst ? others : [promised, ...others.filter((other) => other !== promised)];
+    this.candidates = all.slice(0, LEADERS_MAX);
+  }
+
+  /** Asks the candidates in turn, and returns the response of the first that decides on the key. */
+  async follow<T>(ask: (node: NodeId, timeoutMs: number) => Promise<T>): Promise<T> {
+    for (let node = this.next(); node !== undefined; node = this.next())
+      try {
+        return await ask(node, this.timeoutMs);
+      } catch (thrown) {
+        this.failed(thrown);
+      }
+    throw this.failure;
+  }
+
+  /** Returns `undefined` if no candidate or no time is left. */
+  next(): NodeId | undefined {
+    return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
+  }
+
+  private get isRetryable(): boolean {
+    return this.request === undefined || this.request.idempotencyKey !== "";
+  }
+
+  /** The timeout of one attempt. */
+  get timeoutMs(): number {
+    const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
+    const mayGoOn = this.isRetryable && this.candidates.length > 0;
+    return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
+  }
+
+  /** Rethrows an error that every other node would return too, or after which the request must not be retried. */
+  failed(thrown: unknown): void {
+    if (thrown instanceof PeerError) this.isInDoubt ||= thrown.outcome === "unknown";
+    else if (!(thrown instanceof HutchError)) throw thrown;
+    else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
+    else if (isRefusal(thrown)) this.refusal = thrown;
+    // A node that was asked earlier may still apply the write, so this refusal is not certain.
+    else if (this.isInDoubt && this.request !== undefined) throw this.failure;
+    else throw thrown;
+    if (this.isInDoubt && !this.isRetryable) throw this.failure;
+  }
+
+  /** The error that the client gets. */
+  get failure(): HutchError {
+    if (this.isInDoubt && this.request !== undefined) return notDecidedInTime();
+    return this.refusal ?? noLeader();
+  }
+}
+
+export function notDecidedInTime(): HutchError {
+  return new HutchError(
+    "write-indeterminate",
+    "The leader of the key accepted the request and has not responded in time",
+  );
+}
+
+function noLeader(): HutchError {
+  return new HutchError("unavailable", "Cannot decide on the key: none of its replicas is serving");
+}

@@ -1,0 +1,260 @@
+/**
+ * The acceptor role of a replica of strong keys: it makes promises, stores versions and reports its state. Each
+ * operation reads, decides and writes in one turn, and responds only when everything in the response is on disk.
+ *
+ * Invariant: a version that raises a promise shares no batch. The promise takes effect at once, so it is applied at
+ * once, after the versions that were stored under the earlier one.
+ */
+import { assert } from "../../../base/assert.ts";
+import { pooledBytes } from "../../../base/byte-pool.ts";
+import { ByteWriter } from "../../../base/byte-writer.ts";
+import { equalBytes } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { type Actor, joinActor } from "../../../causality/actor.ts";
+import { type Dotted, encodeSingle } from "../../../causality/record.ts";
+import { entryOf } from "../../../causality/siblings.ts";
+import { clusterWideNode, groupOf, termOf } from "../../../causality/timeline.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { stateDigest } from "../../../kernels/kernels.ts";
+import { type StoreRead, WriteBatch, type WritePurpose } from "../../../storage/store.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { admitted, recordIn } from "../../local/node/take-state.ts";
+import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
+import { notOwner } from "../../local/replica/replica-rules.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
+import type { Promised } from "../../local/replica/terms.ts";
+import { type DurableReply, type ReplicaReply } from "./strong-messages.ts";
+
+/** The usual size of a record without its value. */
+const HEAD_BYTES = 128;
+
+/** The state of a key at this replica. */
+export interface Copy {
+  /** 0 if the replica has no version. */
+  readonly counter: number;
+  /** Its value and the stored bytes are valid until the next `await`. */
+  readonly single: Dotted | undefined;
+  /** The stored record, even if it has no version of the key's timeline. */
+  readonly stored: StoreRead | undefined;
+}
+
+export class StrongCopy {
+  readonly node: LocalNode;
+  private readonly timeline: string;
+  /** By group, so at most one entry for each partition and replication factor. */
+  private readonly actors = new Map<number, Actor>();
+
+  constructor(node: LocalNode) {
+    this.node = node;
+    this.timeline = clusterWideNode("timeline", node.originId);
+  }
+
+  groupOf({ bucket, partition }: KeyPlace): number {
+    return groupOf(partition, bucket.properties.n);
+  }
+
+  actorOf(place: KeyPlace): Actor {
+    const group = this.groupOf(place);
+    let actor = this.actors.get(group);
+    if (actor === undefined) this.actors.set(group, (actor = joinActor(this.timeline, group)));
+    return actor;
+  }
+
+  /** Waits for the key and for the promise of its group; see `Store.whenCached`. */
+  whenCached(place: KeyPlace): Promise<void> | undefined {
+    const { node } = this;
+    return node.whenCached(place.internalKey, false, node.terms.keysOf(this.groupOf(place)));
+  }
+
+  /**
+   * Waits until the store admits writes, and raises its format so that versions without strong keys refuse it. Throws
+   * `overloaded` and `disk-full`.
+   */
+  whenPrepared(purpose: WritePurpose): Promise<void> | undefined {
+    return admitted(this.node.store, purpose)?.then(() => this.whenRaised()) ?? this.whenRaised();
+  }
+
+  private whenRaised(): Promise<void> | undefined {
+    const { store } = this.node;
+    return store.format < MERGING_FORMAT ? store.raiseFormat(MERGING_FORMAT) : undefined;
+  }
+
+  /** Throws `CorruptionError` if the key is lost. A record without a version of the key's timeline counts as absent. */
+  read(place: KeyPlace): Copy {
+    const stored = this.node.replica.read(place);
+    const single = stored && this.versionIn(place, stored.value);
+    return { counter: single?.counter ?? 0, single, stored };
+  }
+
+  /** The newest version of the key's timeline in a record. Throws `CorruptionError` for a malformed record. */
+  versionIn(place: KeyPlace, record: Uint8Array): Dotted | undefined {
+    if (record.length === 0) return undefined;
+    const actor = this.actorOf(place);
+    const own = entryOf(decodeStored(record), actor);
+    const newest = own?.values.at(-1);
+    return newest && { actor, counter: newest.counter, payload: newest.payload };
+  }
+
+  /** The other node to which this replica has promised the term, if it is reachable and does not stand aside. */
+  leaderElsewhere(place: KeyPlace): NodeId | undefined {
+    const { view, peers, id, aside } = this.node;
+    if (!this.node.isOwner(place)) return undefined;
+    const { node } = this.node.terms.of(this.groupOf(place));
+    const isFit = view.isServing(node) && peers.isReachable(node) && !aside.has(node);
+    return node !== id && isFit ? node : undefined;
+  }
+
+  /** The reason why this replica may not vote now; `undefined` if it may. */
+  get silence(): string | undefined {
+    const { view, config } = this.node;
+    if (!config.isDurable) return "it does not sync what it stores";
+    if (this.node.terms.isSilent && view.others.length > 0)
+      return "it may have lost its record of promises to leaders";
+    return view.isServing(view.self) ? undefined : "it is catching up";
+  }
+
+  private expectWord(place: KeyPlace): void {
+    if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
+    const { silence } = this;
+    if (silence === undefined) return;
+    throw new HutchError("unavailable", `Cannot serve a strong key: ${silence}`);
+  }
+
+  /** @param from the node that wants to lead, which is this node when it starts a term */
+  async promise(place: KeyPlace, term: number, from: NodeId): Promise<ReplicaReply> {
+    this.expectWord(place);
+    const group = this.groupOf(place);
+    const before = this.node.terms.of(group);
+    const isRenewed = term === before.term && from === before.node;
+    const isRaised = term > before.term && !this.isAhead(term);
+    const durable = isRaised ? this.keep(group, { term, node: from }) : undefined;
+    const word = this.word(place, this.read(place), isRenewed || isRaised);
+    await durable;
+    await this.untilDurable();
+    return word;
+  }
+
+  /** A term that is ahead of the clocks could lock out all other leaders. */
+  private isAhead(term: number): boolean {
+    return term > termOf(this.node.tick());
+  }
+
+  private keep(group: number, promised: Promised): Promise<void> {
+    const batch = new WriteBatch();
+    this.node.terms.promise(batch, group, promised);
+    return this.orTakenBack(group, () => this.node.store.apply(batch));
+  }
+
+  /** Withdraws the promise if the disk rejects it, whether at once or later. */
+  private orTakenBack(group: number, apply: () => Promise<void>): Promise<void> {
+    try {
+      const durable = apply();
+      durable.catch(() => this.node.terms.takenBack(group));
+      return durable;
+    } catch (thrown) {
+      this.node.terms.takenBack(group);
+      throw thrown;
+    }
+  }
+
+  /** Stores a version that a leader has decided. */
+  accept(place: KeyPlace, record: Uint8Array, from: NodeId, batches: SharedBatches): DurableReply {
+    this.expectWord(place);
+    const version = recordIn(record)[0];
+    if (version === undefined || version.actor !== this.actorOf(place))
+      throw new HutchError("bad-request", "Cannot accept the version: it is of another timeline");
+    const group = this.groupOf(place);
+    const term = termOf(version.counterMax);
+    const promised = this.node.terms.of(group);
+    const isLater = term > promised.term;
+    const shared = batches.before(place, isLater ? Infinity : record.length);
+    const held = this.read(place);
+    const isStale = term < promised.term || term < termOf(held.counter);
+    if (isStale || (term === promised.term && from !== promised.node))
+      return { word: this.word(place, held, false), durable: undefined };
+    const word = { isYes: true, promised, vouches: true, isSame: true, record: undefined };
+    const { store, replica } = this.node;
+    if (held.counter >= version.counterMax)
+      return { word, durable: store.whenDurable(store.lastSequence) };
+    replica.witness([version], true);
+    const raised = isLater ? { term, node: from } : undefined;
+    return { word, durable: this.store(place, held, record, shared, raised) };
+  }
+
+  /**
+   * The only way to store a version: together with the promise that it implies. Settles when both are on disk. If
+   * nothing is stored, it throws, or `shared` gets a refusal.
+   *
+   * @param shared from the call of `SharedBatches.before` that preceded the read of `held`
+   */
+  store(
+    place: KeyPlace,
+    held: Copy,
+    record: Uint8Array,
+    shared: SharedBatch | undefined,
+    raised?: Promised,
+  ): Promise<void> {
+    assert(shared === undefined || raised === undefined, "a promise has a batch of its own");
+    if (shared !== undefined) return shared.add(place, held.stored?.value, record, undefined, true);
+    const { writer } = this.node.replica;
+    const group = this.groupOf(place);
+    const addTo = (batch: WriteBatch): void => {
+      if (raised !== undefined) this.node.terms.promise(batch, group, raised);
+    };
+    return this.orTakenBack(group, () =>
+      writer.write(place, held.stored?.value, record, undefined, {
+        before: undefined,
+        addTo,
+      }),
+    );
+  }
+
+  /** Throws if this node may not vote, or has lost the key. */
+  show(place: KeyPlace): DurableReply {
+    this.expectWord(place);
+    const held = this.read(place);
+    const { stored } = held;
+    const word = this.word(place, held, true);
+    return { word, durable: stored && this.node.store.whenDurable(stored.sequence) };
+  }
+
+  async look(place: KeyPlace, knownDigest: Uint8Array): Promise<ReplicaReply> {
+    const { word, durable } = this.show(place);
+    const { record } = word;
+    const isSame =
+      record !== undefined &&
+      knownDigest.length > 0 &&
+      equalBytes(knownDigest, stateDigest(record));
+    await durable;
+    return isSame ? { ...word, isSame, record: undefined } : word;
+  }
+
+  private word(place: KeyPlace, { counter, single }: Copy, isYes: boolean): ReplicaReply {
+    const promised = this.node.terms.of(this.groupOf(place));
+    const vouches = counter === 0 || promised.term <= termOf(counter);
+    return { isYes, promised, vouches, isSame: false, record: single && encodedSingle(single) };
+  }
+
+  /** Waits until all writes so far, on which a promise or version may depend, are on disk. */
+  private async untilDurable(): Promise<void> {
+    const { store } = this.node;
+    await store.whenDurable(store.lastSequence);
+  }
+}
+
+export function encodedSingle(single: Dotted): Uint8Array {
+  return written(new ByteWriter(single.payload.value.length + HEAD_BYTES), single).finish();
+}
+
+/** As `encodedSingle`, for bytes that end with their request. */
+export function pooledSingle(single: Dotted): Uint8Array {
+  const room = pooledBytes(single.payload.value.length + HEAD_BYTES);
+  return written(new ByteWriter(room), single).view();
+}
+
+function written(writer: ByteWriter, { actor, counter, payload }: Dotted): ByteWriter {
+  encodeSingle(writer, actor, counter, payload);
+  return writer;
+}

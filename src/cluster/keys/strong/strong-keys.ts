@@ -1,0 +1,280 @@
+/**
+ * Keys of strong buckets: the writes, conditions and reads of a key are linearizable, through any node
+ * (docs/decisions/strong.md).
+ *
+ *   a write   goes to the replica that leads the key, normally the first serving one (`strong/leader.ts`)
+ *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)
+ */
+import { defineCounters } from "../../../base/counters.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { Metrics } from "../../../base/metrics.ts";
+import { type Waiter, promised, settle } from "../../../base/waiter.ts";
+import { maxHlc } from "../../../causality/lww.ts";
+import type { Dotted, Record } from "../../../causality/record.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { ExplainAnswer } from "../../../administration/reports.ts";
+import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";
+import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { readTimeout } from "../../peers/pacing/deadlines.ts";
+import type { PeerReply } from "../../peers/peer-messages.ts";
+import { refusalOf } from "../../peers/topics.ts";
+import { explainKey } from "../request/explain.ts";
+import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
+import type { KeyProtocol } from "../request/key-protocol.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  coordinatedReply,
+  pendingWrite,
+} from "../request/pending-write.ts";
+import { AdmittedWrite, type RequestGate } from "../request/request-gate.ts";
+import type { Sessions } from "../request/sessions.ts";
+import { Acceptance } from "./acceptance.ts";
+import { Leader } from "./leader.ts";
+import { LAST_WORD_MS } from "./leader-route.ts";
+import { StrongOwners } from "./owners.ts";
+import { Recall } from "./recall.ts";
+import { RetryArchive } from "./retry-archive.ts";
+import { RoutedWrite } from "./routed-write.ts";
+import { StrongCopy, encodedSingle } from "./strong-copy.ts";
+import {
+  type ReplicaReply,
+  type StrongQuestion,
+  COORDINATED,
+  KEPT_TERMS,
+  REPLICA_REPLY,
+  STRONG_QUESTION,
+  YES,
+} from "./strong-messages.ts";
+import { StrongReads } from "./strong-reads.ts";
+import { StrongWrites } from "./strong-write.ts";
+
+/** The timeout for finding the leader in `explain`. */
+const EXPLAIN_MS = 1000;
+
+export class StrongKeys implements KeyProtocol {
+  readonly leader: Leader;
+  readonly recall: Recall;
+  private readonly node: LocalNode;
+  private readonly copies: StrongCopy;
+  private readonly owners: StrongOwners;
+  private readonly reads: StrongReads;
+  private readonly archive: RetryArchive;
+  private readonly writes: StrongWrites;
+  private readonly sessions: Sessions;
+  private readonly gate: RequestGate;
+  private readonly weaker: KeyProtocol;
+
+  /** @param weaker serves reads below `STRONG` */
+  constructor(node: LocalNode, gate: RequestGate, sessions: Sessions, weaker: KeyProtocol) {
+    this.gate = gate;
+    this.weaker = weaker;
+    this.node = node;
+    this.sessions = sessions;
+    this.copies = new StrongCopy(node);
+    this.owners = new StrongOwners(node);
+    this.recall = new Recall(node, this.owners);
+    this.leader = new Leader(this.copies, this.owners);
+    this.reads = new StrongReads(this.copies, this.owners, this.leader);
+    this.archive = new RetryArchive(node, this.owners);
+    this.writes = new StrongWrites(
+      this.copies,
+      this.owners,
+      sessions,
+      this.leader,
+      this.reads,
+      this.archive,
+    );
+  }
+
+  start(): void {
+    this.recall.start();
+  }
+
+  stop(): void {
+    this.recall.stop();
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    defineCounters(metrics, "strong", "Keys of strong buckets", () => this.leader.counters);
+  }
+
+  read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
+    if (request.consistency.level !== "STRONG") return this.weaker.read(place, key, request);
+    // A linearizable read may write, so a layout change waits for it.
+    return this.gate.counted(() => this.readLinearizable(place, request));
+  }
+
+  private async readLinearizable(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
+    const { clock, answers, deadlines } = this.node;
+    const { timeoutMs } = request;
+    const deadlineMonoMs = clock.monoMs() + timeoutMs;
+    const read = (): Promise<Dotted | undefined> => this.reads.certain(place, deadlineMonoMs);
+    const reading = this.copies.whenCached(place)?.then(read) ?? read();
+    // Requests to other nodes have their own timeouts, but the local disk, on which a leader depends, may hang.
+    const single = await deadlines.within(reading, deadlineMonoMs + LAST_WORD_MS, () =>
+      readTimeout(timeoutMs),
+    );
+    const answer = answers.strong(place, single, 0);
+    const n = this.owners.setsOf(place)[0]!.length;
+    const ok = quorumOf(n);
+    answer.replies = { n, ok, primary: ok };
+    if (request.session !== "") {
+      const record = single && encodedSingle(single);
+      answer.session = this.sessions.afterRead(request.session, place, record);
+    }
+    return answer;
+  }
+
+  /** The replicas of the key, and the leader that they name. */
+  async explain(place: KeyPlace): Promise<ExplainAnswer> {
+    const { clock, view } = this.node;
+    const explained = await explainKey(this.node, place);
+    const { node, term } = await this.reads.promised(place, clock.monoMs() + EXPLAIN_MS);
+    return term === 0 ? explained : { ...explained, lead: { node: view.nameOf(node), term } };
+  }
+
+  write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    new RoutedWrite(this.writes, write, "client", waiter).begin();
+  }
+
+  writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
+    new RoutedWrite(this.writes, write, "node", waiter).begin();
+  }
+
+  /** The write keeps the time of the record, and is refused where the key holds a later one. */
+  async import(place: KeyPlace, key: Uint8Array, record: Record): Promise<boolean> {
+    const { view, clock } = this.node;
+    const n = view.effectiveN(view.copiesOf(place.bucket));
+    const request = importedWrite(record, levelConsistency("STRONG", n, true), this.node.nowMs());
+    const write = pendingWrite(clock, place, key, request, IMPORT_MS_MAX);
+    try {
+      await promised<CoordinatedWrite>((waiter) =>
+        this.write({ ...write, savedHlc: maxHlc(record) }, waiter),
+      );
+      return true;
+    } catch (thrown) {
+      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return false;
+      throw thrown;
+    }
+  }
+
+  /** Another node asks about a key, or forwards a write that is to be decided here. */
+  answer(body: Uint8Array, from: NodeId, budgetMs: number, waiter: Waiter<PeerReply>): void {
+    let served = waiter;
+    try {
+      const question = STRONG_QUESTION.decode(body);
+      served = new AdmittedWrite(this.gate, waiter);
+      this.serve(question, from, budgetMs, served);
+    } catch (thrown) {
+      served.reject(refusalOf(thrown));
+    }
+  }
+
+  private serve(
+    question: StrongQuestion,
+    from: NodeId,
+    budgetMs: number,
+    waiter: Waiter<PeerReply>,
+  ): void {
+    switch (question.kind) {
+      case "accept": {
+        const place = this.node.locate(question.internalKey);
+        const reply = new EncodedReply(REPLICA_REPLY, waiter);
+        return this.node.deciding.add(
+          new Acceptance(this.copies, place, question.record, from, reply),
+        );
+      }
+      case "write":
+      case "restore": {
+        const write = this.pendingOf(question, budgetMs);
+        const source = question.isPassedOn ? "owner" : "node";
+        return new RoutedWrite(
+          this.writes,
+          write,
+          source,
+          new EncodedReply(WRITTEN, waiter),
+        ).begin();
+      }
+      case "terms":
+        return settle(new EncodedReply(KEPT_TERMS, waiter), this.recall.answer(question));
+      default:
+        return settle(
+          new EncodedReply(REPLICA_REPLY, waiter),
+          this.replyTo(question, from, budgetMs),
+        );
+    }
+  }
+
+  /** The limits of the bucket do not apply to a restore. */
+  private pendingOf(
+    question: Extract<StrongQuestion, { kind: "write" | "restore" }>,
+    budgetMs: number,
+  ): PendingWrite {
+    const { node } = this;
+    const { bucket, key, request } = question;
+    if (question.kind === "write") return this.gate.pending(bucket, key, request, budgetMs);
+    const place = this.gate.placeForWrite(bucket, key, "strong");
+    return {
+      ...pendingWrite(node.clock, place, key, request, budgetMs),
+      savedHlc: question.savedHlc,
+    };
+  }
+
+  private async replyTo(
+    question: Extract<StrongQuestion, { kind: "look" | "settle" | "archive" | "promise" }>,
+    from: NodeId,
+    budgetMs: number,
+  ): Promise<ReplicaReply> {
+    const place = this.node.locate(question.internalKey);
+    const fetching = this.copies.whenCached(place);
+    if (fetching !== undefined) await fetching;
+    if (question.kind === "look") return this.copies.look(place, question.knownDigest);
+    if (question.kind === "settle") {
+      const source = question.isPassedOn ? "owner" : "node";
+      const deadlineMonoMs = this.node.clock.monoMs() + budgetMs;
+      const single = await this.reads.settle(place, source, deadlineMonoMs);
+      return { ...YES, isSame: false, record: single && encodedSingle(single) };
+    }
+    // A delete may need a promise, and room among the retries of its key.
+    await this.copies.whenPrepared("delete");
+    if (question.kind === "promise") return this.copies.promise(place, question.term, from);
+    await this.archive.store(place, question.retries, false);
+    return YES;
+  }
+}
+
+interface Encoder<Value> {
+  encode(value: Value): Uint8Array;
+}
+
+const WRITTEN: Encoder<CoordinatedWrite> = {
+  encode: (written) => COORDINATED.encode(coordinatedReply(written)),
+};
+
+/** Passes the result of a peer's request on as the body of its reply. */
+class EncodedReply<Value> implements Waiter<Value> {
+  readonly #encoder: Encoder<Value>;
+  readonly #waiter: Waiter<PeerReply>;
+
+  constructor(encoder: Encoder<Value>, waiter: Waiter<PeerReply>) {
+    this.#encoder = encoder;
+    this.#waiter = waiter;
+  }
+
+  resolve(value: Value): void {
+    let body: Uint8Array;
+    try {
+      body = this.#encoder.encode(value);
+    } catch (thrown) {
+      return this.reject(thrown);
+    }
+    this.#waiter.resolve({ kind: "strong", body });
+  }
+
+  reject(thrown: unknown): void {
+    this.#waiter.reject(refusalOf(thrown));
+  }
+}

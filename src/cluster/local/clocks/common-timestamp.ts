@@ -1,0 +1,39 @@
+/**
+ * A timestamp that separates the writes of the whole cluster into earlier and later ones, whatever its wall clocks
+ * show.
+ *
+ *   1  read the hybrid clock of each member that is up, and take the highest
+ *   2  each of them adopts it, and stores it in its clock's ceiling
+ *
+ * A member that is down adopts the clocks of the others when it compares its own with them (`clock-check.ts`).
+ */
+import { DRIFT_WARN_MS } from "../../../causality/hlc.ts";
+import type { LocalNode } from "../node/local-node.ts";
+import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import { readClock } from "./clock-messages.ts";
+
+/** Further members wait their turn, so that a large cluster does not open all links at once. */
+const ASKED_AT_ONCE_MAX = 64;
+
+/** No write that was acknowledged before the call is above the result, and every write after the call is. */
+export async function commonTimestamp(node: LocalNode): Promise<number> {
+  await exchange(node, node.tick());
+  const hlc = node.tick();
+  const [isAdopted] = await Promise.all([exchange(node, hlc), node.replica.writer.saveClock()]);
+  // A member of an earlier release knows no exchange. Waiting covers the skew of clocks that are synchronized.
+  if (!isAdopted) await node.clock.sleep(DRIFT_WARN_MS + 1);
+  return hlc;
+}
+
+/** Returns true if every member that is up has adopted `hlc`. */
+async function exchange(node: LocalNode, hlc: number): Promise<boolean> {
+  const { view, replica } = node;
+  let isAdopted = true;
+  const up = view.others.filter((member) => view.isUp(member));
+  await forEachConcurrently(ASKED_AT_ONCE_MAX, up, async (member) => {
+    const theirs = (await readClock(node, member, hlc))?.hlc ?? 0;
+    replica.observe(theirs);
+    if (theirs < hlc) isAdopted = false;
+  });
+  return isAdopted;
+}

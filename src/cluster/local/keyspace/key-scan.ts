@@ -1,0 +1,58 @@
+/**
+ * The keys of a bucket in byte order, from the local store (`bucket-scan.ts`) or from several nodes
+ * (`cluster-scan.ts`). Deleted and expired keys are included, and the caller filters them.
+ */
+import type { HutchError } from "../../../base/errors.ts";
+
+/** The maximum number of keys, and of record bytes, scanned in one turn of the event loop. */
+const TURN_KEYS = 512;
+const TURN_BYTES = 1024 * 1024;
+
+/** The share of a turn for a scan that only estimates. With compressed blocks it takes about a millisecond. */
+export const SAMPLE_SHARE = 1 / 8;
+
+export class ScanTurn {
+  private readonly share: number;
+  private keys = 0;
+  private bytes = 0;
+
+  constructor(share = 1) {
+    this.share = share;
+  }
+
+  /** Returns true if the turn is over, and starts the next one. */
+  add(recordBytes: number): boolean {
+    this.keys++;
+    this.bytes += recordBytes;
+    if (this.keys < TURN_KEYS * this.share && this.bytes < TURN_BYTES * this.share) return false;
+    this.keys = 0;
+    this.bytes = 0;
+    return true;
+  }
+}
+
+/** Keys k with lower <= k < upper; an `undefined` upper is no bound. */
+export interface KeyRange {
+  readonly lower: Uint8Array;
+  readonly upper: Uint8Array | undefined;
+}
+
+export interface KeyScan extends Disposable {
+  /** Must be awaited before the first access and after every move. Returns `undefined` if the entry is ready. */
+  settle(): Promise<void> | undefined;
+  /** On a key, as opposed to past the last one. */
+  readonly isValid: boolean;
+  /** Views until the next move; require `isValid`. */
+  readonly key: Uint8Array;
+  /** The encoded record. */
+  readonly value: Uint8Array;
+  /** For the local store: the key may be returned once this sequence number is durable. 0 if it already is. */
+  readonly sequence: number;
+  /** See `Snapshot.whenDurable`. */
+  whenDurable(sequence: number): Promise<void> | undefined;
+  /** The error that explains why keys up to this position may be missing, or `undefined`. */
+  readonly gap: HutchError | undefined;
+  next(): void;
+  /** Moves past every key that starts with `group`. The current key must start with it. */
+  skip(group: Uint8Array): void;
+}

@@ -1,0 +1,231 @@
+/**
+ * Anti-entropy for the bucket table. When gossip shows that two nodes have different hashes, they descend the hash tree
+ * of `bucket-table.ts` and send each other only the entries that differ:
+ *
+ *   1. the hashes of the 64 branches
+ *   2. the hashes of the leaves of the branches that differ
+ *   3. the hashes of the entries in the leaves that differ; the response has the missing ones and lists the wanted
+ *   4. the wanted entries
+ *
+ * One differing entry costs about 1 KB. A node of an older version knows only step 4, and sends its whole table.
+ */
+import type { Mechanism } from "./mechanism.ts";
+import { type Topics, ask, isExpected } from "../../peers/topics.ts";
+import { HutchError, messageOf } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import {
+  BUCKET_ENTRIES,
+  BUCKET_ENTRIES_MAX,
+  type BucketEntry,
+  entryHash,
+} from "../buckets/bucket-entry.ts";
+import { OLD_TABLE_ENTRIES_MAX, isConfigured } from "../buckets/bucket-limits.ts";
+import { FANOUT } from "../buckets/bucket-table.ts";
+import {
+  BUCKET_NEWS,
+  TABLE_DIFFERENCE,
+  TABLE_HASHES,
+  TABLE_QUESTION,
+  type TableQuestion,
+} from "../buckets/table-messages.ts";
+import type { LocalNode } from "./local-node.ts";
+
+const EXCHANGE_TIMEOUT_MS = 2000;
+/** How long a change of properties waits for the others; slower nodes learn of it from gossip. */
+const SPREAD_TIMEOUT_MS = 500;
+
+export class BucketExchange implements Mechanism {
+  readonly topics: Topics = {
+    buckets: (body) => this.answer(body),
+    table: async (body) => this.answerTable(TABLE_QUESTION.decode(body)),
+  };
+  private readonly node: LocalNode;
+  /** The nodes with which an exchange is in progress. */
+  private readonly inProgress = new Set<NodeId>();
+
+  constructor(node: LocalNode) {
+    this.node = node;
+  }
+
+  /** The body of the reply. Throws `DecodeError`, `bad-property`. */
+  async answer(body: Uint8Array): Promise<Uint8Array> {
+    const { buckets } = this.node;
+    const { isAsking, entries } = BUCKET_NEWS.decode(body);
+    await buckets.merge(entries);
+    return BUCKET_ENTRIES.encode(isAsking ? this.newsForOlderNode(entries) : []);
+  }
+
+  private answerTable(question: TableQuestion): Uint8Array {
+    const { table } = this.node.buckets;
+    if (question.kind === "branches") return TABLE_HASHES.encode([table.branchHashes()]);
+    if (question.kind === "leaves")
+      return TABLE_HASHES.encode(question.branches.map((branch) => table.leafHashes(branch)));
+    const own = this.entriesIn(question.leaves);
+    const ownHashes = new Set(own.values());
+    const theirHashes = new Set(question.hashes);
+    return TABLE_DIFFERENCE.encode({
+      entries: entriesWith(own, (hash) => !theirHashes.has(hash)),
+      wanted: question.hashes.filter((hash) => !ownHashes.has(hash)),
+    });
+  }
+
+  private entriesIn(leaves: readonly number[]): ReadonlyMap<BucketEntry, number> {
+    return new Map(leaves.flatMap((leaf) => [...this.node.buckets.table.leaf(leaf)]));
+  }
+
+  /**
+   * The entries that differ from the older node's whole table, and as many new ones as it accepts, configured ones
+   * first.
+   */
+  private newsForOlderNode(theirs: readonly BucketEntry[]): readonly BucketEntry[] {
+    const hashes = new Map(theirs.map((entry) => [entry.name, entryHash(entry)]));
+    const all = this.node.buckets.all();
+    const changed = all.filter(
+      (entry) => hashes.has(entry.name) && hashes.get(entry.name) !== entryHash(entry),
+    );
+    const added = all
+      .filter(({ name }) => !hashes.has(name))
+      .sort((a, b) => Number(isConfigured(b)) - Number(isConfigured(a)))
+      .slice(0, Math.max(0, OLD_TABLE_ENTRIES_MAX - theirs.length));
+    return [...changed, ...added];
+  }
+
+  /** Throws `not-implemented` where a node of an older version has a full table, and would ignore this bucket. */
+  async expectRoomEverywhere(name: string): Promise<void> {
+    const { buckets, view } = this.node;
+    if (buckets.table.entries.size < OLD_TABLE_ENTRIES_MAX) return;
+    const check = async (other: NodeId): Promise<void> => {
+      const theirs = await this.exchange(other).catch((thrown: unknown) => {
+        // A node that does not respond learns of the change from gossip.
+        if (!isExpected(thrown)) throw thrown;
+      });
+      if (theirs === undefined || theirs.some((entry) => entry.name === name)) return;
+      throw new HutchError(
+        "not-implemented",
+        `Cannot change bucket "${name}" yet: node "${view.nameOf(other)}" runs an older version, ` +
+          `which knows at most ${OLD_TABLE_ENTRIES_MAX} buckets; upgrade it first`,
+      );
+    };
+    await Promise.all(this.others.map(check));
+  }
+
+  /** Starts an exchange, because gossip shows that `other` has a different table. */
+  differs(other: NodeId): void {
+    if (this.inProgress.has(other)) return;
+    this.inProgress.add(other);
+    this.exchange(other)
+      .catch((thrown: unknown) =>
+        // Gossip reports the difference again for as long as it lasts.
+        this.node.logger.debug("exchange_failed", {
+          node: other,
+          topic: "buckets",
+          reason: messageOf(thrown),
+        }),
+      )
+      .finally(() => this.inProgress.delete(other));
+  }
+
+  /** Exchanges the table with all nodes that are up. Settles when they have responded, or after a timeout. */
+  async learnFromAll(): Promise<void> {
+    await Promise.allSettled(this.others.map((id) => this.exchange(id, SPREAD_TIMEOUT_MS)));
+  }
+
+  /** Exchanges the table with any one node. Rejects if none responds. */
+  async learnFromOne(): Promise<void> {
+    if (this.node.view.others.length === 0) return;
+    let failure: unknown = new HutchError(
+      "unavailable",
+      "Cannot fetch the buckets: no other node is up",
+    );
+    for (const node of this.others)
+      try {
+        await this.exchange(node);
+        return;
+      } catch (thrown) {
+        failure = thrown;
+      }
+    throw failure;
+  }
+
+  /** The other nodes that are up. */
+  private get others(): readonly NodeId[] {
+    const { view } = this.node;
+    return view.others.filter((id) => view.isUp(id));
+  }
+
+  /** Returns the whole table of a node of an older version, and `undefined` for any other node. */
+  private async exchange(
+    other: NodeId,
+    timeoutMs = EXCHANGE_TIMEOUT_MS,
+  ): Promise<readonly BucketEntry[] | undefined> {
+    try {
+      await this.descend(other, timeoutMs);
+      return undefined;
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError) || thrown.code !== "not-implemented") throw thrown;
+    }
+    const theirs = BUCKET_ENTRIES.decode(await this.send(other, [], timeoutMs, true));
+    await this.node.buckets.merge(theirs);
+    const news = this.newsForOlderNode(theirs);
+    if (news.length > 0) await this.send(other, news, timeoutMs);
+    return theirs;
+  }
+
+  private async descend(other: NodeId, timeoutMs: number): Promise<void> {
+    const { peers, buckets } = this.node;
+    const { table } = buckets;
+    const call = (question: TableQuestion): Promise<Uint8Array> => {
+      const body = TABLE_QUESTION.encode(question);
+      return ask(peers, other, { topic: "table", body }, timeoutMs, "client");
+    };
+    const [branchHashes] = TABLE_HASHES.decode(await call({ kind: "branches" }));
+    const branches = differing(table.branchHashes(), branchHashes);
+    if (branches.length === 0) return;
+    const leafHashes = TABLE_HASHES.decode(await call({ kind: "leaves", branches }));
+    const allLeaves = branches.flatMap((branch, at) =>
+      differing(table.leafHashes(branch), leafHashes[at]).map((leaf) => branch * FANOUT + leaf),
+    );
+    for (let start = 0; start < allLeaves.length; start += FANOUT) {
+      const leaves = allLeaves.slice(start, start + FANOUT);
+      const own = this.entriesIn(leaves);
+      const answer = await call({ kind: "entries", leaves, hashes: [...own.values()] });
+      const { entries, wanted } = TABLE_DIFFERENCE.decode(answer);
+      await buckets.merge(entries);
+      const wantedHashes = new Set(wanted);
+      const news = entriesWith(own, (hash) => wantedHashes.has(hash));
+      if (news.length > 0) await this.send(other, news, timeoutMs);
+      if (entries.length === BUCKET_ENTRIES_MAX)
+        throw new HutchError("unavailable", "Cannot fetch all buckets in one exchange");
+    }
+  }
+
+  private send(
+    other: NodeId,
+    entries: readonly BucketEntry[],
+    timeoutMs: number,
+    isAsking = false,
+  ): Promise<Uint8Array> {
+    const body = BUCKET_NEWS.encode({ isAsking, entries });
+    return ask(this.node.peers, other, { topic: "buckets", body }, timeoutMs, "client");
+  }
+
+  /** Sends the entries to all nodes that are up. Settles when they have them, or after a timeout. */
+  async spread(entries: readonly BucketEntry[]): Promise<void> {
+    await Promise.allSettled(this.others.map((id) => this.send(id, entries, SPREAD_TIMEOUT_MS)));
+  }
+}
+
+/** The positions at which the hashes differ. */
+function differing(own: readonly number[], theirs: readonly number[] | undefined): number[] {
+  return own.flatMap((hash, at) => (hash === theirs?.[at] ? [] : at));
+}
+
+/** Returns at most as many entries as fit into a message. The next exchange transfers the rest. */
+function entriesWith(
+  hashes: ReadonlyMap<BucketEntry, number>,
+  isWanted: (hash: number) => boolean,
+): readonly BucketEntry[] {
+  return [...hashes]
+    .flatMap(([entry, hash]) => (isWanted(hash) ? entry : []))
+    .slice(0, BUCKET_ENTRIES_MAX);
+}

@@ -1,0 +1,121 @@
+/**
+ * Decides which writes may use the disk's reserve (docs/decisions/disk-reserve.md). Space comes back only through
+ * deletes and garbage collection, so a node that is short of it still takes what those two depend on.
+ *
+ * Invariant: a replica admits as a delete every state that a coordinator has admitted as one.
+ */
+import { DecodeError } from "../../../base/byte-reader.ts";
+import { CorruptionError, attempt } from "../../../base/errors.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { newestFirst } from "../../../causality/lww.ts";
+import { newestDot } from "../../../causality/provenance.ts";
+import { type Record, decodeRecord } from "../../../causality/record.ts";
+import { deathOf } from "../../../causality/retention.ts";
+import { knowsAll } from "../../../causality/siblings.ts";
+import { markOf } from "../../../causality/timeline.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { WriteRequest } from "../../../quorum/operation.ts";
+import type { WritePurpose } from "../../../storage/store.ts";
+import { isChunkKey, isTicketKey } from "../buckets/chunk-bucket.ts";
+import { decodeStored } from "../keyspace/replica-store.ts";
+import type { LocalNode } from "./local-node.ts";
+
+/** A Redis command may turn out to be a delete, so the code that runs it checks the room for any other effect. */
+export function purposeOfRequest({ kind, condition }: WriteRequest): WritePurpose {
+  return kind === "delete" || condition.kind === "command" ? "delete" : "put";
+}
+
+/** True if the latest write of the state is a delete. Concurrent siblings may have survived it. */
+export function isDeletion(record: Record): boolean {
+  return newestFirst(record)[0]?.payload.isTombstone === true;
+}
+
+/** For a state that a coordinator has just made. The chunks of a large value are freed by way of its ticket. */
+export function purposeOfWrite(
+  { store }: LocalNode,
+  internalKey: Uint8Array,
+  encoded: Uint8Array,
+): WritePurpose {
+  if (store.hasRoomFor("put")) return "put";
+  return isDeletion(decoded(encoded)) || isTicketKey(internalKey) ? "delete" : "put";
+}
+
+/** For a version of a strong key. After a delete has begun a new term, reads of other keys need confirmations. */
+export function purposeOfVersion(
+  node: LocalNode,
+  internalKey: Uint8Array,
+  encoded: Uint8Array,
+): WritePurpose {
+  if (node.store.hasRoomFor("put")) return "put";
+  const [version] = newestFirst(decoded(encoded));
+  if (version === undefined) return "put";
+  const [held] = newestFirst(storedAt(node, internalKey) ?? []);
+  const { edition } = markOf(version);
+  const isHeld = held !== undefined && markOf(held).edition === edition;
+  if (version.payload.isTombstone || isHeld) return "delete";
+  const isConfirmation = edition < version.counter;
+  return isConfirmation ? purposeOfMissed(node, internalKey, encoded) : "put";
+}
+
+/**
+ * For a state that this replica may have missed. The horizon waits for it, but a value that expires soon is needed only
+ * once collection waits too, and would take the room of the others until then.
+ */
+export function purposeOfMissed(
+  node: LocalNode,
+  internalKey: Uint8Array,
+  encoded: Uint8Array,
+): WritePurpose {
+  const { store, horizon, config } = node;
+  if (store.hasRoomFor("put")) return "put";
+  if (purposeOfWrite(node, internalKey, encoded) === "delete") return "delete";
+  const record = decoded(encoded);
+  if (knowsAll(storedAt(node, internalKey) ?? [], record)) return "delete";
+  if (isChunkKey(internalKey)) return "put";
+  const lifeMs = deathOf(encoded) - node.nowMs();
+  if (lifeMs > config.gcDelayMs) return "repair";
+  const isCollectable =
+    lifeMs < -config.gcDelayMs && wallMsOfHlc(newestDot(record)) < horizon.reachedMs;
+  const isAwaited = horizon.isOverdue && !isDispensable(node, internalKey, encoded);
+  return isCollectable || isAwaited ? "expiring-repair" : "put";
+}
+
+/**
+ * True if an exchange is complete although this replica has no room for the state. The sender must stay a replica, and
+ * this node must not be recovering data that it may have acknowledged.
+ */
+export function mayGoWithout(
+  node: LocalNode,
+  from: NodeId,
+  internalKey: Uint8Array,
+  encoded: Uint8Array,
+): boolean {
+  const { view, state, trusted } = node;
+  if (view.isChanging || view.state.absences.size > 0) return false;
+  if (state.phase === "rebuilding" || trusted.isWrong) return false;
+  const isKept = view.ownersOf(node.locate(internalKey)).includes(from);
+  return isKept && isDispensable(node, internalKey, encoded);
+}
+
+/**
+ * The state would replace nothing here, and no read needs it: it is dead by every clock, or it is a chunk, which a
+ * reader fetches from another replica. A memo is forgotten behind the horizon, so it has to arrive.
+ */
+function isDispensable(node: LocalNode, internalKey: Uint8Array, encoded: Uint8Array): boolean {
+  if (storedAt(node, internalKey)?.length !== 0) return false;
+  if (isChunkKey(internalKey)) return !isTicketKey(internalKey);
+  if (deathOf(encoded) >= node.nowMs() - node.config.driftMaxMs) return false;
+  return !newestFirst(decoded(encoded)).some(({ payload }) => payload.piece === "memo");
+}
+
+/** Empty for an absent key, and `undefined` for a damaged one. */
+function storedAt(node: LocalNode, internalKey: Uint8Array): Record | undefined {
+  return attempt(CorruptionError, () => {
+    const stored = node.replica.read(node.locate(internalKey));
+    return stored === undefined ? [] : decodeStored(stored.value);
+  });
+}
+
+/** The merge itself rejects a malformed state. */
+const decoded = (encoded: Uint8Array): Record =>
+  attempt(DecodeError, () => decodeRecord(encoded)) ?? [];

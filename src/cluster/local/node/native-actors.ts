@@ -1,0 +1,34 @@
+/** Distinguishes the versions that this cluster has assigned from those that came with a backup or an import. */
+import { type Actor, joinActor, nodeOf } from "../../../causality/actor.ts";
+import { clusterWideNode } from "../../../causality/timeline.ts";
+import type { LocalNode } from "./local-node.ts";
+
+export class NativeActors {
+  readonly #node: LocalNode;
+  readonly #timeline: string;
+  readonly #rewriter: string;
+  readonly #copier: string;
+
+  constructor(node: LocalNode) {
+    this.#node = node;
+    this.#timeline = clusterWideNode("timeline", node.originId);
+    this.#rewriter = clusterWideNode("rewriter", node.originId);
+    this.#copier = clusterWideNode("copier", node.originId);
+  }
+
+  has(actor: Actor): boolean {
+    const id = nodeOf(actor);
+    const { members, removed } = this.#node.view.state;
+    return members.has(id) || removed.has(id) || id === this.#timeline || id === this.#rewriter;
+  }
+
+  /** An unused actor for saved values that become new writes of this cluster. */
+  newRewriter(): Actor {
+    return joinActor(this.#rewriter, this.#node.random.u32());
+  }
+
+  /** An unused actor for a restored large value, which still counts as a value of its backup. */
+  newCopier(): Actor {
+    return joinActor(this.#copier, this.#node.random.u32());
+  }
+}

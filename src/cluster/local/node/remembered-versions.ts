@@ -1,0 +1,45 @@
+/**
+ * After a restart of the whole cluster, gossip has no record of a member that has stayed down. Only the stores of the
+ * nodes that knew it have its protocol version, so a node that joins later asks them.
+ *
+ *   request    empty
+ *   response   u8 1 | count varint | each: id 8 | version u8
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import {
+  type Message,
+  list,
+  message,
+  node as nodeId,
+  struct,
+  u8,
+} from "../../../base/message-table.ts";
+import { PROGRESS_MAX } from "../../../ring/layout-state-codec.ts";
+import { type Topics, hear, survey } from "../../peers/topics.ts";
+import type { Remembered } from "./announced-versions.ts";
+import type { LocalNode } from "./local-node.ts";
+
+/** The members that one request asks. In a larger cluster, each request asks other ones. */
+const ASKED_MAX = 16;
+const QUESTION = { topic: "versions", body: EMPTY_BYTES } as const;
+export const REMEMBERED: Message<readonly Remembered[]> = message(
+  list(struct({ id: nodeId, version: u8 }), PROGRESS_MAX),
+  1,
+);
+
+export function rememberedTopics({ versions }: LocalNode): Topics {
+  return { versions: async () => REMEMBERED.encode(versions.remembered()) };
+}
+
+/** Sends nothing unless the version of a member that is down is unknown. */
+export async function askForRemembered(node: LocalNode): Promise<void> {
+  const { view, versions, peers, config, random } = node;
+  if (view.down.every((id) => versions.of(id) !== undefined)) return;
+  const up = view.others.filter((id) => view.isUp(id));
+  const start = random.u32() % Math.max(1, up.length);
+  const asked = [...up.slice(start), ...up.slice(0, start)].slice(0, ASKED_MAX);
+  const heard = await survey(asked, (id) =>
+    hear(peers, id, QUESTION, REMEMBERED, config.replicaTimeoutMs, "client"),
+  );
+  versions.adopt([...heard.values()].flat());
+}

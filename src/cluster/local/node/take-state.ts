@@ -1,0 +1,120 @@
+/** Merges a state from another node into the local replica of the key. */
+import { readSent } from "../../../base/byte-reader.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Record, decodeRecord } from "../../../causality/record.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { MergeMessage, PeerReply } from "../../peers/peer-messages.ts";
+import { notOwner } from "../replica/replica-rules.ts";
+import type { Store, WritePurpose } from "../../../storage/store.ts";
+import type { Decision, SharedBatches } from "../replica/shared-batch.ts";
+import type { LocalNode } from "./local-node.ts";
+import { purposeOfMissed, purposeOfWrite } from "./disk-reserve.ts";
+
+/** The maximum number of back-pressure waits of a write. Each wait is short, or ends with a flush. */
+const ADMISSION_WAITS_MAX = 3;
+
+/**
+ * Tells the waiter the reply of a peer when the state is durable, or the reason why it was rejected.
+ *
+ * @param from the sender, which is this node itself when it delivers a hint to its own replica
+ */
+export function takeState(
+  node: LocalNode,
+  message: MergeMessage,
+  from: NodeId,
+  waiter: Waiter<PeerReply>,
+): void {
+  if (message.purpose === "write") node.foreground.operations++;
+  node.deciding.add(new Merge(node, message, from, waiter));
+}
+
+class Merge implements Decision {
+  readonly #node: LocalNode;
+  readonly #message: MergeMessage;
+  readonly #from: NodeId;
+  readonly #waiter: Waiter<PeerReply>;
+  readonly #pausesBefore: number;
+  #hasWaited = false;
+
+  constructor(node: LocalNode, message: MergeMessage, from: NodeId, waiter: Waiter<PeerReply>) {
+    this.#node = node;
+    this.#message = message;
+    this.#from = from;
+    this.#pausesBefore = node.pauseCount;
+    this.#waiter = waiter;
+  }
+
+  decide(batches: SharedBatches): void {
+    let durable: Promise<void> | undefined;
+    try {
+      const wait = this.#hasWaited ? undefined : this.#whenReady();
+      if (wait !== undefined) return this.#resumeAfter(wait);
+      durable = this.#merge(batches);
+    } catch (thrown) {
+      return this.#waiter.reject(thrown);
+    }
+    if (durable === undefined) this.#waiter.resolve(this.#node.storedReply);
+    else this.#node.storing.add(durable, this.#waiter);
+  }
+
+  #whenReady(): Promise<void> | undefined {
+    const { store } = this.#node;
+    const fetching = store.whenCached(this.#message.internalKey);
+    return fetching?.then(() => this.#whenAdmitted()) ?? this.#whenAdmitted();
+  }
+
+  #whenAdmitted(): Promise<void> | undefined {
+    const { internalKey, record, purpose } = this.#message;
+    const purposeOf = purpose === "write" || purpose === "link" ? purposeOfWrite : purposeOfMissed;
+    return admitted(this.#node.store, purposeOf(this.#node, internalKey, record));
+  }
+
+  #resumeAfter(wait: Promise<void>): void {
+    this.#hasWaited = true;
+    detour(wait, this.#waiter, () => this.#node.deciding.runNow(this));
+  }
+
+  /** A merge holds no epoch, so the bucket's properties and the key's replicas are looked up only now. */
+  #merge(batches: SharedBatches): Promise<void> | undefined {
+    const node = this.#node;
+    const { internalKey, record, purpose, isConditional, side } = this.#message;
+    // The state is as stale as the messages that are dropped with their links.
+    if (node.pauseCount !== this.#pausesBefore)
+      throw new HutchError(
+        "unavailable",
+        "Cannot merge the state: the node was paused since it arrived",
+      );
+    const place = node.locate(internalKey);
+    if (!node.isOwner(place)) throw notOwner(node.view, place);
+    const incoming = recordIn(record);
+    const source = { node: this.#from, purpose, ownedSince: 0 };
+    // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
+    const isVerified = purpose === "link";
+    const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
+    return node.replica.merge(place, incoming, options, batches.before(place, record.length));
+  }
+}
+
+/** The back-pressure of the local storage; `undefined` if there is none. Throws `overloaded` and `disk-full`. */
+export function admitted(store: Store, purpose: WritePurpose): Promise<void> | undefined {
+  const pause = store.admit(purpose);
+  return pause === undefined ? undefined : untilAdmitted(store, purpose, pause);
+}
+
+async function untilAdmitted(
+  store: Store,
+  purpose: WritePurpose,
+  firstPause: Promise<void>,
+): Promise<void> {
+  let pause: Promise<void> | undefined = firstPause;
+  for (let waits = 0; waits < ADMISSION_WAITS_MAX && pause !== undefined; waits++) {
+    await pause;
+    pause = store.admit(purpose);
+  }
+}
+
+/** Throws `bad-request` for a malformed state. */
+export function recordIn(record: Uint8Array): Record {
+  return readSent(() => decodeRecord(record), "Cannot read the state: ");
+}

@@ -1,0 +1,68 @@
+/** Applies a PATCH to a key's state: `causality/change-parts.ts`, plus the rules of the bucket and the request. */
+import { HutchError } from "../../../base/errors.ts";
+import { boundEntries } from "../../../causality/bound-entries.ts";
+import { decodeChange } from "../../../causality/change.ts";
+import { changeParts, wrongType } from "../../../causality/change-parts.ts";
+import { maxHlc } from "../../../causality/lww.ts";
+import { partBytes } from "../../../causality/pieces.ts";
+import type { Record } from "../../../causality/record.ts";
+import { contextOf, entryOf } from "../../../causality/siblings.ts";
+import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
+import { sizeRemedy } from "../../../quorum/whole-value.ts";
+import type { WriteDecision, WriteSetting } from "./write-decision.ts";
+
+/** Returns, rather than throws, the error of a change that cannot be applied. */
+export function decideChange(
+  before: Record,
+  request: WriteRequest,
+  setting: WriteSetting,
+): WriteDecision | HutchError {
+  try {
+    return changed(before, request, setting);
+  } catch (thrown) {
+    if (thrown instanceof HutchError) return thrown;
+    throw thrown;
+  }
+}
+
+function changed(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
+  const { properties, context, actor, counter, nowMs } = setting;
+  if (properties.conflicts === "lww")
+    throw wrongType(
+      'its bucket keeps the last write only; use a bucket with "conflicts" "siblings"',
+    );
+  const after = changeParts(before, decodeChange(request.value), {
+    ...setting,
+    hlc: Math.max(counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1),
+    newKeyExpiresAtMs: properties.ttl === 0 ? 0 : nowMs + properties.ttl * 1000,
+    extendedToMs: extendedTo(request.expiry, nowMs),
+  });
+  refuseGrowth(before, after, properties);
+  return {
+    after: boundEntries(after),
+    counter: entryOf(after, actor)!.counterMax,
+    // The response shows the writer the resulting value.
+    seen: contextOf(after),
+    seenHlc: maxHlc(after),
+    conflictDropped: 0,
+    isUnread: false,
+  };
+}
+
+/** The expiry that a request specifies, in Unix ms, or 0 for none. */
+export function extendedTo(expiry: Expiry, nowMs: number): number {
+  if (expiry.kind === "after") return nowMs + expiry.ttlMs;
+  return expiry.kind === "at" ? expiry.wallMs : 0;
+}
+
+/** A value that concurrent updates have made too large may still shrink. */
+function refuseGrowth(before: Record, after: Record, { valueBytesMax }: BucketProperties): void {
+  const bytes = partBytes(after);
+  if (bytes <= valueBytesMax || bytes <= partBytes(before)) return;
+  throw new HutchError(
+    "value-too-large",
+    `Cannot change the key: it would have ${bytes} bytes, the bucket takes at most ${valueBytesMax}; ` +
+      sizeRemedy(valueBytesMax),
+    { data: { valueBytesMax } },
+  );
+}

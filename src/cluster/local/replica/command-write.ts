@@ -1,0 +1,61 @@
+/** A read-modify-write: a command computes the write from the currently stored value. */
+import { readSent } from "../../../base/byte-reader.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
+import { OVER_QUOTA_TYPE, quotaExceeded } from "../../../quorum/quota-exceeded.ts";
+import { versionOf } from "../../../redis/atomic-step.ts";
+import { decodeCall } from "../../../redis/call-message.ts";
+import { runCall } from "../../../redis/minted-call.ts";
+import { mayDropOthers, visibleOf } from "../../../redis/values/stored-entry.ts";
+import type { TurnWork } from "../../../redis/limits/turn-work.ts";
+import type { KeyAnswer } from "./key-state.ts";
+import { expectRoomFor, wholeBytesMax } from "../../../quorum/whole-value.ts";
+
+export interface CommandWrite {
+  /** The write to apply, or `undefined` if nothing changes. */
+  readonly change: WriteRequest | undefined;
+  readonly result: Uint8Array;
+}
+
+/** The write replaces all siblings (docs/decisions/redis-siblings.md). @param seed for the command's random choices */
+export function runCommand(
+  request: WriteRequest,
+  current: KeyAnswer,
+  properties: BucketProperties,
+  nowMs: number,
+  seed: string,
+  turn: TurnWork,
+): CommandWrite {
+  const valueBytesMax = wholeBytesMax(properties);
+  const before = visibleOf(current.siblings, properties);
+  const call = readSent(() => decodeCall(request.value));
+  const setting = {
+    nowMs,
+    seed,
+    bytesMax: valueBytesMax,
+    ttlMs: properties.ttl * 1000,
+    version: () => versionOf(current),
+  };
+  const { change: entry, result } = runCall(call, before, setting, turn);
+  if (entry === "none") return { change: undefined, result };
+  if (entry === "deleted")
+    return { change: { ...request, kind: "delete", value: EMPTY_BYTES }, result };
+  if (current.newestLive?.isMerged === true)
+    throw new HutchError(
+      "wrong-type",
+      "Cannot run the command: the key holds a value that PATCH changes; use PATCH, or DEL the key first",
+    );
+  if (entry.traits?.form === "siblings" && !mayDropOthers(current.siblings, entry))
+    throw new HutchError(
+      "wrong-type",
+      "Cannot run the command: it would drop the siblings of the key; run SET or DEL first, or use an lww bucket",
+    );
+  const { bytes: value, contentType, expiresAtMs, traits } = entry;
+  expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");
+  if (request.contentType === OVER_QUOTA_TYPE && value.length > (before?.bytes.length ?? -1))
+    throw quotaExceeded(properties);
+  const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };
+  const { contentEncoding, meta } = traits ?? request;
+  return { change: { ...request, value, contentType, contentEncoding, meta, expiry }, result };
+}

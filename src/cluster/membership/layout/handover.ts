@@ -1,0 +1,333 @@
+/**
+ * Rebalancing: hands partitions over to their new replicas during a layout change, and drops them afterwards (joint
+ * quorum, complete handover).
+ *
+ *   run           Pushes the missing records of each local partition to each node that replicates it in the newest
+ *                 layout but not in the read layout. If the replica set shrinks, it pushes to each remaining replica,
+ *                 because the removed ones may have formed a write's quorum. All old replicas push, so the target gets
+ *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
+ *                 the time it gets to the rest, other nodes have moved most of that data.
+ *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
+ *                 buckets with a lower replication factor. Nothing is stored there until that is done, so leftovers
+ *                 never mix with new data if the partition returns.
+ *
+ * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides
+ * that it is complete. An interrupted push resumes, even after a restart. A push begins only when this node has
+ * delivered its hints, because a hint is data too, and its target may be about to leave.
+ *
+ * Absent members get no pushes. The other new replicas of their moving partitions get one from every old replica, so
+ * that a majority has all data (passed over). `stranded-records.ts` sends the data that no push covers.
+ */
+import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
+import { WriteBatch } from "../../../storage/store.ts";
+import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
+import { isSharedWith } from "../../repair/anti-entropy/held-trees.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { handOverTerms } from "../../keys/strong/hand-over-terms.ts";
+import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
+import type { KeyRange } from "../../local/keyspace/key-scan.ts";
+import { PartitionScan, whenPageCached } from "../../local/keyspace/partition-scan.ts";
+import type { ScannedEntry } from "../../peers/peer-messages.ts";
+import { ShipSender } from "./ship-sender.ts";
+import { StrandedRecords } from "./stranded-records.ts";
+
+/** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
+const PUSHES_MAX = 12;
+/** Concurrent pushes that ship. Each keeps a scan and the connection busy, and a receiver accepts no more. */
+const SHIPMENTS_MAX = 3;
+/** The partitions that a drop checks in one turn of the event loop. */
+const DROP_PARTITIONS = 256;
+const DROP_KEYS = 256;
+const DROP_BYTES = 1024 * 1024;
+const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
+
+interface Push {
+  readonly partition: number;
+  readonly target: NodeId;
+  /** This node is the first live replica of the partition. */
+  readonly isFirst: boolean;
+}
+
+export class Handover {
+  /** The progress of the current layout change. */
+  done = 0;
+  total = 0;
+  bytesSent = 0;
+  /** The total over all layout changes. */
+  bytesSentEver = 0;
+  private readonly node: LocalNode;
+  private readonly antiEntropy: AntiEntropy;
+  private readonly shipments = new Semaphore(SHIPMENTS_MAX);
+  private readonly stranded: StrandedRecords;
+  private hasDropped = false;
+  /** The running drop has seen no key between the last partition that it read and this one. */
+  private emptyBelow = 0;
+  /** The hints that must be delivered before the handover for a layout version. */
+  private awaited = { version: 0, hintsUpToMs: 0 };
+  private isStopped = false;
+
+  constructor(node: LocalNode, antiEntropy: AntiEntropy) {
+    this.node = node;
+    this.antiEntropy = antiEntropy;
+    this.stranded = new StrandedRecords(node);
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
+  async run(version: number, isWanted: () => boolean): Promise<boolean> {
+    if (this.node.state.phase !== "serving" || !(await this.areHintsDelivered(version)))
+      return false;
+    const mayContinue = (): boolean => isWanted() && !this.isStopped;
+    if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
+    if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;
+    const pushes = this.plan();
+    this.total = pushes.length;
+    this.done = 0;
+    this.bytesSent = 0;
+    for (const isFirst of [true, false]) {
+      const open = pushes.filter((push) => push.isFirst === isFirst);
+      if (!(await this.pushAll(open, mayContinue))) return false;
+    }
+    return this.areHintsDelivered(version);
+  }
+
+  /**
+   * Covers the hints that existed at the first call for this version. Later writes also have a quorum among the new
+   * replicas, because all nodes had acknowledged the layout.
+   */
+  private async areHintsDelivered(version: number): Promise<boolean> {
+    const { hints, view } = this.node;
+    if (this.awaited.version !== version) this.awaited = { version, hintsUpToMs: hints.newestMs };
+    return !(await hints.holdsUpTo(this.awaited.hintsUpToMs, view.state.absences));
+  }
+
+  private plan(): Push[] {
+    const { view, id, copies } = this.node;
+    const pushes = new Map<string, Push>();
+    const { absences } = view.state;
+    const isPassedOver = (node: NodeId): boolean =>
+      absences.get(node)?.version === view.layout.version;
+    for (const n of copies.all())
+      for (let partition = 0; partition < view.layout.q; partition++) {
+        const holders = view.holders(partition, n);
+        if (!holders.includes(id)) continue;
+        const reading = view.owners(partition, n);
+        const isFirst = reading.find((node) => view.isUp(node)) === id;
+        const next = view.nextOwners(partition, n);
+        const areFewer = next.length < reading.length;
+        const isMoving = view.ownerSets(partition, n).length > 1;
+        const isToAll = areFewer || (isMoving && holders.some((node) => absences.has(node)));
+        for (const target of next)
+          if (target !== id && !isPassedOver(target) && (isToAll || !reading.includes(target)))
+            pushes.set(`${partition}/${target}`, { partition, target, isFirst });
+      }
+    return [...pushes.values()];
+  }
+
+  private async pushAll(pushes: readonly Push[], mayContinue: () => boolean): Promise<boolean> {
+    let isComplete = true;
+    await forEachConcurrently(PUSHES_MAX, pushes, async (push) => {
+      if (mayContinue() && isComplete && !(await this.push(push, mayContinue))) isComplete = false;
+    });
+    return isComplete && mayContinue();
+  }
+
+  private async push({ partition, target }: Push, mayContinue: () => boolean): Promise<boolean> {
+    try {
+      if (!(await this.ship(partition, target, mayContinue))) return false;
+      const { isComplete, bytesSent } = await this.antiEntropy.push(partition, target);
+      if (isComplete) await handOverTerms(this.node, partition, target);
+      this.bytesSent += bytesSent;
+      this.bytesSentEver += bytesSent;
+      if (isComplete) this.done++;
+      else this.node.logger.debug("push_incomplete", { partition, target });
+      return isComplete;
+    } catch (thrown) {
+      this.node.logger.info("handover_waits", { partition, target, reason: messageOf(thrown) });
+      return false;
+    }
+  }
+
+  /** Ships the trees of which `target` is a new replica. Returns false if that must be retried. */
+  private async ship(
+    partition: number,
+    target: NodeId,
+    mayContinue: () => boolean,
+  ): Promise<boolean> {
+    const { view, copies } = this.node;
+    for (const n of copies.all()) {
+      const tree = { partition, n };
+      if (!isSharedWith(this.node, target, tree) || view.owners(partition, n).includes(target))
+        continue;
+      const calls = this.antiEntropy.callsTo(target);
+      const sender = new ShipSender(
+        this.antiEntropy.side,
+        calls,
+        tree,
+        view.layout.version,
+        mayContinue,
+      );
+      const hasEnded = await this.shipments.run(() => sender.run());
+      this.bytesSent += calls.result.bytesSent;
+      this.bytesSentEver += calls.result.bytesSent;
+      if (!hasEnded || !mayContinue()) return false;
+    }
+    return true;
+  }
+
+  /** Deletes the data that this node replicates in no active layout. */
+  dropForeign(): Promise<void> {
+    const { view, id } = this.node;
+    return this.dropAll((partition, n) => !view.holders(partition, n).includes(id));
+  }
+
+  /**
+   * Deletes leftover data in partitions that this node gains in layouts which it has not acknowledged yet. There may be
+   * several such layouts after a full disk or downtime. Call this before acknowledging the newest: writes stored there
+   * meanwhile also have a quorum among the old replicas, which hand them over later (`LocalNode.isOwner`).
+   *
+   * @param acknowledged the version up to which this has been done
+   */
+  dropLeftOver(acknowledged: number): Promise<void> {
+    const { view } = this.node;
+    if (view.layouts.length === 1) return Promise.resolve();
+    return this.dropAll((partition, n) => view.isForeignUpTo(acknowledged, partition, n));
+  }
+
+  private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
+    const { clock, copies, identity, replica, store } = this.node;
+    // A shipped SSTable that became visible after the drop would survive it.
+    const installing = store.ingestion.whenVisible(store.lastSequence);
+    if (installing !== undefined) await installing;
+    this.emptyBelow = 0;
+    for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
+      // An empty partition never waits for the disk. Its work is not charged, so clients do not delay a layout change.
+      if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
+      const foreign = copies.all().filter((n) => isForeign(partition, n));
+      if (foreign.length === 0) continue;
+      if (foreign.length === copies.all().length) await this.dropPartition(partition);
+      else await this.dropBuckets(partition, (bucket) => foreign.includes(copies.copiesOf(bucket)));
+    }
+    // If dropped keys return, writes to them need a new actor.
+    if (this.hasDropped) replica.name.renew();
+    this.hasDropped = false;
+  }
+
+  private async dropPartition(partition: number): Promise<void> {
+    if (partition < this.emptyBelow) return this.node.leftOver.end(partition);
+    let isForgotten = false;
+    await this.dropAs(undefined, partition, EVERYTHING, (records) => {
+      if (!isForgotten) this.antiEntropy.trees.forget(partition);
+      isForgotten = true;
+      const batch = new WriteBatch();
+      for (const { key } of records) batch.delete(key);
+      return this.node.store.apply(batch);
+    });
+  }
+
+  /** A bucket's keys are contiguous in a partition, so each bucket is visited once. */
+  private async dropBuckets(
+    partition: number,
+    isForeign: (bucket: string) => boolean,
+  ): Promise<void> {
+    const { clock, pace } = this.node;
+    let lower = EVERYTHING.lower;
+    for (;;) {
+      const startMs = clock.monoMs();
+      const found = await this.nextBucket(partition, lower);
+      if (found === undefined || this.isStopped) return;
+      const { name, range } = found;
+      if (isForeign(name))
+        await this.dropAs(name, partition, range, (records) => dropRecords(this.node, records));
+      lower = range.upper;
+      await pace.rest(clock.monoMs() - startMs, 0);
+    }
+  }
+
+  /** The first bucket with a key from `lower` on. */
+  private async nextBucket(partition: number, lower: Uint8Array): Promise<BucketRange | undefined> {
+    const range = { lower, upper: undefined };
+    using scan = new PartitionScan(this.node.store, [partition], range, false);
+    if (!(await scan.hasKey())) return undefined;
+    const name = bucketNameOf(scan.key);
+    const start = internalKeyOf(partition, bucketPrefix(name), EMPTY_BYTES);
+    return { name, range: { lower: start, upper: prefixSuccessor(start)! } }; // it ends with 0x00
+  }
+
+  private async dropAs(
+    bucket: string | undefined,
+    partition: number,
+    range: KeyRange,
+    drop: (records: readonly ScannedEntry[]) => Promise<void>,
+  ): Promise<void> {
+    const { store, clock, pace, leftOver } = this.node;
+    leftOver.begin(partition, bucket);
+    // Each page resumes where the last one ended, so that it does not rescan the entries deleted so far.
+    for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
+      const rest = { lower, upper: range.upper };
+      await whenPageCached(store, partition, rest, DROP_KEYS, DROP_BYTES);
+      // Like garbage collection, a drop frees space, so it goes on however little is left.
+      if (store.hasRoomFor("delete")) await store.admit("delete");
+      const startMs = clock.monoMs();
+      const page = this.read(partition, rest);
+      const { records } = page;
+      lower = page.next;
+      // After a stop, the rest is dropped at the next start.
+      if (records.length === 0 && lower === undefined) break;
+      if (this.isStopped) return;
+      this.hasDropped ||= records.length > 0;
+      const durable = records.length > 0 ? drop(records) : undefined;
+      // Counts the work on the page and its batch, but not the wait for the disk.
+      const workMs = clock.monoMs() - startMs;
+      await durable;
+      await pace.rest(workMs, page.bytes);
+    }
+    leftOver.end(partition, bucket);
+  }
+
+  /** Reads one page of the range, to which nothing is written meanwhile. */
+  private read(partition: number, range: KeyRange): DropPage {
+    const records: ScannedEntry[] = [];
+    using scan = new PartitionScan(this.node.store, [partition], range, false);
+    let bytes = 0;
+    for (; scan.isInPage && records.length < DROP_KEYS && bytes < DROP_BYTES; scan.next()) {
+      records.push({ key: scan.key.slice(), record: scan.value.slice() });
+      bytes += scan.value.length;
+    }
+    const next = scan.position;
+    if (next === undefined) this.emptyBelow = scan.nextUsedPartition;
+    return { records, bytes, next };
+  }
+}
+
+/** Deletes records that this node no longer replicates. Call it in the turn in which they were read. */
+export function dropRecords(node: LocalNode, records: readonly ScannedEntry[]): Promise<void> {
+  const { writer } = node.replica;
+  const batch = new WriteBatch();
+  const places = records.map(({ key, record }) => {
+    const place = node.locate(key);
+    writer.drop(batch, place, record);
+    return place;
+  });
+  return writer.apply(batch, places);
+}
+
+interface DropPage {
+  readonly records: readonly ScannedEntry[];
+  readonly bytes: number;
+  /** The key at which the next page begins; `undefined` after the last page. */
+  readonly next: Uint8Array | undefined;
+}
+
+interface BucketRange {
+  readonly name: string;
+  readonly range: { readonly lower: Uint8Array; readonly upper: Uint8Array };
+}

@@ -1,0 +1,193 @@
+/**
+ * How a node joins a running cluster.
+ *
+ *   the node     asks members in turn to stage its join, until a layout includes it
+ *   the member   checks that the name is free, stages the join and, if configured, applies it after a short delay, so
+ *                that nodes which join together share one layout version. It waits for a running layout change to end,
+ *                unless the join replaces a lost node
+ *
+ * In a large cluster, nodes ask the aggregator (`layout-spread.ts`) first, and other members leave the vote to it for a
+ * while, so that many joins do not compete in votes.
+ */
+import { HutchError, messageOf } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { type LayoutMember, MEMBER, MEMBER_TEXT_BYTES_MAX } from "../../../ring/layout.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { ask } from "../../peers/topics.ts";
+import type { LayoutManager } from "./layout-manager.ts";
+import { aggregatorOf } from "./layout-spread.ts";
+import {
+  type Message,
+  type ValueOf,
+  flag,
+  message,
+  struct,
+  text,
+} from "../../../base/message-table.ts";
+
+const FORMAT = 1;
+/** The delay from staging a join to applying it, in gossip intervals. Nodes that join within it share one version. */
+const SETTLE_INTERVALS = 5;
+/** A member lets this many of its delays pass before it applies joins in place of the aggregator. */
+const DEFERRALS_MAX = 3;
+const ASK_EVERY_MS = 1000;
+const ASK_TIMEOUT_MS = 3000;
+const TAKEN = new Uint8Array([1]);
+
+/** A joining node's description of itself. */
+export const newcomer = {
+  member: MEMBER,
+  /** The name of the member that it replaces, or "". */
+  replaces: text(MEMBER_TEXT_BYTES_MAX),
+};
+/** `isApplied`: the join is to be applied, not only staged. */
+const QUESTION = struct({ isApplied: flag, ...newcomer });
+export const JOIN: Message<ValueOf<typeof QUESTION>> = message(QUESTION, FORMAT);
+
+export class LayoutJoin {
+  private readonly node: LocalNode;
+  private readonly layouts: LayoutManager;
+  private asking: Timer | undefined;
+  private applying: Timer | undefined;
+  private deferrals = 0;
+  private isStopped = false;
+
+  constructor(node: LocalNode, layouts: LayoutManager) {
+    this.node = node;
+    this.layouts = layouts;
+  }
+
+  /** Asks to join, if no layout includes this node. */
+  start(): void {
+    if (!this.node.view.isMember) void this.ask();
+    // A change that was staged when the node stopped is still wanted.
+    this.applyLater();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.asking?.cancel();
+    this.applying?.cancel();
+  }
+
+  private async ask(attempt = 0): Promise<void> {
+    const { clock, logger, random, view, events, id } = this.node;
+    // A removed node does not ask to join again.
+    if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
+    const up = view.others.filter((other) => view.isUp(other));
+    const candidates = up.length > 0 ? up : view.others;
+    const any = candidates[random.u32() % Math.max(1, candidates.length)];
+    // This node may be unable to reach the aggregator.
+    const node = attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
+    try {
+      if (node !== undefined) await this.askOne(node);
+    } catch (thrown) {
+      if (thrown instanceof HutchError && REFUSALS.has(thrown.code)) {
+        events.failed.tell(thrown);
+        return;
+      }
+      logger.info("join_waits", { node, reason: messageOf(thrown) });
+    }
+    if (!this.isStopped) this.asking = clock.after(ASK_EVERY_MS, () => void this.ask(attempt + 1));
+  }
+
+  private async askOne(node: NodeId): Promise<void> {
+    const { peers, config } = this.node;
+    const { self: member, areJoinsApplied: isApplied, replaces } = config;
+    const body = JOIN.encode({ member, isApplied, replaces });
+    await ask(peers, node, { topic: "join", body }, ASK_TIMEOUT_MS, "client");
+  }
+
+  /** Handles a join request. Throws `duplicate-node-id`, `node-alive`, `layout-conflict`, `DecodeError`. */
+  async answer(body: Uint8Array): Promise<Uint8Array> {
+    const { member, isApplied, replaces } = JOIN.decode(body);
+    const { layouts } = this;
+    const replaced = this.placeOf(member, replaces);
+    const { newest, staged } = layouts.current;
+    const isThere = newest.members.some(({ id }) => id === member.id);
+    const isStaged = staged.get(member.id)?.kind === "join";
+    if (!isThere && !isStaged) await layouts.stage([{ kind: "join", member, replaces: replaced }]);
+    if (!isThere && isApplied) this.applyLater();
+    return TAKEN;
+  }
+
+  /** The id of the member that it replaces. */
+  private placeOf(member: LayoutMember, replaces: string): NodeId | undefined {
+    const { view } = this.node;
+    const { newest } = view.state;
+    const old = newest.members.find(({ name }) => name === replaces);
+    const namesake = newest.members.find(
+      ({ id, name }) => name === member.name && id !== member.id,
+    );
+    if (namesake !== undefined && namesake.id !== old?.id) throw nameTaken(member.name);
+    if (replaces === "" || newest.members.some(({ id }) => id === member.id)) return undefined;
+    if (old === undefined)
+      throw new HutchError(
+        "bad-request",
+        `Cannot replace node "${replaces}": no member is called that`,
+      );
+    if (view.isUp(old.id))
+      throw new HutchError(
+        "node-alive",
+        `Cannot replace node "${replaces}": it is up; stop it first`,
+        { retry: "safe" },
+      );
+    return old.id;
+  }
+
+  private applyLater(): void {
+    const { clock, random, config } = this.node;
+    if (this.applying !== undefined || this.isStopped) return;
+    const settleMs = SETTLE_INTERVALS * config.gossipIntervalMs;
+    const delayMs = settleMs * (1 + (random.u32() % 1000) / 2000);
+    this.applying = clock.after(delayMs, () => {
+      this.applying = undefined;
+      void this.applyStaged();
+    });
+  }
+
+  /** Applies only joins. Operators apply other staged changes themselves. */
+  private async applyStaged(): Promise<void> {
+    const { layouts } = this;
+    const { logger, config } = this.node;
+    const { staged, nextVersion } = layouts.current;
+    const changes = [...staged.values()];
+    const areJoins = changes.length > 0 && changes.every(({ kind }) => kind === "join");
+    if (!areJoins || !config.areJoinsApplied) {
+      this.deferrals = 0;
+      return;
+    }
+    // The running layout change may be waiting for the very node that is being replaced.
+    const isUrgent = changes.some(
+      (change) => change.kind === "join" && change.replaces !== undefined,
+    );
+    try {
+      const isDue = isUrgent || layouts.progress() === undefined;
+      if (isDue && !this.defers()) await layouts.apply(nextVersion);
+    } catch (thrown) {
+      logger.info("join_not_applied", { version: nextVersion, reason: messageOf(thrown) });
+    }
+    this.applyLater();
+  }
+
+  private defers(): boolean {
+    const { view, id } = this.node;
+    const isDeferred = (aggregatorOf(view) ?? id) !== id && this.deferrals < DEFERRALS_MAX;
+    this.deferrals = isDeferred ? this.deferrals + 1 : 0;
+    return isDeferred;
+  }
+}
+
+export function nameTaken(name: string): HutchError {
+  return new HutchError(
+    "duplicate-node-id",
+    `Cannot let the node in: another one is called "${name}"; use another name, the data ` +
+      `directory that belongs to it, or --replace ${name} if that one is lost for good; where ` +
+      `one node cannot be given a flag, as in a StatefulSet, run \`hutch remove ${name} --force\` ` +
+      "and start this node again",
+  );
+}
+
+/** Errors that a retry cannot fix. */
+const REFUSALS: ReadonlySet<string> = new Set(["duplicate-node-id", "bad-request"]);

@@ -1,0 +1,122 @@
+/**
+ * Decides when a layout change passes over the members that are down (passed over). All of these must hold:
+ *
+ *   time         a member that is down delays the change, and all that are down have been so for `pass-over-after`
+ *   staying      none of them is leaving
+ *   versions     every member is known to run a version that supports absences
+ *   majorities   each moving partition of theirs keeps a majority of its replicas in every active layout
+ *
+ * The members take turns to propose, in the order of the layout, so that their ballots rarely compete.
+ */
+import type { NodeId } from "../../../gossip/member.ts";
+import type { Absence } from "../../../ring/absences.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { ABSENCE_VERSION } from "../../peers/peer-protocol.ts";
+import type { ClusterView } from "../../local/view/cluster-view.ts";
+import type { Proposal } from "./layout-vote.ts";
+
+/** The delay between the turns of two members, and before a member proposes again. */
+const TURN_MS = 1000;
+
+/** The members that are down in one view, if any of them delays the change. */
+interface Delay {
+  readonly view: ClusterView;
+  readonly down: readonly NodeId[];
+  readonly dueMs: number;
+}
+
+export class PassOver {
+  private readonly node: LocalNode;
+  /** Since when each member has been down, as far as this process has seen. */
+  private readonly downSinceMs = new Map<NodeId, number>();
+  private delay: Delay | undefined;
+  private newest = { version: 0, sinceMs: 0 };
+  /** The circumstances under which the majorities were last found missing. */
+  private refusedFor = "";
+  private notBeforeMs = 0;
+
+  constructor(node: LocalNode) {
+    this.node = node;
+    node.events.viewChanged.on((changes) => {
+      for (const { id, after } of changes)
+        if (after === undefined || node.view.isUp(id)) this.downSinceMs.delete(id);
+        else this.downSinceMs.getOrInsert(id, node.clock.monoMs());
+    });
+  }
+
+  /** The version that this node should propose now, if any. */
+  proposal(): Proposal | undefined {
+    const { view, clock, config, versions } = this.node;
+    if (!view.isChanging || config.passOverAfterMs === 0) return undefined;
+    if (this.delay?.view !== view) this.delay = this.delayIn(view);
+    const { down, dueMs } = this.delay;
+    if (clock.monoMs() < Math.max(dueMs, this.notBeforeMs)) return undefined;
+    this.notBeforeMs = clock.monoMs() + TURN_MS;
+    if (!versions.allSpeak(ABSENCE_VERSION) || !this.keepsMajorities(down)) return undefined;
+    const { state } = view;
+    const layout = state.nextAs(state.newest);
+    return { layout, lost: [], absent: absencesOf(this.node, down, layout.version) };
+  }
+
+  private delayIn(view: ClusterView): Delay {
+    const { clock, config } = this.node;
+    const { trackers, newest, conflicts } = view.state;
+    const nowMs = clock.monoMs();
+    if (this.newest.version !== newest.version)
+      this.newest = { version: newest.version, sinceMs: nowMs };
+    const down = view.others.filter((id) => !view.isUp(id));
+    const up = newest.members.filter(({ id }) => view.isUp(id));
+    const turn = up.findIndex(({ id }) => id === view.self);
+    const isPossible =
+      turn >= 0 &&
+      conflicts.size === 0 &&
+      up.length * 2 > newest.members.length &&
+      down.every((id) => view.isStaying(id)) &&
+      trackers.behind("syncAck", newest.version).some((id) => !view.isUp(id));
+    if (!isPossible) return { view, down, dueMs: Infinity };
+    const lastDownMs = Math.max(...down.map((id) => this.downSinceMs.getOrInsert(id, nowMs)));
+    const fromMs = Math.max(lastDownMs + config.passOverAfterMs, this.newest.sinceMs);
+    return { view, down, dueMs: fromMs + turn * TURN_MS };
+  }
+
+  private keepsMajorities(down: readonly NodeId[]): boolean {
+    const { view, copies, logger } = this.node;
+    const { absences, removed, trackers } = view.state;
+    // A member that is back still counts as handed over, although it may not have done so yet.
+    const returning = [...absences.values()]
+      .filter(({ id, version }) => trackers.of(id).sync < version)
+      .map(({ id }) => id);
+    const absent = new Set([...down, ...returning]);
+    const versions = view.layouts.map(({ version }) => version);
+    const circumstances = `${versions.join()}/${copies.version()}/${[...absent].join()}`;
+    if (circumstances === this.refusedFor) return false;
+    const isPresent = (id: NodeId): boolean => !absent.has(id) && !removed.has(id);
+    for (const n of copies.all())
+      for (let partition = 0; partition < view.layout.q; partition++) {
+        const sets = view.ownerSets(partition, n);
+        if (sets.length === 1 || !view.holders(partition, n).some((id) => absent.has(id))) continue;
+        if (sets.every((set) => set.filter(isPresent).length * 2 > set.length)) continue;
+        this.refusedFor = circumstances;
+        const nodes = [...absent].map((id) => view.nameOf(id)).join();
+        logger.warn("layout_waits_for_majority", { partition, nodes });
+        return false;
+      }
+    return true;
+  }
+}
+
+function absencesOf(
+  { view, copies }: LocalNode,
+  down: readonly NodeId[],
+  version: number,
+): Absence[] {
+  const held = new Map(down.map((id) => [id, new Set(view.state.absences.get(id)?.partitions)]));
+  for (const n of copies.all())
+    for (let partition = 0; partition < view.layout.q; partition++)
+      for (const id of view.holders(partition, n)) held.get(id)?.add(partition);
+  return [...held].map(([id, own]) => ({
+    id,
+    version,
+    partitions: [...own].sort((a, b) => a - b),
+  }));
+}

@@ -1,0 +1,160 @@
+/**
+ * The conditions under which the cluster removes the members that are down (automatic removal). They are pure
+ * functions. An obstacle is a clause for `hutch doctor`, or "" if there is none.
+ */
+import {
+  type ValueOf,
+  list,
+  message,
+  node,
+  optional,
+  struct,
+  u32,
+  whole,
+} from "../../../base/message-table.ts";
+import { hostOfAddress } from "../../../base/this-machine.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
+import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../../ring/layout.ts";
+import { ownedCounts, planTransfers } from "../../../ring/transfer-plan.ts";
+import { zoneLevels } from "../../../ring/zones.ts";
+import { copiesIn } from "../../local/buckets/replica-count.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { ClusterView } from "../../local/view/cluster-view.ts";
+
+/** The label of a node without the setting `host`. */
+const DEFAULT_HOST = "host1";
+/** Partitions differ in size, and new data takes more space until it is compacted. */
+const SPACE_FACTOR = 2;
+/** The levels of `zoneLevels`, without the first. */
+const LEVEL_NAMES = ["data centres", "racks", "hosts"] as const;
+
+const REPORT = struct({
+  /** Absent on a node without the setting. */
+  leftMs: optional(whole),
+  down: list(node, LAYOUT_MEMBERS_MAX),
+  layoutHash: u32,
+  copiesVersion: u32,
+  storedBytes: whole,
+  spareBytes: whole,
+});
+/** What one member has seen of an outage. The request for it has no body, or tells of a removal (`removal-log.ts`). */
+export type OutageReport = ValueOf<typeof REPORT>;
+export const OUTAGE_REPORT = message(REPORT, 1);
+
+export type OutageReports = ReadonlyMap<NodeId, OutageReport>;
+
+export function remainingIn(view: ClusterView): NodeId[] {
+  return view.layout.members.map(({ id }) => id).filter((id) => view.isUp(id));
+}
+
+/** @param passesOver whether a layout change goes on without the members that are down and stay */
+export function membershipObstacle(view: ClusterView, passesOver = true): string {
+  const { staged, conflicts, absences } = view.state;
+  if (conflicts.size > 0 || (view.isChanging && !isStuck(view, passesOver)))
+    return "the layout is changing";
+  if (staged.size > 0) return "changes of the layout are staged";
+  const affected = hostsOf(view.planned).filter((ids) => ids.some((id) => !view.isUp(id)));
+  if (affected.length > 1) return "nodes of more than one host are down";
+  const behind = remainingIn(view).find((id) => !view.isServing(id) || absences.has(id));
+  return behind === undefined ? "" : `${view.nameOf(behind)} has not caught up`;
+}
+
+/** The running change waits for a member that is down, and only its return or its removal ends that. */
+function isStuck(view: ClusterView, passesOver: boolean): boolean {
+  const awaited = view.state.trackers.behind("syncAck", view.layout.version);
+  const isNeverPassedOver = !passesOver || view.down.some((id) => !view.isStaying(id));
+  return isNeverPassedOver && awaited.some((id) => !view.isUp(id));
+}
+
+/** The replication factors of the stored buckets. A cache has no stored keys to lose. */
+export function factorsOf({ view, copies, buckets }: LocalNode): number[] {
+  const factors = new Set([DEFAULT_BUCKET_PROPERTIES.n]);
+  for (const [name, count] of copies.unusual())
+    if (buckets.get(name).properties.cache === null) factors.add(copiesIn(view.layout, count));
+  return [...factors];
+}
+
+/** @param remains tells the members that would remain */
+export function replicaObstacle(
+  view: ClusterView,
+  factors: readonly number[],
+  remains = (id: NodeId): boolean => view.isUp(id),
+): string {
+  const { members, q } = view.layout;
+  const remaining = members.filter(({ id }) => remains(id));
+  const most = Math.max(...factors);
+  if (remaining.length < most) return `too few nodes would remain for ${most} replicas`;
+  const [before, after] = [zoneLevels(members), zoneLevels(remaining)];
+  for (const [at, name] of LEVEL_NAMES.entries())
+    if (after[at + 1]!.count < Math.min(most, before[at + 1]!.count))
+      return `the replicas of a key would be spread over fewer ${name}`;
+  for (const n of factors)
+    for (let partition = 0; partition < q; partition++)
+      if (view.ownerSets(partition, n).some((ids) => ids.filter(remains).length * 2 <= n))
+        return `buckets with n = ${n} lack a majority of their replicas`;
+  return "";
+}
+
+/** @param own the report of this node, with which the others must agree */
+export function reportObstacle(
+  view: ClusterView,
+  own: OutageReport,
+  reports: OutageReports,
+): string {
+  for (const id of remainingIn(view)) {
+    const [name, report] = [view.nameOf(id), reports.get(id)];
+    if (report === undefined) return `${name} does not respond, or runs an earlier release`;
+    if (report.leftMs === undefined) return `${name} runs without remove-dead-after`;
+    if (report.layoutHash !== own.layoutHash || report.copiesVersion !== own.copiesVersion)
+      return `${name} has another layout or other replication factors`;
+    if (report.down.join() !== own.down.join()) return `${name} disagrees on which nodes are down`;
+  }
+  return "";
+}
+
+/** Each new replica counts as the mean of the remaining ones. */
+export function spaceObstacle(view: ClusterView, next: Layout, reports: OutageReports): string {
+  const owned = ownedCounts(view.layout);
+  let [bytes, replicas] = [0, 0];
+  for (const [id, { storedBytes }] of reports) {
+    bytes += storedBytes;
+    replicas += owned.get(id) ?? 0;
+  }
+  const incoming = Map.groupBy(planTransfers(view.layout, next), ({ target }) => target);
+  for (const [id, { length }] of incoming)
+    if ((reports.get(id)?.spareBytes ?? 0) <= (SPACE_FACTOR * length * bytes) / replicas)
+      return `${view.nameOf(id)} lacks the disk space for its new replicas`;
+  return "";
+}
+
+/** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */
+export function majorityLeftMs(view: ClusterView, reports: OutageReports): number {
+  const votes = hostsOf(view.planned).map((ids) => {
+    const times = ids.flatMap((id) => reports.get(id)?.leftMs ?? []);
+    return times.length === 0 ? Infinity : Math.max(...times);
+  });
+  return Float64Array.from(votes).sort()[Math.floor(votes.length / 2)]!;
+}
+
+/** The members that share a host with this node, including itself. */
+export function ownHostIn({ planned, self }: ClusterView): ReadonlySet<NodeId> {
+  return new Set(hostsOf(planned).find((ids) => ids.includes(self)));
+}
+
+/** The members by host. In a cluster on one host, each member counts as a host. */
+function hostsOf(planned: ClusterView["planned"]): readonly NodeId[][] {
+  return hostsOfMembers.getOrInsertComputed(planned, () => groupByHost([...planned.values()]));
+}
+
+const hostsOfMembers = new WeakMap<ClusterView["planned"], readonly NodeId[][]>();
+
+function groupByHost(members: readonly LayoutMember[]): NodeId[][] {
+  const hosts = [...Map.groupBy(members, hostOf).values()];
+  if (hosts.length === 1) return members.map(({ id }) => [id]);
+  return hosts.map((nodes) => nodes.map(({ id }) => id));
+}
+
+function hostOf({ zone: { dc, rack, host }, peerAddress }: LayoutMember): string {
+  return [dc, rack, host, host === DEFAULT_HOST ? hostOfAddress(peerAddress) : ""].join("\0");
+}

@@ -1,0 +1,140 @@
+/**
+ * Sends records that an absence has stranded to the current replicas of their keys (passed over):
+ *
+ *   copyHintsForAbsent   hints that cannot be delivered, because their target is absent
+ *   pushFormerReplicas   the records that a returning member no longer replicates
+ *
+ * A record is safe when a majority of its replicas in each active layout has it. Nothing is deleted here, so a failed
+ * attempt is simply repeated. Records travel like hints, so the receiver checks their provenance.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import { Deliveries } from "../../repair/handoff/deliveries.ts";
+import type { StoredHint } from "../../local/hints/hint-format.ts";
+import { PartitionScan, whenPageCached } from "../../local/keyspace/partition-scan.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { ScannedEntry, SideEntry } from "../../peers/peer-messages.ts";
+import { isExpected } from "../../peers/topics.ts";
+
+/** The records of one page are in flight together. */
+const PAGE_RECORDS = 64;
+const PAGE_BYTES = 1024 * 1024;
+
+export class StrandedRecords {
+  private readonly node: LocalNode;
+  private readonly deliveries: Deliveries;
+
+  constructor(node: LocalNode) {
+    this.node = node;
+    this.deliveries = new Deliveries(node);
+  }
+
+  /** Returns false if it must be retried. */
+  async copyHintsForAbsent(mayContinue: () => boolean): Promise<boolean> {
+    const { hints, view } = this.node;
+    for (const target of hints.targets().filter((id) => view.state.absences.has(id)))
+      for await (const page of hints.pages(target, PAGE_RECORDS)) {
+        await hints.whenExpiryCached(page);
+        const copied = await Promise.all(page.map((stored) => this.copyHint(target, stored)));
+        if (copied.includes(false) || !mayContinue()) return false;
+      }
+    return true;
+  }
+
+  private async copyHint(target: NodeId, stored: StoredHint): Promise<boolean> {
+    const { view, hints } = this.node;
+    const place = this.node.locate(stored.internalKey);
+    const sets = view.ownerSets(place.partition, view.copiesOf(place.bucket));
+    const isUnmoved = sets.length === 1 && sets[0]!.includes(target);
+    if (isUnmoved || hints.isExpired(stored)) return true;
+    const { record, sides } = stored.hint;
+    for (const side of sides.length === 0 ? [undefined] : sides)
+      if (!(await this.replicate(place, record, side))) return false;
+    return true;
+  }
+
+  /** Does nothing unless this node is absent. Returns false if it must be retried. */
+  async pushFormerReplicas(mayContinue: () => boolean): Promise<boolean> {
+    const { view, id, copies } = this.node;
+    for (const partition of view.state.absences.get(id)?.partitions ?? []) {
+      if (copies.all().every((n) => view.nextOwners(partition, n).includes(id))) continue;
+      if (!(await this.pushPartition(partition, mayContinue))) return false;
+    }
+    return true;
+  }
+
+  private async pushPartition(partition: number, mayContinue: () => boolean): Promise<boolean> {
+    const { store, clock, pace } = this.node;
+    for (let lower: Uint8Array | undefined = EMPTY_BYTES; lower !== undefined;) {
+      await whenPageCached(store, partition, { lower, upper: undefined }, PAGE_RECORDS, PAGE_BYTES);
+      const startMs = clock.monoMs();
+      const page = readPage(this.node, partition, lower);
+      const workMs = clock.monoMs() - startMs;
+      const pushed = await Promise.all(page.records.map((entry) => this.pushRecord(entry)));
+      if (pushed.includes(false) || !mayContinue()) return false;
+      lower = page.next;
+      await pace.rest(workMs, page.bytes);
+    }
+    return true;
+  }
+
+  private async pushRecord({ key, record }: ScannedEntry): Promise<boolean> {
+    const { view, id } = this.node;
+    const place = this.node.locate(key);
+    // A committed state of a strong key was on a majority, so another replica has handed it over.
+    if (place.bucket.properties.strong) return true;
+    if (view.nextOwners(place.partition, view.copiesOf(place.bucket)).includes(id)) return true;
+    return this.replicate(place, record, undefined);
+  }
+
+  private async replicate(
+    place: KeyPlace,
+    record: Uint8Array,
+    side: SideEntry | undefined,
+  ): Promise<boolean> {
+    const { view } = this.node;
+    const { internalKey, partition, bucket } = place;
+    const message = { internalKey, record, side, isConditional: false };
+    const stored = new Set<NodeId>();
+    const sendTo = async (id: NodeId): Promise<void> => {
+      try {
+        const reply = await this.deliveries.send(id, {
+          kind: "merge",
+          purpose: "handoff",
+          ...message,
+        });
+        if (reply.kind === "stored") stored.add(id);
+      } catch (thrown) {
+        if (!isExpected(thrown)) throw thrown;
+      }
+    };
+    const up = view.holdersOf(place).filter((id) => view.planned.has(id) && view.isUp(id));
+    await Promise.all(up.map(sendTo));
+    // A removed node stays a replica until its layout has retired, but never returns.
+    return view
+      .ownerSets(partition, view.copiesOf(bucket))
+      .map((set) => set.filter((id) => view.planned.has(id)))
+      .every(
+        (set) => set.length === 0 || set.filter((id) => stored.has(id)).length * 2 > set.length,
+      );
+  }
+}
+
+interface Page {
+  readonly records: readonly ScannedEntry[];
+  readonly bytes: number;
+  /** The key at which the next page begins; `undefined` after the last page. */
+  readonly next: Uint8Array | undefined;
+}
+
+function readPage({ store }: LocalNode, partition: number, lower: Uint8Array): Page {
+  const records: ScannedEntry[] = [];
+  using scan = new PartitionScan(store, [partition], { lower, upper: undefined }, false);
+  let bytes = 0;
+  for (; scan.isInPage && records.length < PAGE_RECORDS && bytes < PAGE_BYTES; scan.next()) {
+    records.push({ key: scan.key.slice(), record: scan.value.slice() });
+    bytes += scan.value.length;
+  }
+  return { records, bytes, next: scan.position };
+}

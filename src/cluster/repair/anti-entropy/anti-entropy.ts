@@ -1,0 +1,415 @@
+/**
+ * Anti-entropy makes replicas converge after any failure (Dynamo, section 4.7). It runs continuously for all pairs of
+ * replicas.
+ *
+ *   every `intervalMs`, give or take   with each peer that is up: the roots of all trees that they share, hundreds per
+ *                                      message; those that differ are exchanged (`tree-exchange.ts`), `EXCHANGES_MAX`
+ *                                      at a time
+ *   on request                         the same at once (`runNow`), one tree with one peer (`exchange`), the keys
+ *                                      that a peer lacks (`push`), or local partitions from a quorum of replicas
+ *                                      (`repairPartitions`)
+ *
+ * Both nodes of a pair do this on their own schedules, so a difference is found even if one of them never runs. A round
+ * is skipped if the previous one is still running. An equal tree costs 15 bytes and a comparison of two numbers.
+ */
+import { ageSeconds, defineCounters } from "../../../base/counters.ts";
+import type { Mechanism } from "../../local/node/mechanism.ts";
+import type { Metrics } from "../../../base/metrics.ts";
+import { messageOf } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { type Topics, isExpected } from "../../peers/topics.ts";
+import { ExchangeCalls, type ExchangeOptions, type ExchangeResult } from "./exchange-calls.ts";
+import { ROOTS, ROOTS_MAX, type RootReply, type TreeId, rootVerdicts } from "./exchange-codec.ts";
+import { ExchangeAnswers } from "./exchange-answers.ts";
+import { ExchangeSide } from "./exchange-side.ts";
+import {
+  isBeingFilled,
+  isSharedWith,
+  partitionsHeld,
+  replicaPeers,
+  treesSharedWith,
+} from "./held-trees.ts";
+import { MerkleIndex } from "./merkle-index.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { Tombstones } from "../tombstones/tombstones.ts";
+import type { KeyRange } from "../../local/keyspace/key-scan.ts";
+import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import { RepairLog, type RepairReport, type RepairRound } from "./repair-log.ts";
+import { TreeExchange } from "./tree-exchange.ts";
+
+/** Concurrent exchanges in one round or repair. An exchange spends most of its time waiting. */
+const EXCHANGES_MAX = 8;
+/** The first round after a start begins within this fraction of the interval. */
+const FIRST_ROUND_SHARE = 0.1;
+/** The interval varies by this fraction, so that nodes do not synchronise. */
+const JITTER = 0.25;
+
+export interface RepairOptions {
+  /**
+   * This node may have lost writes that it acknowledged, so one more replica is needed. Default: true with `heal`, else
+   * false.
+   */
+  readonly hasForgotten?: boolean;
+  /** A range that is lost here. Only this range is repaired, key by key, and corrupt records count as absent. */
+  readonly heal?: KeyRange;
+}
+
+export interface PushResult {
+  readonly isComplete: boolean;
+  readonly bytesSent: number;
+}
+
+export class AntiEntropy implements Mechanism {
+  readonly trees: MerkleIndex;
+  readonly topics: Topics;
+  private readonly node: LocalNode;
+  readonly side: ExchangeSide;
+  readonly log: RepairLog;
+  private readonly ending = new AbortController();
+  /** Each exchange with the name of its peer and tree. One pair may have several exchanges. */
+  private readonly inFlight = new Map<Promise<ExchangeResult>, string>();
+  private current: RepairRound | undefined;
+  /** The round that was requested while `current` was running. */
+  private next: { readonly round: RepairRound; readonly finished: Promise<void> } | undefined;
+  private isNextScheduled = false;
+  private finished: Promise<void> = Promise.resolve();
+  private timer: Timer | undefined;
+
+  constructor(node: LocalNode, tombstones: Tombstones) {
+    const { clock, replica, events } = node;
+    this.node = node;
+    this.trees = new MerkleIndex(node);
+    this.side = new ExchangeSide(node, this.trees, tombstones);
+    this.topics = new ExchangeAnswers(this.side).answerers;
+    this.log = new RepairLog(() => clock.wallMs());
+    replica.writer.observers.push(this.trees);
+    events.bucketsChanged.on(() => this.trees.bucketsChanged());
+    events.layoutsChanged.on(() => {
+      for (const partition of partitionsHeld(node)) this.trees.hold(partition);
+      this.trees.bucketsChanged();
+    });
+  }
+
+  start(): void {
+    this.trees.start(partitionsHeld(this.node));
+    this.schedule(this.intervalMs * FIRST_ROUND_SHARE * this.chance());
+  }
+
+  /**
+   * Cancels the running exchanges. When this resolves, no more requests or merges happen, and the trees are durable.
+   */
+  async close(): Promise<void> {
+    this.timer?.cancel();
+    this.ending.abort();
+    await this.finished;
+    await Promise.allSettled(this.inFlight.keys());
+    await this.trees.close();
+  }
+
+  private get intervalMs(): number {
+    return this.node.config.repairIntervalMs;
+  }
+
+  private chance(): number {
+    return this.node.random.u32() / 2 ** 32;
+  }
+
+  private schedule(delayMs: number): void {
+    this.timer = this.node.clock.after(delayMs, () => {
+      this.schedule(this.intervalMs * (1 - JITTER + 2 * JITTER * this.chance()));
+      if (this.current === undefined) this.runNow(true);
+      else this.log.totals.roundsSkipped++;
+    });
+  }
+
+  /**
+   * Starts a round, after the current one if any. Calls made before it starts share it. `finished` never rejects.
+   *
+   * @param isScheduled such a round leaves trees to the handover that is filling their new replica
+   */
+  runNow(isScheduled = false): { readonly round: RepairRound; readonly finished: Promise<void> } {
+    this.isNextScheduled = isScheduled && (this.next === undefined || this.isNextScheduled);
+    if (this.next !== undefined) return this.next;
+    const startedMs = this.node.clock.wallMs();
+    const round = { startedMs, total: 0, done: 0, differing: 0, failed: 0, isFinished: false };
+    const finished = this.finished.then(() => this.run(round));
+    const run = { round, finished };
+    this.finished = finished;
+    this.next = run;
+    return run;
+  }
+
+  private async run(round: RepairRound): Promise<void> {
+    this.next = undefined;
+    this.current = round;
+    const isScheduled = this.isNextScheduled;
+    try {
+      const peers = shuffled(replicaPeers(this.node), () => this.chance());
+      for (const peer of peers)
+        if (this.node.view.isUp(peer)) await this.withPeer(peer, round, isScheduled);
+      this.log.roundEnded();
+    } catch (thrown) {
+      this.node.logger.error("repair_round_failed", { reason: messageOf(thrown) });
+    } finally {
+      round.isFinished = true;
+      this.current = undefined;
+    }
+  }
+
+  private async withPeer(peer: NodeId, round: RepairRound, isScheduled: boolean): Promise<void> {
+    const trees = treesSharedWith(this.node, peer).filter(
+      (tree) =>
+        this.trees.isReady(tree.partition) &&
+        !(isScheduled && isBeingFilled(this.node, peer, tree)),
+    );
+    round.total += trees.length;
+    for (let i = 0; i < trees.length && !this.isStopped; i += ROOTS_MAX)
+      try {
+        const some = trees.slice(i, i + ROOTS_MAX);
+        const replies = await this.compareRoots(peer, some);
+        const differing = some.filter((_, at) => isDifference(replies[at]!)); // one for each tree
+        round.done += some.length - differing.length;
+        await forEachConcurrently(EXCHANGES_MAX, differing, (tree) =>
+          this.repairIfIdle(peer, tree, round),
+        );
+      } catch (thrown) {
+        if (!isExpected(thrown)) throw thrown;
+        round.failed++;
+        return;
+      }
+  }
+
+  private get isStopped(): boolean {
+    return this.ending.signal.aborted;
+  }
+
+  /** The requests are cancelled when this node closes. */
+  callsTo(peer: NodeId): ExchangeCalls {
+    return new ExchangeCalls(this.node, peer, this.ending.signal);
+  }
+
+  /** One reply for each tree. */
+  private async compareRoots(peer: NodeId, trees: readonly TreeId[]): Promise<RootReply[]> {
+    const calls = this.callsTo(peer);
+    const body = ROOTS.encode(trees.map((tree) => this.side.rootEntry(tree)));
+    const verdicts = rootVerdicts(trees.length).decode(await calls.ask("roots", body));
+    this.log.addTraffic(calls.result);
+    return trees.map((tree, i) => {
+      const { reply, gcFloor } = verdicts[i]!; // as many as trees
+      this.side.facts.learnFloor(tree.partition, gcFloor);
+      if (reply === "equal") this.log.verified(tree, peer);
+      return reply;
+    });
+  }
+
+  private async repairIfIdle(peer: NodeId, tree: TreeId, round: RepairRound): Promise<void> {
+    // Skip the tree if a requested repair is already exchanging it.
+    if (![...this.inFlight.values()].includes(pairName(peer, tree))) {
+      const result = await this.exchange(peer, tree, { direction: "both" });
+      if (result.leavesDiffering > 0) round.differing++;
+      if (!result.isComplete) round.failed++;
+    }
+    round.done++;
+  }
+
+  /** Exchanges one tree with one peer. A failure of the peer never causes a rejection. */
+  async exchange(peer: NodeId, tree: TreeId, options: ExchangeOptions): Promise<ExchangeResult> {
+    const calls = this.callsTo(peer);
+    const exchange = new TreeExchange(this.side, calls, tree, options).run();
+    this.inFlight.set(exchange, pairName(peer, tree));
+    try {
+      const result = await exchange;
+      this.note(peer, tree, result);
+      return result;
+    } finally {
+      this.inFlight.delete(exchange);
+    }
+  }
+
+  private note(peer: NodeId, tree: TreeId, result: ExchangeResult): void {
+    this.log.add(tree, peer, result);
+    const { failure, keysSent, keysReceived } = result;
+    const { logger } = this.node;
+    if (failure !== undefined) logger.debug("exchange_failed", { peer, ...tree, reason: failure });
+    else if (keysSent + keysReceived > 0)
+      logger.debug("exchanged", { peer, ...tree, keysSent, keysReceived });
+  }
+
+  /** Sends `target` all local records of the partition that it lacks. Complete only if the trees cover every record. */
+  async push(partition: number, target: NodeId): Promise<PushResult> {
+    this.trees.hold(partition);
+    let isComplete = this.trees.isTrusted(partition);
+    let bytesSent = 0;
+    for (const n of this.node.copies.all()) {
+      const tree = { partition, n };
+      if (!isComplete || !isSharedWith(this.node, target, tree)) continue;
+      const result = await this.exchange(target, tree, { direction: "push", isBulk: true });
+      bytesSent += result.bytesSent;
+      isComplete &&= result.isComplete;
+    }
+    return { isComplete: isComplete && this.trees.isTrusted(partition), bytesSent };
+  }
+
+  /** Like `push` for all partitions that `target` shares with this node, but compares many roots in one message. */
+  async pushAll(target: NodeId): Promise<boolean> {
+    const trees = treesSharedWith(this.node, target);
+    const isTrusted = (): boolean =>
+      trees.every(({ partition }) => this.trees.isTrusted(partition));
+    let isComplete = isTrusted();
+    for (let i = 0; i < trees.length && isComplete; i += ROOTS_MAX)
+      try {
+        const some = trees.slice(i, i + ROOTS_MAX);
+        const replies = await this.compareRoots(target, some);
+        const unequal = some.filter((_, at) => replies[at] !== "equal");
+        await forEachConcurrently(EXCHANGES_MAX, unequal, async (tree) => {
+          const result = await this.exchange(target, tree, {
+            direction: "push",
+            isFromStart: true,
+          });
+          isComplete &&= result.isComplete;
+        });
+      } catch (thrown) {
+        if (!isExpected(thrown)) throw thrown;
+        return false;
+      }
+    return isComplete && isTrusted();
+  }
+
+  /**
+   * Fetches the writes that this node may have missed from a quorum of replicas. Returns false if it must be retried.
+   */
+  catchUp(hasForgotten: boolean): Promise<boolean> {
+    return this.repairPartitions(partitionsHeld(this.node), { hasForgotten });
+  }
+
+  /**
+   * Repairs local partitions from all of their other replicas that are up and can be called.
+   *
+   * @returns true if, for each tree, enough replicas completed the exchange to cover every acknowledged write.
+   * Otherwise the caller retries, which resumes where this call ended.
+   */
+  async repairPartitions(partitions: readonly number[], options: RepairOptions): Promise<boolean> {
+    const owners = this.otherOwners(new Set(partitions));
+    let isComplete = true;
+    await forEachConcurrently(EXCHANGES_MAX, owners, async (tree) => {
+      if (!(await this.repairTree(tree, options))) isComplete = false;
+    });
+    return isComplete && !this.isStopped;
+  }
+
+  private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {
+    const { heal, hasForgotten = heal !== undefined } = options;
+    const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
+    const mayHoldDeleted = hasForgotten || this.node.state.owesComparison;
+    let complete = 0;
+    let heard = 0;
+    let asked = 0;
+    for (const peer of this.votersFirst(tree, others)) {
+      if (!this.node.view.isUp(peer) || !this.node.peers.isReachable(peer)) continue;
+      asked++;
+      const result = await this.exchange(peer, tree, how);
+      // An intact node has no deleted keys to withdraw, and a verdict may need its vote as a serving replica.
+      if (mayHoldDeleted ? result.isComplete : result.isCompleteButForVerdicts) complete++;
+      if (result.isSettled) heard++;
+    }
+    // If several replicas have lost the same range, the union of all of them is all that can be recovered.
+    if (heal !== undefined && others.length > 0 && heard === others.length) return true;
+    if (complete === asked && !hasForgotten && this.canSpare(tree, others.length - asked))
+      return true;
+    return complete >= witnessesNeeded(others.length, hasForgotten);
+  }
+
+  /**
+   * True if so many other replicas are no quorum by themselves, such as one of two. This node has to be a replica in
+   * every layout, and not one that was passed over, which may have become a replica without the data.
+   */
+  private canSpare({ partition, n }: TreeId, skippedCount: number): boolean {
+    const { view, id } = this.node;
+    const isOwner = view
+      .ownerSets(partition, n)
+      .every((set) => set.length === n && set.includes(id));
+    return 2 * skippedCount <= n && isOwner && !view.state.absences.has(id);
+  }
+
+  /** Serving replicas know the GC floor. Without it, restored and new replicas exchange deleted keys unchecked. */
+  private votersFirst({ partition, n }: TreeId, peers: readonly NodeId[]): NodeId[] {
+    const { view } = this.node;
+    const voters = view.owners(partition, n).filter((id) => view.isServing(id));
+    return peers.toSorted((a, b) => Number(voters.includes(b)) - Number(voters.includes(a)));
+  }
+
+  /** The trees of these partitions, each with its other replicas, whether up or down. */
+  private otherOwners(partitions: ReadonlySet<number>): SharedTree[] {
+    const byName = new Map<string, SharedTree>();
+    for (const peer of replicaPeers(this.node))
+      for (const tree of treesSharedWith(this.node, peer)) {
+        if (!partitions.has(tree.partition)) continue;
+        const name = `${tree.partition}/${tree.n}`;
+        byName.getOrInsertComputed(name, () => ({ tree, others: [] })).others.push(peer);
+      }
+    return [...byName.values()];
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    const { log, trees } = this;
+    const { clock } = this.node;
+    defineCounters(metrics, "anti_entropy", "Anti-entropy", () => log.totals);
+    defineCounters(metrics, "merkle", "Merkle trees", () => trees.counters);
+    metrics.gauge("hutch_merkle_bytes", "Memory of the Merkle trees", () => trees.memoryBytes);
+    metrics.gauge(
+      "hutch_merkle_pending_rebuilds",
+      "Partitions whose trees wait to be built",
+      () => trees.rebuilder.pendingCount,
+    );
+    metrics.gauge(
+      "hutch_anti_entropy_last_round_age_seconds",
+      "Time since this node last finished an anti-entropy round with the other " +
+        "replicas, or since its start",
+      () => ageSeconds(log.lastRoundMs, clock.wallMs()),
+    );
+    metrics.gauge(
+      "hutch_anti_entropy_oldest_partition_age_seconds",
+      "Time since the partition that was compared longest ago was found or made equal; 0 before " +
+        "the first",
+      () => (log.oldestVerifiedMs === 0 ? 0 : ageSeconds(log.oldestVerifiedMs, clock.wallMs())),
+    );
+  }
+
+  report(): RepairReport {
+    const running = this.current && { ...this.current };
+    return this.log.report(running);
+  }
+}
+
+/**
+ * A write has reached n/2 + 1 of n replicas. If this node missed it, that many others have it, so any n/2 others
+ * include one. If this node had it and lost it, only n/2 others have it, so n/2 + 1 must be asked, or all if there are
+ * fewer.
+ */
+function witnessesNeeded(otherCount: number, hasForgotten: boolean): number {
+  const half = Math.floor((otherCount + 1) / 2);
+  return Math.min(otherCount, hasForgotten ? half + 1 : half);
+}
+
+function isDifference(reply: RootReply): boolean {
+  return reply === "differs" || reply.startsWith("empty");
+}
+
+interface SharedTree {
+  readonly tree: TreeId;
+  readonly others: NodeId[];
+}
+
+function pairName(peer: NodeId, { partition, n }: TreeId): string {
+  return `${peer}/${partition}/${n}`;
+}
+
+function shuffled(nodes: readonly NodeId[], chance: () => number): NodeId[] {
+  const order = [...nodes];
+  for (let i = order.length - 1; i > 0; i--) {
+    const j = Math.floor(chance() * (i + 1));
+    [order[i], order[j]] = [order[j]!, order[i]!];
+  }
+  return order;
+}

@@ -1,0 +1,85 @@
+/** A member's part in a round: it reports its oldest hint, and sends the other replicas all records that they lack. */
+import { hlcOfWallMs } from "../../../causality/hlc.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
+import { replicaPeers } from "../anti-entropy/held-trees.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import {
+  HORIZON_QUESTION,
+  REPAIR_ANSWER,
+  type RepairRequest,
+  type Repaired,
+  SURVEY_ANSWER,
+  type Surveyed,
+  TELL_ANSWER,
+} from "./horizon-messages.ts";
+import { adoptHorizon } from "./rollback-check.ts";
+
+export type PeerRepair = Pick<AntiEntropy, "pushAll">;
+
+/** The progress of this node in the latest round. A retry of the request continues it. */
+interface Repair {
+  readonly surveyedMs: number;
+  /** The replicas that may still lack records. */
+  readonly lagging: Set<NodeId>;
+  pass: Promise<void> | undefined;
+}
+
+/**
+ * The layout version under which this node takes part in a round, or 0. During a layout change, and while a member is
+ * passed over, data is also on nodes that are not its replicas.
+ */
+export function roundLayoutOf({ view, id, trusted }: LocalNode): number {
+  const isSettled = !view.isChanging && view.state.absences.size === 0;
+  return isSettled && view.isServing(id) && !trusted.isWrong ? view.layout.version : 0;
+}
+
+export class HorizonAnswers {
+  readonly #node: LocalNode;
+  readonly #antiEntropy: PeerRepair;
+  #repair: Repair | undefined;
+
+  constructor(node: LocalNode, antiEntropy: PeerRepair) {
+    this.#node = node;
+    this.#antiEntropy = antiEntropy;
+  }
+
+  /** Handles the topic `horizon`. */
+  async answer(body: Uint8Array): Promise<Uint8Array> {
+    const question = HORIZON_QUESTION.decode(body);
+    if (question.kind === "tell") return TELL_ANSWER.encode(this.#node.horizon.times);
+    await adoptHorizon(this.#node, question.horizon);
+    return question.kind === "survey"
+      ? SURVEY_ANSWER.encode(await this.#survey())
+      : REPAIR_ANSWER.encode(await this.#repaired(question));
+  }
+
+  /** A write that began before `nowMs` has ended, so each of its acknowledged copies is at a replica or in a hint. */
+  async #survey(): Promise<Surveyed> {
+    const node = this.#node;
+    const nowMs = node.nowMs();
+    await node.writes.olderEnded();
+    return { layoutVersion: roundLayoutOf(node), nowMs, oldestHint: node.hints.oldest() };
+  }
+
+  async #repaired({ layoutVersion, candidateMs, surveyedMs }: RepairRequest): Promise<Repaired> {
+    const node = this.#node;
+    if (roundLayoutOf(node) !== layoutVersion) return { isDone: false, lagging: undefined };
+    const { clock, writer } = node.replica;
+    clock.last = Math.max(clock.last, hlcOfWallMs(candidateMs));
+    await writer.saveClock();
+    node.horizon.notePresence(candidateMs);
+    if (this.#repair?.surveyedMs !== surveyedMs)
+      this.#repair = { surveyedMs, lagging: new Set(replicaPeers(node)), pass: undefined };
+    const repair = this.#repair;
+    await (repair.pass ??= this.#push(repair.lagging).finally(() => (repair.pass = undefined)));
+    const [lagging] = repair.lagging;
+    return { isDone: lagging === undefined && roundLayoutOf(node) === layoutVersion, lagging };
+  }
+
+  async #push(lagging: Set<NodeId>): Promise<void> {
+    for (const peer of [...lagging])
+      if (this.#node.view.isServing(peer) && (await this.#antiEntropy.pushAll(peer)))
+        lagging.delete(peer);
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Topic `horizon`: the two requests of a round, each of which also tells the sender's horizon, and the request of a
+ * starting node for the receiver's horizon.
+ */
+import {
+  type ValueOf,
+  flag,
+  message,
+  node,
+  optional,
+  struct,
+  variants,
+  varint,
+} from "../../../base/message-table.ts";
+import { HORIZON_TIMES } from "../../local/node/horizon.ts";
+
+const VERSION = 1;
+
+const REPAIR_REQUEST = struct({
+  horizon: HORIZON_TIMES,
+  layoutVersion: varint,
+  /** The receiver must never assign an earlier version. */
+  candidateMs: varint,
+  /** The end of the survey. It tells a retry from the request of another round. */
+  surveyedMs: varint,
+});
+export type RepairRequest = ValueOf<typeof REPAIR_REQUEST>;
+
+const QUESTION = variants(
+  {
+    survey: [1, struct({ horizon: HORIZON_TIMES })],
+    repair: [2, REPAIR_REQUEST],
+    tell: [3, struct({})],
+  },
+  "question about the horizon",
+);
+export type HorizonQuestion = ValueOf<typeof QUESTION>;
+export const HORIZON_QUESTION = message(QUESTION, VERSION);
+
+const SURVEYED = struct({
+  /** 0 while the member takes no part in a round (`roundLayoutOf`). */
+  layoutVersion: varint,
+  nowMs: varint,
+  oldestHint: optional(struct({ storedAtMs: varint, target: node })),
+});
+export type Surveyed = ValueOf<typeof SURVEYED>;
+export const SURVEY_ANSWER = message(SURVEYED, VERSION);
+
+export const TELL_ANSWER = message(HORIZON_TIMES, VERSION);
+
+const REPAIRED = struct({
+  isDone: flag,
+  /** A replica that may still lack records of the member. */
+  lagging: optional(node),
+});
+export type Repaired = ValueOf<typeof REPAIRED>;
+export const REPAIR_ANSWER = message(REPAIRED, VERSION);

@@ -1,0 +1,99 @@
+/**
+ * The leader's side of one round under one layout: the survey, and then the repair (docs/decisions/horizon.md). Each
+ * step asks only the members that have not finished it, so a round outlasts their outages.
+ *
+ * Invariant: no member begins its repair before all members have responded to the survey.
+ */
+import { assert } from "../../../base/assert.ts";
+import type { Message } from "../../../base/message-table.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import {
+  type HorizonQuestion,
+  REPAIR_ANSWER,
+  SURVEY_ANSWER,
+  type Surveyed,
+} from "./horizon-messages.ts";
+
+/** Further members wait their turn, as in `syncing.ts`. */
+const ASKED_AT_ONCE_MAX = 64;
+
+/** Returns `undefined` if the member does not respond. */
+export type AskMember = <Answer>(
+  member: NodeId,
+  question: HorizonQuestion,
+  answer: Message<Answer>,
+) => Promise<Answer | undefined>;
+
+export class HorizonRound {
+  readonly layoutVersion: number;
+  /** The least clock of the members that have responded. */
+  clocksMs = Infinity;
+  /** The earliest time at which the write of an undelivered hint may have been made, and that hint's target. */
+  hintsMs = Infinity;
+  hintTarget: NodeId | undefined;
+  readonly #node: LocalNode;
+  readonly #ask: AskMember;
+  readonly #unsurveyed: Set<NodeId>;
+  /** Each with the replica that it waits for, or with itself. */
+  readonly #unrepaired = new Map<NodeId, NodeId>();
+  #surveyedMs: number | undefined;
+
+  constructor(node: LocalNode, ask: AskMember) {
+    this.#node = node;
+    this.#ask = ask;
+    this.layoutVersion = node.view.layout.version;
+    this.#unsurveyed = new Set(node.view.planned.keys());
+    for (const member of this.#unsurveyed) this.#unrepaired.set(member, member);
+  }
+
+  get candidateMs(): number {
+    const leastMs = Math.min(this.clocksMs, this.hintsMs);
+    return Math.max(0, Math.floor(leastMs - this.#node.horizon.graceMs));
+  }
+
+  /** A member that the current step waits for; one that is down, if there is one. */
+  get awaited(): NodeId | undefined {
+    const all = [...(this.#unsurveyed.size > 0 ? this.#unsurveyed : this.#unrepaired.values())];
+    return all.find((member) => !this.#node.view.isUp(member)) ?? all[0];
+  }
+
+  /** Returns true when all members have responded. */
+  async survey(): Promise<boolean> {
+    const question = { kind: "survey", horizon: this.#node.horizon.times } as const;
+    await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unsurveyed], async (member) => {
+      const answer = await this.#ask(member, question, SURVEY_ANSWER);
+      if (answer?.layoutVersion !== this.layoutVersion) return;
+      this.#unsurveyed.delete(member);
+      this.#count(answer);
+    });
+    return this.#unsurveyed.size === 0;
+  }
+
+  #count({ nowMs, oldestHint }: Surveyed): void {
+    this.clocksMs = Math.min(this.clocksMs, nowMs);
+    if (oldestHint === undefined) return;
+    const { requestTimeoutMaxMs, driftMaxMs } = this.#node.config;
+    // The write may have been made by another node with another clock, at the beginning of a long request.
+    const writtenMs = Math.max(0, oldestHint.storedAtMs - requestTimeoutMaxMs - driftMaxMs);
+    if (writtenMs >= this.hintsMs) return;
+    this.hintsMs = writtenMs;
+    this.hintTarget = oldestHint.target;
+  }
+
+  /** Returns true when all replicas have all writes before the candidate. */
+  async repair(): Promise<boolean> {
+    assert(this.#unsurveyed.size === 0, "the repair begins after the survey");
+    const { layoutVersion, candidateMs } = this;
+    const surveyedMs = (this.#surveyedMs ??= this.#node.nowMs());
+    const horizon = this.#node.horizon.times;
+    const question = { kind: "repair", horizon, layoutVersion, candidateMs, surveyedMs } as const;
+    await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unrepaired.keys()], async (member) => {
+      const answer = await this.#ask(member, question, REPAIR_ANSWER);
+      if (answer?.isDone === true) this.#unrepaired.delete(member);
+      else this.#unrepaired.set(member, answer?.lagging ?? member);
+    });
+    return this.#unrepaired.size === 0;
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Finds a disk that was rolled back in place, by the horizon (docs/decisions/horizon.md). Such a disk looks like one
+ * that was merely switched off, and other nodes can report its rollback only if the node has restarted in between.
+ *
+ * Invariant: no round ends without every member, so the horizon never passes the last time that a member's disk knows.
+ * A node vouches for no old value between its start and the answer of this check.
+ */
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { HorizonTimes } from "../../local/node/horizon.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { HORIZON_VERSION } from "../../peers/peer-protocol.ts";
+import { hear, survey } from "../../peers/topics.ts";
+import { HORIZON_QUESTION, TELL_ANSWER } from "./horizon-messages.ts";
+
+/** Every member knows the horizon, so a few witnesses are enough. */
+const WITNESSES_MAX = 4;
+const CALL_TIMEOUT_MS = 1000;
+const TELL = { topic: "horizon", body: HORIZON_QUESTION.encode({ kind: "tell" }) } as const;
+
+/**
+ * The liveness mark follows a wrong clock, and the clock's ceiling follows only writes and rounds, so the later counts.
+ *
+ * @param lastAliveMs `undefined` in a new directory
+ */
+export function notePresenceAtStart(node: LocalNode, lastAliveMs: number | undefined): void {
+  const ceilingMs = wallMsOfHlc(node.replica.clock.last);
+  node.horizon.notePresence(Math.max(lastAliveMs ?? node.nowMs(), ceilingMs));
+  node.horizon.isDiskInDoubt = lastAliveMs !== undefined && node.view.others.length > 0;
+}
+
+/** Adopts the horizon of another member. If it has passed this disk, the node rebuilds. */
+export function adoptHorizon(node: LocalNode, times: HorizonTimes): Promise<void> {
+  const { horizon, logger, state } = node;
+  if (node.view.isMember && horizon.hasPassedDisk(times)) {
+    horizon.notePresence(times.writesMs);
+    if (state.phase !== "rebuilding") {
+      logger.error("rolled_back", { horizonMs: times.writesMs });
+      state.lost("reported-rollback");
+    }
+  }
+  return horizon.learn(times);
+}
+
+/** Tries to end the doubt about the disk. It waits neither for hints nor for a right wall clock. */
+export async function checkDisk(node: LocalNode): Promise<void> {
+  const { horizon, peers, trusted, versions, view } = node;
+  const isRecent = trusted.isVerified && !horizon.mayHavePassedDisk;
+  const hasNoWitness = view.others.every((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
+  if (isRecent || hasNoWitness) horizon.isDiskInDoubt = false;
+  else
+    await askForHorizon(
+      node,
+      view.others.filter((member) => peers.isReachable(member)),
+    );
+}
+
+/**
+ * Asks some of the members for their horizons, if this disk is old enough for one to have passed it. Returns false if
+ * that has to be repeated.
+ */
+export async function askForHorizon(node: LocalNode, members: Iterable<NodeId>): Promise<boolean> {
+  const { horizon, peers, versions } = node;
+  if (!horizon.mayHavePassedDisk && !horizon.isDiskInDoubt) return true;
+  const witnesses = [...members]
+    .filter((member) => (versions.of(member) ?? 0) >= HORIZON_VERSION && node.view.isUp(member))
+    .slice(0, WITNESSES_MAX);
+  const told = await survey(witnesses, (member) =>
+    hear(peers, member, TELL, TELL_ANSWER, CALL_TIMEOUT_MS, "replica"),
+  );
+  // A full disk must not keep the node from serving, and the horizon is true without its entry.
+  await Promise.allSettled([...told.values()].map((times) => adoptHorizon(node, times)));
+  // A horizon in the future proves nothing, because the local clock may be the wrong one.
+  if (told.size > 0 && told.values().every(({ writesMs }) => writesMs <= node.nowMs()))
+    horizon.isDiskInDoubt = false;
+  return told.size > 0 || witnesses.length === 0;
+}

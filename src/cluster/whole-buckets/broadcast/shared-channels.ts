@@ -1,0 +1,204 @@
+/**
+ * Pub/sub across the cluster: a message goes to every node that is up, and `PUBLISH` replies with the sum of their
+ * subscribers (docs/decisions/redis-channels.md).
+ *
+ * Invariants:
+ *   - At most once: a batch is never sent again.
+ *   - In order: one batch at a time is in flight to a node, and a node drops a batch that a later one has overtaken.
+ *   - A silent node delays a publisher by at most `WAIT_MS`, and not at all once it has been silent for that long.
+ */
+import {
+  type Field,
+  type ValueOf,
+  choice,
+  list,
+  message,
+  struct,
+  text,
+  variants,
+  varint,
+} from "../../../base/message-table.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { byteTextField } from "../../../redis/call-message.ts";
+import {
+  Channels,
+  NAMES_MAX,
+  type Publication,
+  type SubscriptionKind,
+} from "../../../redis/pubsub/channels.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { type Topics, hear, survey } from "../../peers/topics.ts";
+import { unattended } from "../../../ports/logger.ts";
+
+const WAIT_MS = 100;
+const BATCH_TIMEOUT_MS = 2000;
+const QUESTION_TIMEOUT_MS = 500;
+/** The limits of one batch, which always has at least one message. */
+const BATCH_MESSAGES_MAX = 1024;
+const BATCH_BYTES_MAX = 256 * 1024;
+/** The limit of one node's queue. Further messages for that node are dropped and counted. */
+export const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
+const MESSAGE_BYTES = 128;
+const BUCKET_BYTES_MAX = 63;
+const FORMAT = 1;
+
+const bucket = text(BUCKET_BYTES_MAX);
+const publication: Field<Publication> = struct({
+  bucket,
+  channel: byteTextField,
+  text: byteTextField,
+});
+const QUESTION = variants(
+  {
+    publish: [1, struct({ sequence: varint, publications: list(publication, BATCH_MESSAGES_MAX) })],
+    count: [2, struct({ bucket, channels: list(byteTextField, NAMES_MAX) })],
+    names: [
+      3,
+      struct({
+        of: choice<SubscriptionKind>(["channel", "pattern"], "kind"),
+        bucket,
+        prefix: byteTextField,
+      }),
+    ],
+  },
+  "question about channels",
+);
+const ANSWER = struct({
+  counts: list(varint, NAMES_MAX),
+  names: list(byteTextField, NAMES_MAX + 1),
+});
+export const CHANNEL_QUESTION = message(QUESTION, FORMAT);
+export const CHANNEL_ANSWER = message(ANSWER, FORMAT);
+type Question = ValueOf<typeof QUESTION>;
+type Answer = ValueOf<typeof ANSWER>;
+
+/** The messages for one node. It exists while a batch is in flight. */
+interface Outbox {
+  readonly waiting: { readonly publication: Publication; readonly told: (count: number) => void }[];
+  bytes: number;
+  /** When the oldest unacknowledged batch was sent. */
+  silentSinceMs: number;
+}
+
+export class SharedChannels extends Channels {
+  readonly topics: Topics = {
+    channels: async (body, from) =>
+      CHANNEL_ANSWER.encode(await this.#answer(CHANNEL_QUESTION.decode(body), from)),
+  };
+  readonly #node: LocalNode;
+  readonly #outboxes = new Map<NodeId, Outbox>();
+  /** The sequence number of the latest batch from each member. */
+  readonly #sequences = new Map<NodeId, number>();
+
+  constructor(node: LocalNode) {
+    super(node.logger);
+    this.#node = node;
+  }
+
+  get #others(): readonly NodeId[] {
+    const { view } = this.#node;
+    return view.others.filter((id) => view.isUp(id));
+  }
+
+  override publish(published: Publication): Promise<number> {
+    const { clock } = this.#node;
+    this.counters.published++;
+    let sum = this.deliver(published);
+    let awaited = 0;
+    const { promise, resolve } = Promise.withResolvers<number>();
+    const timer = clock.after(WAIT_MS, () => resolve(sum));
+    const told = (count: number): void => {
+      sum += count;
+      if (--awaited === 0) resolve(sum);
+    };
+    for (const id of this.#others) {
+      const silentMs = clock.monoMs() - (this.#outboxes.get(id)?.silentSinceMs ?? Infinity);
+      const isAwaited = silentMs < WAIT_MS && this.#node.peers.isReachable(id);
+      if (this.#enqueue(id, published, isAwaited ? told : ignore) && isAwaited) awaited++;
+    }
+    if (awaited === 0) resolve(sum);
+    return promise.finally(() => timer.cancel());
+  }
+
+  #enqueue(id: NodeId, published: Publication, told: (count: number) => void): boolean {
+    const known = this.#outboxes.get(id);
+    const outbox = known ?? { waiting: [], bytes: 0, silentSinceMs: this.#node.clock.monoMs() };
+    if (outbox.bytes > QUEUE_BYTES_MAX) {
+      this.counters.dropped++;
+      return false;
+    }
+    outbox.waiting.push({ publication: published, told });
+    outbox.bytes += bytesOf(published);
+    if (known === undefined) {
+      this.#outboxes.set(id, outbox);
+      void unattended(this.#node.logger, "messages_not_sent", () => this.#send(id, outbox));
+    }
+    return true;
+  }
+
+  async #send(id: NodeId, outbox: Outbox): Promise<void> {
+    try {
+      while (outbox.waiting.length > 0) {
+        const batch = takeBatch(outbox);
+        const publications = batch.map((each) => each.publication);
+        const question = { kind: "publish", sequence: this.#node.tick(), publications } as const;
+        const answer = await this.#ask(id, question, BATCH_TIMEOUT_MS);
+        if (answer === undefined) this.counters.dropped += batch.length;
+        else outbox.silentSinceMs = this.#node.clock.monoMs();
+        for (const [at, { told }] of batch.entries()) told(answer?.counts[at] ?? 0);
+      }
+    } finally {
+      this.#outboxes.delete(id);
+    }
+  }
+
+  override async count(of: string, channels: readonly string[]): Promise<readonly number[]> {
+    const answers = await this.#askAll({ kind: "count", bucket: of, channels });
+    return channels.map((_, at) => answers.reduce((sum, { counts }) => sum + (counts[at] ?? 0), 0));
+  }
+
+  override async names(
+    kind: SubscriptionKind,
+    of: string,
+    prefix: string,
+  ): Promise<readonly string[]> {
+    const answers = await this.#askAll({ kind: "names", of: kind, bucket: of, prefix });
+    return [...new Set(answers.flatMap(({ names }) => names))];
+  }
+
+  /** A node that does not respond is left out, because messages do not reach its subscribers either. */
+  async #askAll(question: Question): Promise<readonly Answer[]> {
+    const others = await survey(this.#others, (id) => this.#ask(id, question, QUESTION_TIMEOUT_MS));
+    return [await this.#answer(question, this.#node.id), ...others.values()];
+  }
+
+  #ask(id: NodeId, question: Question, timeoutMs: number): Promise<Answer | undefined> {
+    const asked = { topic: "channels", body: CHANNEL_QUESTION.encode(question) } as const;
+    return hear(this.#node.peers, id, asked, CHANNEL_ANSWER, timeoutMs, "client");
+  }
+
+  async #answer(question: Question, from: NodeId): Promise<Answer> {
+    if (question.kind === "count")
+      return { counts: await super.count(question.bucket, question.channels), names: [] };
+    if (question.kind === "names")
+      return {
+        counts: [],
+        names: await super.names(question.of, question.bucket, question.prefix),
+      };
+    if (question.sequence <= (this.#sequences.get(from) ?? 0)) return { counts: [], names: [] };
+    this.#sequences.set(from, question.sequence);
+    return { counts: question.publications.map((each) => this.deliver(each)), names: [] };
+  }
+}
+
+const ignore = (): void => undefined;
+const bytesOf = ({ channel, text: content }: Publication): number =>
+  MESSAGE_BYTES + channel.length + content.length;
+
+function takeBatch(outbox: Outbox): Outbox["waiting"] {
+  let [count, bytes] = [0, 0];
+  while (count < outbox.waiting.length && count < BATCH_MESSAGES_MAX && bytes < BATCH_BYTES_MAX)
+    bytes += bytesOf(outbox.waiting[count++]!.publication);
+  outbox.bytes -= bytes;
+  return outbox.waiting.splice(0, count);
+}

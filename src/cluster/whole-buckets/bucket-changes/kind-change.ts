@@ -1,0 +1,162 @@
+/**
+ * Changes the kind of a bucket by an atomic commit of all members (docs/decisions/kind-changes.md). One kind cannot
+ * read the keys of another, so no write may be acknowledged under the old kind once the bucket was found empty.
+ *
+ *   1. fence     every member refuses writes to the bucket, and waits for those in flight
+ *   2. inspect   every member checks its replicas, hints and caches
+ *   3. vote      every member checks again, since a hint may have moved, and stores the new entry as its vote
+ *   4. lift      every member adopts the entry and serves the bucket again
+ *
+ * Invariant: the change is committed exactly when all members have voted for it. The voters can find that out without
+ * the proposer (`kind-voter.ts`). The member with the lowest id is fenced first, which orders concurrent changes.
+ */
+import { HutchError, messageOf } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { BucketEntry } from "../../local/buckets/bucket-entry.ts";
+import type {
+  AllowedContent,
+  Attempt,
+  Ballot,
+  FenceQuestion,
+} from "../../local/buckets/fence-messages.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { isExpected } from "../../peers/topics.ts";
+import type { KindVoter } from "./kind-voter.ts";
+
+export interface KindChange {
+  readonly bucket: string;
+  /** The entry against which the request was checked. */
+  readonly base: BucketEntry | undefined;
+  readonly allowed: AllowedContent;
+  /** Makes the new entry. It is called while no member takes writes, and may throw to refuse the change. */
+  propose(): Promise<BucketEntry> | BucketEntry;
+}
+
+/**
+ * Returns false, with nothing changed, if a concurrent change has intervened.
+ *
+ * @throws HutchError `bucket-not-empty`, `unavailable` or `not-implemented` with nothing changed, and
+ * `write-indeterminate` if a member stopped responding during the vote
+ */
+export async function changeKind(
+  node: LocalNode,
+  voter: KindVoter,
+  change: KindChange,
+): Promise<boolean> {
+  return new Proposer(node, voter, change).run();
+}
+
+class Proposer {
+  readonly #node: LocalNode;
+  readonly #voter: KindVoter;
+  readonly #change: KindChange;
+  readonly #attempt: Attempt;
+  readonly #members: readonly NodeId[];
+  readonly #silent = new Set<NodeId>();
+
+  constructor(node: LocalNode, voter: KindVoter, change: KindChange) {
+    this.#node = node;
+    this.#voter = voter;
+    this.#change = change;
+    this.#attempt = { bucket: change.bucket, proposer: node.id, attempt: node.tick() };
+    this.#members = [node.id, ...node.view.others].sort();
+  }
+
+  async run(): Promise<boolean> {
+    const down = this.#members.find((id) => !this.#node.view.isUp(id));
+    if (down !== undefined) throw this.#unavailable(down, "is down");
+    let ballot: Ballot | undefined;
+    try {
+      ballot = await this.#prepare();
+    } finally {
+      // No voter has been asked yet, so the proposer may abort alone.
+      const reachable = this.#members.filter((id) => !this.#silent.has(id));
+      if (ballot === undefined) await this.#voter.announce(reachable, this.#attempt, undefined);
+    }
+    return ballot !== undefined && this.#decide(ballot);
+  }
+
+  /** Everything up to the proposer's own vote. */
+  async #prepare(): Promise<Ballot | undefined> {
+    const { id, buckets } = this.#node;
+    const { bucket, base, allowed } = this.#change;
+    const fence = { ...this.#attempt, kind: "fence" } as const;
+    if (!(await this.#allAgree(this.#members.slice(0, 1), fence))) return undefined;
+    if (!(await this.#allAgree(this.#members.slice(1), fence))) return undefined;
+    if (buckets.entryOf(bucket) !== base) return undefined;
+    const inspect = { ...this.#attempt, kind: "inspect", allowed } as const;
+    if (!(await this.#allAgree(this.#members, inspect))) return undefined;
+    const voters = this.#members.filter((member) => member !== id);
+    const ballot = { ...this.#attempt, entry: await this.#change.propose(), voters };
+    return (await this.#allAgree([id], { ...ballot, kind: "vote", allowed })) ? ballot : undefined;
+  }
+
+  async #decide(ballot: Ballot): Promise<boolean> {
+    const vote = { ...ballot, kind: "vote", allowed: this.#change.allowed } as const;
+    let isUnanimous = false;
+    let failure: HutchError | undefined;
+    try {
+      isUnanimous = await this.#allAgree(ballot.voters, vote);
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError)) throw thrown;
+      failure = thrown;
+    }
+    if (isUnanimous) {
+      await this.#voter.announce(this.#members, ballot, ballot.entry);
+      return true;
+    }
+    const outcome = await this.#voter.resolve(ballot);
+    if (outcome === "committed") return true;
+    if (outcome === "aborted" && failure === undefined) return false;
+    if (outcome === "aborted") throw failure;
+    throw new HutchError(
+      "write-indeterminate",
+      `Cannot tell whether bucket "${ballot.bucket}" has changed its kind: a node did not respond in the vote; ` +
+        "the bucket is unavailable until that node responds or is removed",
+      { cause: failure },
+    );
+  }
+
+  /** Waits for all responses, so that no request is overtaken by the abort. */
+  async #allAgree(members: readonly NodeId[], question: FenceQuestion): Promise<boolean> {
+    const results = await Promise.allSettled(members.map((id) => this.#ask(id, question)));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+    return results.every((result) => result.status === "fulfilled" && result.value);
+  }
+
+  async #ask(member: NodeId, question: FenceQuestion): Promise<boolean> {
+    const verdict = await this.#voter.ask(member, question).catch((thrown: unknown) => {
+      throw this.#failureOf(member, thrown);
+    });
+    if (verdict !== "occupied") return verdict === "yes";
+    const isStrong = question.kind === "vote" && question.entry.explicit.strong === true;
+    const what = isStrong || this.#change.allowed === "nothing" ? "keys or tombstones" : "keys";
+    throw new HutchError(
+      "bucket-not-empty",
+      this.#message(member, `holds ${what} of it; use a new bucket`),
+    );
+  }
+
+  #failureOf(member: NodeId, thrown: unknown): unknown {
+    if (!isExpected(thrown) || member === this.#node.id) return thrown;
+    if (!(thrown instanceof HutchError)) this.#silent.add(member);
+    else if (thrown.code === "not-implemented")
+      return new HutchError(
+        thrown.code,
+        this.#message(member, "runs an older version; upgrade it first"),
+      );
+    return this.#unavailable(member, `has failed to respond (${messageOf(thrown)})`);
+  }
+
+  #unavailable(member: NodeId, state: string): HutchError {
+    return new HutchError(
+      "unavailable",
+      this.#message(member, `${state}; retry when every node is up`),
+    );
+  }
+
+  #message(member: NodeId, state: string): string {
+    const name = this.#node.view.nameOf(member);
+    return `Cannot change the kind of bucket "${this.#change.bucket}": node "${name}" ${state}`;
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Runs one deletion by prefix, from its cursor on.
+ *
+ *   list a page of keys -> for each key: read at a quorum, delete what was read -> save the cursor -> next page
+ *
+ * Invariants:
+ * - The cursor passes a key only when a quorum has acknowledged its deletion, or it is counted as kept or failed.
+ * - A key with a value that is newer than the job is kept. The deletion carries the context and the ETag of the read,
+ *   so it does not replace a write that comes between the two.
+ * - Pages include deleted keys. A deletion that a crash has interrupted may have reached one replica only, and the
+ *   read after the restart completes it by read repair.
+ * - A job is `done` only if every page was complete, no key has failed, and no known hint could hide a key.
+ */
+import { concatBytes } from "../../../base/bytes.ts";
+import { HutchError, messageOf } from "../../../base/errors.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import type { Consistency } from "../../../quorum/consistency.ts";
+import { type ReadResult, emptyWrite } from "../../../quorum/operation.ts";
+import { levelConsistency } from "../../../quorum/parse-consistency.ts";
+import {
+  DELETED_KEYS_PER_SECOND,
+  DELETION_ATTEMPTS_MAX,
+  DELETION_FAILED_KEYS_MAX,
+  DELETION_HINT_CHECKS_MAX,
+  DELETION_SAMPLE_KEYS,
+  type PrefixDeletion,
+} from "../../../administration/prefix-deletion.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import type { Pace } from "../../peers/pacing/pace.ts";
+import { isExpected } from "../../peers/topics.ts";
+import type { KeyOperations } from "./key-operations.ts";
+import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import { expectHintsDelivered } from "./undelivered-hints.ts";
+
+/** Each page costs a seek in every partition and a sync. */
+const PAGE_KEYS = 10_000;
+const KEYS_IN_FLIGHT_MAX = 32;
+const KEY_TIMEOUT_MS = 2000;
+/** The pauses between all attempts add up to a minute and a half, which outlasts the restart of a replica. */
+const PAUSE_MS_MIN = 250;
+const PAUSE_MS_MAX = 30_000;
+const ZERO = new Uint8Array([0]);
+
+/** What the runs of one node share. */
+export interface RunParts {
+  readonly node: LocalNode;
+  readonly keys: KeyOperations;
+  readonly table: DeletionTable;
+  readonly pace: Pace;
+}
+
+/** `stop` leaves the job to the next start of the node. `cancel` ends it, and so does a loss of the node's state. */
+type Interruption = "cancel" | "stop" | "lost-state";
+
+export class DeletionRun {
+  readonly #parts: RunParts;
+  readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
+  #interruption: Interruption | undefined;
+  #wake: (() => void) | undefined;
+  #lastProblem = "";
+
+  constructor(parts: RunParts, job: PrefixDeletion) {
+    this.#parts = parts;
+    this.#job = { ...job };
+  }
+
+  interrupt(how: Interruption): void {
+    this.#interruption ??= how;
+    this.#wake?.();
+  }
+
+  /** Rejects if the job's state cannot be saved. */
+  async run(isResumed: boolean): Promise<void> {
+    const job = this.#job;
+    if (isResumed) await this.#untilServing();
+    await this.#waitForHints();
+    while (job.state === "running") {
+      const keptBefore = job.keptCount;
+      await this.#deletePage();
+      if (this.#interruption === "cancel") job.state = "cancelled";
+      if (this.#interruption === "lost-state")
+        Object.assign(job, { state: "failed", problem: LOST_STATE });
+      // The next process finds the kept keys of this page again.
+      if (this.#interruption === "stop") job.keptCount = keptBefore;
+      await this.#parts.table.save({ ...job });
+      if (this.#interruption === "stop") return;
+    }
+  }
+
+  /** Only the other nodes can tell that this disk was rolled back, and they do so before the node serves. */
+  async #untilServing(): Promise<void> {
+    const { state } = this.#parts.node;
+    do await this.#pause(PAUSE_MS_MIN);
+    while (state.phase !== "serving" && this.#interruption === undefined);
+  }
+
+  async #deletePage(): Promise<void> {
+    const job = this.#job;
+    let page: readonly Uint8Array[] = [];
+    const unlisted = await this.#withRetries([job.cursor], async (cursor) => {
+      page = await this.#parts.keys.storedKeys(job.bucket, job.prefix, cursor, PAGE_KEYS);
+    });
+    const failed = await this.#withRetries(page, (key) => this.#deleteKey(key));
+    if (this.#interruption !== undefined) return;
+    job.failedCount += failed.length;
+    job.failedSample = [...job.failedSample, ...failed].slice(0, DELETION_SAMPLE_KEYS);
+    if (unlisted.length + failed.length > 0)
+      job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
+    if (page.length > 0) job.cursor = concatBytes(page.at(-1)!, ZERO);
+    if (unlisted.length > 0 || job.failedCount >= DELETION_FAILED_KEYS_MAX) job.state = "failed";
+    else if (page.length < PAGE_KEYS)
+      job.state = job.failedCount > 0 || job.problem !== "" ? "failed" : "done";
+  }
+
+  /** If the hints stay, the job deletes the keys that it can list, and ends as `failed`. */
+  async #waitForHints(): Promise<void> {
+    const { node } = this.#parts;
+    const job = this.#job;
+    const check = (): Promise<void> =>
+      expectHintsDelivered(node, node.bucket(job.bucket), wallMsOfHlc(job.startHlc));
+    const left = await this.#withRetries([job.cursor], check, DELETION_HINT_CHECKS_MAX);
+    if (left.length > 0 && this.#interruption === undefined)
+      job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
+  }
+
+  /** Returns the keys for which every attempt has failed. The result means nothing after an interruption. */
+  async #withRetries(
+    keys: readonly Uint8Array[],
+    work: (key: Uint8Array) => Promise<void>,
+    attemptsMax = DELETION_ATTEMPTS_MAX,
+  ): Promise<readonly Uint8Array[]> {
+    let left = keys;
+    for (let attempt = 0; attempt < attemptsMax && left.length > 0; attempt++) {
+      if (attempt > 0) await this.#pause(Math.min(PAUSE_MS_MIN * 2 ** (attempt - 1), PAUSE_MS_MAX));
+      const failed: Uint8Array[] = [];
+      await forEachConcurrently(KEYS_IN_FLIGHT_MAX, left, async (key) => {
+        if (this.#interruption !== undefined) return;
+        try {
+          await work(key);
+        } catch (thrown) {
+          if (!isExpected(thrown)) throw thrown;
+          this.#lastProblem = messageOf(thrown);
+          failed.push(key);
+        }
+      });
+      left = failed;
+    }
+    return left;
+  }
+
+  async #pause(durationMs: number): Promise<void> {
+    if (this.#interruption !== undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = this.#parts.node.clock.after(durationMs, resolve);
+    this.#wake = resolve;
+    await promise;
+    timer.cancel();
+  }
+
+  async #deleteKey(key: Uint8Array): Promise<void> {
+    const { node, keys, pace } = this.#parts;
+    const job = this.#job;
+    // Even a wait of 0 yields the turn, so that client requests come between the keys.
+    await node.clock.sleep(pace.spend(1, DELETED_KEYS_PER_SECOND, node.clock.monoMs()));
+    const consistency = this.#consistency();
+    const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "" };
+    const found = await keys.read(job.bucket, key, read);
+    // The job may have been cancelled in a state that its node has lost since the key's turn began.
+    if (this.#interruption !== undefined) return;
+    const live = found.siblings.filter(({ isDeleted }) => !isDeleted);
+    if (live.length === 0) return expectRepaired(found);
+    if (live.some(({ hlc }) => hlc > job.startHlc)) {
+      job.keptCount++;
+      return;
+    }
+    const deletion = emptyWrite("delete", consistency, KEY_TIMEOUT_MS);
+    deletion.context = found.context;
+    deletion.condition = { kind: "if-match", etags: [found.etag] };
+    deletion.isContextUnused = true;
+    await keys.write(job.bucket, key, deletion);
+    job.deletedCount++;
+  }
+
+  /** A strict quorum whatever the bucket's default is: each read then sees every write that a quorum has taken. */
+  #consistency(): Consistency {
+    const { node, keys } = this.#parts;
+    const { kind, name } = node.bucket(this.#job.bucket);
+    return levelConsistency(kind.defaultLevel ?? "QUORUM", keys.effectiveN(name), true);
+  }
+}
+
+function expectRepaired({ readRepair }: ReadResult): void {
+  if (readRepair !== "incomplete") return;
+  throw new HutchError("unavailable", "Cannot delete the key: its tombstone has reached no quorum");
+}

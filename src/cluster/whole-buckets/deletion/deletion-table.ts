@@ -1,0 +1,115 @@
+/**
+ * The deletions by prefix that this node runs or has run. Versions that do not know the table ignore it.
+ *
+ *   key     system key `deletion/<id>`       value   u8 1 | the fields of `DELETION_ENTRY`
+ */
+import { DecodeError } from "../../../base/byte-reader.ts";
+import { attempt } from "../../../base/errors.ts";
+import {
+  type Message,
+  bytes,
+  choice,
+  list,
+  message,
+  struct,
+  text,
+  u64,
+} from "../../../base/message-table.ts";
+import {
+  DELETIONS_KEPT_MAX,
+  DELETION_SAMPLE_KEYS,
+  DELETION_STATES,
+  type PrefixDeletion,
+} from "../../../administration/prefix-deletion.ts";
+import { WriteBatch } from "../../../storage/store.ts";
+import { OwnTable } from "../../local/keyspace/own-table.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+
+export const DELETIONS = new OwnTable("deletion/", {
+  afterDamage: "rewritten",
+  afterRestore: "amended",
+});
+const TEXT_BYTES_MAX = 4096;
+/** A character takes at most three bytes. */
+export const PROBLEM_CHARACTERS_MAX = 1000;
+
+/** The problem of a job on a node that went back in time. */
+export const LOST_STATE =
+  "The node of this deletion has lost its latest state, in which the deletion may have been cancelled; " +
+  "begin it again if the keys should go";
+
+export const DELETION_ENTRY: Message<PrefixDeletion> = message(
+  struct<PrefixDeletion>({
+    id: text(TEXT_BYTES_MAX),
+    bucket: text(TEXT_BYTES_MAX),
+    prefix: bytes,
+    startHlc: u64,
+    state: choice(DELETION_STATES, "state of a deletion"),
+    cursor: bytes,
+    deletedCount: u64,
+    keptCount: u64,
+    failedCount: u64,
+    failedSample: list(bytes, DELETION_SAMPLE_KEYS),
+    problem: text(TEXT_BYTES_MAX),
+  }),
+  1,
+);
+
+export class DeletionTable {
+  readonly #node: LocalNode;
+  readonly #jobs = new Map<string, PrefixDeletion>();
+
+  constructor(node: LocalNode) {
+    this.#node = node;
+    let isReadable = true;
+    const isWhole = DELETIONS.read(node.store, (_id, value) => {
+      const job = attempt(DecodeError, () => DELETION_ENTRY.decode(value.slice()));
+      if (job === undefined) isReadable = false;
+      else this.#jobs.set(job.id, job);
+    });
+    if (!isWhole || !isReadable) node.logger.warn("prefix_deletions_unreadable", {});
+    if (!isWhole) this.failRunning();
+    node.state.afterDamage(DELETIONS, () => this.rewrite());
+  }
+
+  /** A running job may have been cancelled since, in a state that is lost. `rewrite` makes its failure durable. */
+  failRunning(): void {
+    for (const job of this.#jobs.values())
+      if (job.state === "running")
+        this.#jobs.set(job.id, { ...job, state: "failed", problem: LOST_STATE });
+  }
+
+  async rewrite(): Promise<void> {
+    const batch = new WriteBatch();
+    for (const job of this.#jobs.values())
+      batch.put(DELETIONS.key(job.id), DELETION_ENTRY.encode(job));
+    if (batch.count > 0) await this.#node.store.apply(batch);
+  }
+
+  get(id: string): PrefixDeletion | undefined {
+    return this.#jobs.get(id);
+  }
+
+  /** Oldest first. */
+  all(): readonly PrefixDeletion[] {
+    return [...this.#jobs.values()].sort((a, b) => a.startHlc - b.startHlc);
+  }
+
+  /** The new state becomes visible when it is durable. */
+  async save(job: PrefixDeletion): Promise<void> {
+    const batch = new WriteBatch();
+    batch.put(DELETIONS.key(job.id), DELETION_ENTRY.encode(job));
+    for (const { id } of this.#jobs.has(job.id) ? [] : this.#surplus()) {
+      batch.delete(DELETIONS.key(id));
+      this.#jobs.delete(id);
+    }
+    await this.#node.store.apply(batch);
+    this.#jobs.set(job.id, job);
+  }
+
+  /** The jobs that have to go for one more to fit. */
+  #surplus(): readonly PrefixDeletion[] {
+    const ended = this.all().filter(({ state }) => state !== "running");
+    return ended.slice(0, Math.max(0, this.#jobs.size + 1 - DELETIONS_KEPT_MAX));
+  }
+}

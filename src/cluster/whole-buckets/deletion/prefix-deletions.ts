@@ -1,0 +1,176 @@
+/**
+ * The deletions by prefix of this node: it accepts them, resumes them after a restart, and cancels them. A job belongs
+ * to the node that has accepted it, and waits while that node is down. `deletion-run.ts` does the work.
+ */
+import { EMPTY_BYTES, hex } from "../../../base/bytes.ts";
+import { HutchError, messageOf } from "../../../base/errors.ts";
+import { FIRST_PAGE } from "../../../quorum/operation.ts";
+import {
+  DELETIONS_RUNNING_MAX,
+  DELETION_COUNTED_KEYS_MAX,
+  DELETION_SAMPLE_KEYS,
+  type DeletionPreview,
+  type PrefixDeletion,
+  type PrefixDeletionApi,
+} from "../../../administration/prefix-deletion.ts";
+import { commonTimestamp } from "../../local/clocks/common-timestamp.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { Mechanism } from "../../local/node/mechanism.ts";
+import { Pace } from "../../peers/pacing/pace.ts";
+import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { DeletionRun, type RunParts } from "./deletion-run.ts";
+import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import type { KeyOperations } from "./key-operations.ts";
+
+/** A page ends early after a long run of dead keys. After this many, the count of a preview is a lower bound. */
+const PREVIEW_PAGES_MAX = 5;
+
+const ID_BYTES = 8;
+/** A job does not make up for lost time, because clients would wait behind the burst. */
+const BURST_MS = 1;
+
+export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
+  readonly #parts: RunParts;
+  readonly #runs = new Map<string, { readonly run: DeletionRun; readonly ended: Promise<void> }>();
+  /** Jobs that are accepted and not yet durable. */
+  #beginningCount = 0;
+  #isStopped = false;
+
+  constructor(node: LocalNode, keys: KeyOperations) {
+    this.#parts = { node, keys, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
+    node.state.afterRestore(DELETIONS, () => this.#failRunning());
+  }
+
+  async #failRunning(): Promise<void> {
+    const { table } = this.#parts;
+    const runs = [...this.#runs.values()];
+    for (const { run } of runs) run.interrupt("lost-state");
+    table.failRunning();
+    await Promise.all(runs.map(({ ended }) => ended));
+    await table.rewrite();
+  }
+
+  start(): void {
+    for (const job of this.all()) if (job.state === "running") this.#launch(job, true);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const runs = [...this.#runs.values()];
+    for (const { run } of runs) run.interrupt("stop");
+    await Promise.all(runs.map(({ ended }) => ended));
+  }
+
+  all(): readonly PrefixDeletion[] {
+    return this.#parts.table.all();
+  }
+
+  async preview(bucket: string, prefix: Uint8Array): Promise<DeletionPreview> {
+    if (this.#planFor(bucket, prefix) === "flush") return { count: 0, isExact: false, sample: [] };
+    const keys: Uint8Array[] = [];
+    let cursor = "";
+    let isPartial = false;
+    for (let pages = 0; pages < PREVIEW_PAGES_MAX; pages++) {
+      const limit = DELETION_COUNTED_KEYS_MAX - keys.length;
+      const page = await this.#parts.keys.list(bucket, { ...FIRST_PAGE, prefix, limit, cursor });
+      for (const { key } of page.keys) keys.push(key);
+      cursor = page.cursor;
+      isPartial ||= page.isPartial;
+      if (cursor === "" || page.keys.length === limit) break;
+    }
+    const sample = keys.slice(0, DELETION_SAMPLE_KEYS);
+    return { count: keys.length, isExact: cursor === "" && !isPartial, sample };
+  }
+
+  async begin(bucket: string, prefix: Uint8Array): Promise<PrefixDeletion> {
+    const { node, keys, table } = this.#parts;
+    const plan = this.#planFor(bucket, prefix);
+    if (this.#runs.size + this.#beginningCount >= DELETIONS_RUNNING_MAX) throw tooMany();
+    const state = plan === "flush" ? "done" : "running";
+    node.trusted.expectNotOutvoted();
+    let job: PrefixDeletion;
+    this.#beginningCount++;
+    try {
+      if (plan === "flush") await keys.flushCache(bucket);
+      const startHlc = plan === "flush" ? node.tick() : await commonTimestamp(node);
+      job = { ...this.#newJob(bucket, prefix), startHlc, state };
+      await table.save(job);
+    } finally {
+      this.#beginningCount--;
+    }
+    node.logger.info("prefix_deletion_began", { id: job.id, bucket });
+    if (state === "running" && !this.#isStopped) this.#launch(job, false);
+    return job;
+  }
+
+  async cancel(id: string): Promise<PrefixDeletion> {
+    const running = this.#runs.get(id);
+    running?.run.interrupt("cancel");
+    await running?.ended;
+    const job = this.#parts.table.get(id);
+    if (job !== undefined && job.state !== "running") return job;
+    throw new HutchError(
+      "unavailable",
+      `Cannot cancel the deletion "${id}": its node could not record that; retry the request`,
+    );
+  }
+
+  /** Throws for a bucket whose keys cannot be deleted this way. */
+  #planFor(bucketName: string, prefix: Uint8Array): "flush" | "delete" {
+    const { kind, properties } = this.#parts.node.bucket(bucketName);
+    if (properties.readOnly) throw isReadOnly();
+    if (kind.isListable) return "delete";
+    if (prefix.length === 0) return "flush";
+    throw new HutchError(
+      "bad-request",
+      `Cannot delete a prefix of bucket "${bucketName}": it is a cache, which has no list of its keys; ` +
+        "use the empty prefix, which flushes it, or delete the keys one by one",
+    );
+  }
+
+  #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state" | "startHlc"> {
+    const { node } = this.#parts;
+    return {
+      id: `${hex(node.random.bytes(ID_BYTES))}.${node.config.self.name}`,
+      bucket,
+      prefix: prefix.slice(),
+      cursor: EMPTY_BYTES,
+      deletedCount: 0,
+      keptCount: 0,
+      failedCount: 0,
+      failedSample: [],
+      problem: "",
+    };
+  }
+
+  #launch(job: PrefixDeletion, isResumed: boolean): void {
+    const run = new DeletionRun(this.#parts, job);
+    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(isResumed), job.id) });
+  }
+
+  /** Never rejects. A job whose failure cannot be saved either goes on at the next start of the node. */
+  async #supervise(running: Promise<void>, id: string): Promise<void> {
+    const { node, table } = this.#parts;
+    try {
+      await running.catch((thrown: unknown) => {
+        const problem = messageOf(thrown).slice(0, PROBLEM_CHARACTERS_MAX);
+        return table.save({ ...table.get(id)!, state: "failed", problem });
+      });
+      const { bucket, state, deletedCount, keptCount, failedCount } = table.get(id)!;
+      const fields = { id, bucket, state, deletedCount, keptCount, failedCount };
+      if (state === "failed") node.logger.warn("prefix_deletion_failed", fields);
+      else if (state !== "running") node.logger.info("prefix_deletion_ended", fields);
+    } catch (thrown) {
+      node.logger.error("prefix_deletion_unsaved", { id, reason: messageOf(thrown) });
+    } finally {
+      this.#runs.delete(id);
+    }
+  }
+}
+
+function tooMany(): HutchError {
+  return new HutchError(
+    "overloaded",
+    `Cannot begin the deletion: this node runs ${DELETIONS_RUNNING_MAX} already; wait for one to finish, or cancel one`,
+  );
+}

@@ -1,0 +1,166 @@
+/** Imports the lines of an export into a bucket of any kind, either merged with their versions or as new writes. */
+import { readSent } from "../../../base/byte-reader.ts";
+import { type ErrorCode, HutchError } from "../../../base/errors.ts";
+import { recordFromJson } from "../../../causality/record-json.ts";
+import type { Record } from "../../../causality/record.ts";
+import { isLive, liveValues } from "../../../causality/restore-plan.ts";
+import {
+  type Condition,
+  type ExportedKey,
+  NO_CONDITION,
+  type ReadRequest,
+  type ReadResult,
+  type WriteRequest,
+  type WriteResult,
+} from "../../../quorum/operation.ts";
+import type { RestoreMode } from "../../../administration/restore.ts";
+import { expectRoomFor } from "../../../quorum/whole-value.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
+import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
+import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
+import { importedWrite } from "../../keys/request/imported-write.ts";
+
+/** The errors of a read or a write that has reached too few replicas. */
+const OUTAGES: ReadonlySet<ErrorCode> = new Set([
+  "unavailable",
+  "absence-unproven",
+  "read-timeout",
+  "write-indeterminate",
+]);
+
+/** The operations of clients. */
+interface ClientKeys {
+  effectiveN(bucket: string): number;
+  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+}
+
+/** Both methods return the number of concurrent values that the bucket has dropped. */
+export class KeyImport {
+  readonly #parts: RestoreParts;
+  readonly #node: LocalNode;
+  readonly #restore: KeyRestore;
+  readonly #keys: ClientKeys;
+
+  constructor(parts: RestoreParts, restore: KeyRestore, keys: ClientKeys) {
+    this.#parts = parts;
+    this.#node = parts.shared.node;
+    this.#restore = restore;
+    this.#keys = keys;
+  }
+
+  /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
+  async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+    const exported = readSent(() => recordFromJson(json));
+    await this.#expectQuota(bucket, exported);
+    const { kind, properties } = this.#node.bucket(bucket);
+    if (properties.readOnly) throw isReadOnly();
+    if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
+    // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
+    await untilReached(this.#node, exported);
+    try {
+      const verified = await this.#restore.verified(bucket, key, exported);
+      const record = await this.#restore.mergeable(bucket, key, verified ?? exported);
+      return await this.#parts.gate.counted(() => {
+        const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
+        const state = verified === undefined ? { record } : { record, isVerified: true };
+        return importState(this.#parts.shared, { place, ...state });
+      });
+    } catch (thrown) {
+      const isOutage = thrown instanceof HutchError && OUTAGES.has(thrown.code);
+      if (!isOutage || !this.#node.horizon.mayHavePassed(exported)) throw thrown;
+      throw this.#withRemedy(thrown, bucket, key);
+    }
+  }
+
+  /** Explains why an old version is refused while fallback nodes acknowledge the writes of clients. */
+  #withRemedy(cause: HutchError, bucket: string, key: Uint8Array): HutchError {
+    const node = this.#node;
+    const set = node.replicaSets.of(node.placeOf(node.bucket(bucket), key));
+    if (set.countPossible(false).primary >= quorumOf(set.owners.length)) return cause;
+    return new HutchError(
+      cause.code,
+      `${cause.message}; an import of older versions needs a quorum of primary replicas, because a hint could ` +
+        "be mistaken for a deleted value; start the nodes that are down, or `hutch remove` lost ones, and import again",
+      { retry: cause.retry, data: cause.data, cause },
+    );
+  }
+
+  /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
+  async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+    const exported = readSent(() => recordFromJson(json));
+    if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();
+    await this.#expectQuota(bucket, exported);
+    return this.#write(bucket, key, exported, "overwrite");
+  }
+
+  /** Throws `quota-exceeded`, unless the state holds only deletions. */
+  async #expectQuota(bucket: string, state: Record): Promise<void> {
+    if (isLive(state, this.#node.nowMs()))
+      await this.#parts.quota.expectRoom(this.#node.bucket(bucket));
+  }
+
+  async #write(
+    bucket: string,
+    key: Uint8Array,
+    record: Record,
+    mode: RestoreMode,
+  ): Promise<number> {
+    const { kind, properties } = this.#node.bucket(bucket);
+    const live = liveValues(record, this.#node.nowMs());
+    for (const { payload } of live) expectRoomFor(payload.value.length, properties);
+    const keepsAll = kind.mergesVersions && properties.conflicts === "siblings";
+    if (!kind.isDurable) {
+      if (live.length > 0) await this.#writeToCache(bucket, key, record);
+      return Math.max(0, live.length - 1);
+    }
+    try {
+      const outcome = await this.#restore.importWrite(bucket, key, record, mode);
+      if (outcome === "maybeDeleted") throw mayBeDeleted();
+      const isWritten = outcome === "restored" || outcome === "overwritten";
+      return isWritten && !keepsAll ? live.length - 1 : 0;
+    } catch (thrown) {
+      if (!isOlderNode(thrown)) throw thrown;
+      return this.#writeAsClient(bucket, key, record, mode);
+    }
+  }
+
+  #writeToCache(bucket: string, key: Uint8Array, record: Record): Promise<boolean> {
+    const { gate, protocols } = this.#parts;
+    return gate.counted(() =>
+      protocols.cache.import(gate.placeForWrite(bucket, key, "cache"), key, record),
+    );
+  }
+
+  /** During a rolling upgrade: the value gets the time of this write. */
+  async #writeAsClient(
+    bucket: string,
+    key: Uint8Array,
+    record: Record,
+    mode: RestoreMode,
+  ): Promise<number> {
+    const nowMs = this.#node.nowMs();
+    const live = liveValues(record, nowMs);
+    if (live.length === 0) return 0;
+    const level = this.#node.bucket(bucket).kind.defaultLevel ?? "QUORUM";
+    const consistency = levelConsistency(level, this.#keys.effectiveN(bucket), true);
+    let request = importedWrite(record, consistency, nowMs);
+    if (mode === "merge") {
+      const { siblings, context } = await this.#keys.read(bucket, key, request);
+      if (siblings.some(({ hlc }) => hlc >= live[0]!.payload.hlc)) return 0;
+      const condition: Condition =
+        context === "" ? { kind: "if-none-match", etags: "*" } : NO_CONDITION;
+      request = { ...request, context, condition };
+    }
+    try {
+      await this.#keys.write(bucket, key, request);
+      return live.length - 1;
+    } catch (thrown) {
+      // A write that came in between is newer, or belongs to the same import.
+      if (thrown instanceof HutchError && thrown.code === "precondition-failed") return 0;
+      throw thrown;
+    }
+  }
+}

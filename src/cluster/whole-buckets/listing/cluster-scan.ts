@@ -1,0 +1,182 @@
+/**
+ * Scans all keys of one bucket in byte order across the cluster, by scatter-gather. Every partition is read from a
+ * quorum of its replicas (`partition-coverage.ts`), each node returns its records in key order (`scan-source.ts`), and
+ * a k-way merge joins their states of each key.
+ *
+ * - A key is returned only when every source has reached it. So its state is the join of a quorum's states, and a key
+ *   that no source lists is on none of them.
+ * - A source that fails or has lost data is replaced, from where it stopped, by another serving replica of each
+ *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
+ * - Pages are read at different times: a key appears as it was at some moment during the scan, and a key written
+ *   meanwhile may or may not appear.
+ *
+ * Memory: at most two pages per source, about `BUFFERED_BYTES_MAX` in total.
+ */
+import { EMPTY_BYTES, compareBytes, equalBytes, prefixSuccessor } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { joinStates } from "../../local/replica/join-states.ts";
+import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
+import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
+import { PAGE_BYTES_MAX } from "./scan-answer.ts";
+import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
+
+const BUFFERED_BYTES_MAX = 32 * 1024 * 1024;
+const PAGE_BYTES_MIN = 4096;
+/** A source's first page has its share of the wanted keys, plus this many for variance and for deleted keys. */
+const SPARE_KEYS = 16;
+const FIRST_PAGE_KEYS_MAX = 1024;
+
+export class ClusterScan implements KeyScan {
+  key: Uint8Array = EMPTY_BYTES;
+  value: Uint8Array = EMPTY_BYTES;
+  /** Nodes return only durable records. */
+  readonly sequence = 0;
+  isValid = false;
+  private readonly plan: ScanPlan;
+  private readonly view: ClusterView;
+  /** Replacements follow the sources that failed. There is at most one per node and partition. */
+  private readonly sources: ScanSource[] = [];
+  /** Sources that hold the current key. */
+  private holders: ScanSource[] = [];
+  private readonly failed = new Set<NodeId>();
+  private readonly replaced = new Set<ScanSource>();
+  private isSettled = false;
+  private hasGap = false;
+
+  constructor(plan: ScanPlan, range: KeyRange) {
+    const { view } = plan.local;
+    this.plan = plan;
+    this.view = view;
+    if (isEmptyRange(range)) return;
+    const copies = view.copiesOf(plan.bucket);
+    const coverage = coverByQuorum(view, copies, (node) => this.isReachable(node));
+    this.hasGap = !coverage.partial.isEmpty || !coverage.missing.isEmpty;
+    this.addSources(coverage.nodes, range);
+  }
+
+  get gap(): HutchError | undefined {
+    if (!this.hasGap) return undefined;
+    return new HutchError(
+      "unavailable",
+      "Cannot read all keys: too few replicas of some partitions can respond; retry when a quorum of each is up",
+    );
+  }
+
+  whenDurable(): undefined {}
+
+  settle(): Promise<void> | undefined {
+    if (this.isSettled) return undefined;
+    if (this.sources.some((source) => source.isDry)) return this.fill();
+    this.choose();
+    return undefined;
+  }
+
+  /** Terminates because a node fails at most once, and a source is replaced only once. */
+  private async fill(): Promise<void> {
+    for (;;) {
+      const dry = this.sources.filter((source) => source.isDry);
+      if (dry.length === 0) break;
+      await Promise.all(dry.map((source) => source.fill()));
+      for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
+      for (const source of dry) this.replaceSource(source);
+    }
+    this.choose();
+  }
+
+  next(): void {
+    for (const source of this.holders) source.advance();
+    this.isSettled = false;
+  }
+
+  skip(group: Uint8Array): void {
+    const behind = this.plan.isReverse ? group : prefixSuccessor(group);
+    for (const source of this.sources)
+      if (behind === undefined) source.end();
+      else source.seek(behind);
+    this.isSettled = false;
+  }
+
+  [Symbol.dispose](): void {
+    for (const source of this.sources) source.end();
+    this.isSettled = false;
+  }
+
+  /**
+   * Each source is sorted, so the smallest head is the next key. A linear pass suffices: either sources are few, or
+   * each returns few keys.
+   */
+  private choose(): void {
+    this.isSettled = true;
+    this.holders.length = 0;
+    for (const source of this.sources) {
+      if (source.head === undefined) continue;
+      const order = this.holders.length === 0 ? -1 : this.order(source, this.holders[0]!);
+      if (order < 0) this.holders.length = 0;
+      if (order <= 0) this.holders.push(source);
+    }
+    this.isValid = this.holders.length > 0;
+    if (!this.isValid) return;
+    this.key = this.holders[0]!.head!.key;
+    this.value = this.joined();
+  }
+
+  private order(a: ScanSource, b: ScanSource): number {
+    const order = compareBytes(a.head!.key, b.head!.key);
+    return this.plan.isReverse ? -order : order;
+  }
+
+  /** Equal states have equal bytes, so replicas that agree, as nearly all do, are not decoded here. */
+  private joined(): Uint8Array {
+    const first = this.holders[0]!.head!.record;
+    let joined = first;
+    for (const { head } of this.holders)
+      if (!equalBytes(head!.record, joined))
+        joined = joinStates(this.plan.bucket.properties.conflicts, joined, head!.record);
+    return joined;
+  }
+
+  /**
+   * Reads the range that `source` could not return from one more replica of each partition, which has not been asked
+   * yet.
+   */
+  private replaceSource(source: ScanSource): void {
+    if (source.unanswered === undefined || this.replaced.has(source)) return;
+    this.replaced.add(source);
+    const { view } = this;
+    const coverage = cover(view, {
+      n: view.copiesOf(this.plan.bucket),
+      partitions: source.partitions.members(),
+      copies: 1,
+      mayAsk: (node, partition) => this.mayReplace(node, partition),
+    });
+    if (!coverage.missing.isEmpty) this.hasGap = true;
+    this.addSources(coverage.nodes, source.unanswered);
+  }
+
+  private mayReplace(node: NodeId, partition: number): boolean {
+    if (this.failed.has(node) || !this.isReachable(node)) return false;
+    return !this.sources.some((source) => source.node === node && source.partitions.has(partition));
+  }
+
+  private addSources(nodes: readonly CoveringNode[], range: KeyRange): void {
+    const { wantedKeys } = this.plan;
+    const count = this.sources.length + nodes.length;
+    const bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(PAGE_BYTES_MAX, budgetBytes(count)));
+    for (const covering of nodes) {
+      const share = covering.partitions.members().length / this.view.layout.q;
+      const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + SPARE_KEYS);
+      this.sources.push(new ScanSource(this.plan, covering, range, { firstKeys, bytesMax }));
+    }
+  }
+
+  private isReachable(node: NodeId): boolean {
+    return node === this.view.self || this.plan.local.peers.isReachable(node);
+  }
+}
+
+/** Half for the pages being read, half for those in flight. */
+function budgetBytes(sourceCount: number): number {
+  return Math.floor(BUFFERED_BYTES_MAX / (2 * sourceCount));
+}

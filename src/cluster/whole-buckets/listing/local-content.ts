@@ -1,0 +1,73 @@
+/**
+ * Checks whether this node holds data of a bucket, as a replica or as hints. A write at consistency ONE may exist
+ * nowhere else.
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { Record } from "../../../causality/record.ts";
+import { internalKeyOf } from "../../../ring/partition.ts";
+import type { Bucket } from "../../local/buckets/bucket-properties.ts";
+import { HINTS, decodeHint } from "../../local/hints/hint-format.ts";
+import { ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { BucketScan } from "./bucket-scan.ts";
+
+/** The first hint of a bucket usually decides. */
+const HINTS_AHEAD = 16;
+
+type RecordTest = (record: Uint8Array) => boolean;
+
+/** Throws if a record may have been lost to corruption. */
+export async function holdsRecords(
+  node: LocalNode,
+  bucket: Bucket,
+  isWanted: (record: Record) => boolean,
+): Promise<boolean> {
+  const counts: RecordTest = (record) => isWanted(decodeStored(record));
+  return (await hasHint(node, bucket, counts)) || (await hasReplica(node, bucket, counts));
+}
+
+async function hasHint(
+  node: LocalNode,
+  { name, prefix }: Bucket,
+  counts: RecordTest,
+): Promise<boolean> {
+  let isFound = false;
+  const visit = (_: Uint8Array, value: Uint8Array): boolean =>
+    !(isFound = counts(decodeHint(value).record));
+  for (const target of node.hints.targets())
+    for (let partition = 0; partition < node.identity.q; partition++) {
+      const range = HINTS.under(Uint8Array.fromHex(target)).under(
+        internalKeyOf(partition, prefix, EMPTY_BYTES),
+      );
+      await range.whenCached(node.store, HINTS_AHEAD, Infinity);
+      const isWhole = range.read(node.store, visit);
+      if (isFound) return true;
+      if (!isWhole)
+        throw new HutchError(
+          "unavailable",
+          `Cannot tell whether bucket "${name}" is empty: hints are damaged; retry when they are repaired`,
+        );
+    }
+  return false;
+}
+
+async function hasReplica(node: LocalNode, bucket: Bucket, counts: RecordTest): Promise<boolean> {
+  const { store, clock, identity } = node;
+  const range = { lower: EMPTY_BYTES, upper: undefined };
+  try {
+    using scan = new BucketScan(store, clock, bucket.prefix, identity.q, range, false);
+    for (const turn = new ScanTurn(); ; scan.next()) {
+      await scan.settle();
+      if (!scan.isValid) break;
+      if (counts(scan.value)) return true;
+      if (turn.add(scan.value.length)) await clock.sleep(0);
+    }
+    if (scan.gap !== undefined) throw scan.gap;
+    return false;
+  } catch (thrown) {
+    store.reportDamage(thrown);
+    throw thrown;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Responds to a scan from the local store: one page of durable records in key order, bounded in keys and bytes.
+ *
+ * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
+ * seek per partition, so pages should not be small if many keys are wanted.
+ */
+import { withoutExpired } from "../../../causality/expired.ts";
+import { isSingleWithoutExpiry } from "../../../causality/record.ts";
+import { bucketPrefix } from "../../../ring/partition.ts";
+import { BucketScan } from "./bucket-scan.ts";
+import { type KeyRange, ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
+import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import { encodeState } from "../../local/replica/join-states.ts";
+import type { ScanMessage, ScanReply, ScannedEntry } from "../../peers/peer-messages.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+
+/** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
+export const PAGE_KEYS_MAX = 4096;
+export const PAGE_BYTES_MAX = 1024 * 1024;
+/** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
+export const SCAN_TIMEOUT_MS = 2000;
+
+/**
+ * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans report
+ * its range as lost.
+ */
+export async function answerScan(node: LocalNode, message: ScanMessage): Promise<ScanReply> {
+  try {
+    using scan = openScan(node, message);
+    return await answerFrom(scan, node, message);
+  } catch (thrown) {
+    node.store.reportDamage(thrown);
+    throw thrown;
+  }
+}
+
+function openScan(
+  { store, clock, identity }: LocalNode,
+  { bucket, partitions, lower, upper, isReverse }: ScanMessage,
+): BucketScan | PartitionScan {
+  const set = new PartitionSet(partitions);
+  const range: KeyRange = { lower, upper: upper.length === 0 ? undefined : upper };
+  if (bucket !== "")
+    return new BucketScan(store, clock, bucketPrefix(bucket), identity.q, range, isReverse, set);
+  const known = set.members().filter((partition) => partition < identity.q);
+  return new PartitionScan(store, known, range, isReverse);
+}
+
+async function answerFrom(
+  scan: BucketScan | PartitionScan,
+  node: LocalNode,
+  message: ScanMessage,
+): Promise<ScanReply> {
+  const keysMax = Math.min(message.keysMax, PAGE_KEYS_MAX);
+  const bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
+  const entries: ScannedEntry[] = [];
+  const turn = new ScanTurn();
+  let bytes = 0;
+  let sequenceMax = 0;
+  for (; ; scan.next()) {
+    const hasEntry = scan.hasEntry();
+    if (hasEntry !== true && !(await hasEntry)) break;
+    const entryBytes = scan.key.length + scan.valueLength;
+    const isFull = entries.length >= keysMax || bytes + entryBytes > bytesMax;
+    if (isFull && entries.length > 0) break;
+    entries.push({ key: scan.key.slice(), record: sentRecord(scan.value, message) });
+    bytes += entryBytes;
+    if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
+    if (turn.add(entryBytes)) await node.clock.sleep(0);
+  }
+  const { isValid: hasMore, isIncomplete } = scan;
+  const durable = scan.whenDurable(sequenceMax);
+  if (durable !== undefined) await node.inTime(durable, SCAN_TIMEOUT_MS);
+  return { kind: "scan", entries, hasMore, isIncomplete };
+}
+
+/** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
+function sentRecord(stored: Uint8Array, message: ScanMessage): Uint8Array {
+  if (message.kind === "scan" || isSingleWithoutExpiry(stored)) return stored.slice();
+  const record = decodeStored(stored);
+  const trimmed = withoutExpired(record, message.expiredByMs);
+  return trimmed === record ? stored.slice() : encodeState(trimmed);
+}

@@ -1,0 +1,317 @@
+/**
+ * The changes in the local store since a position: this node's response to the request `changes`.
+ *
+ *   recent      from the notes: while there are watchers, each record change is logged in memory
+ *   older       from the store, where every entry keeps its sequence number; SSTables without newer entries are skipped
+ *
+ * A response names keys, not values, and only durable changes. It has a position at which the next request resumes:
+ * `sequence` within this process, and `ms` after a restart (`sequence-clock.ts`).
+ *
+ * A state whose newest write is older than gc-delay and preceded the horizon at the watcher's position is not reported,
+ * so a node that joins or is rebuilt does not report everything that it receives. There are two exceptions, which may
+ * arrive at any age: writes of another cluster, and the keys of a bucket that a restore or an import has recently begun
+ * to fill. An expiry event counts as a write. A new replica leaves out what the others report (`moved-records.ts`).
+ */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { nodeOf } from "../../../causality/actor.ts";
+import type { Record } from "../../../causality/record.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { etagOf } from "../../../causality/state-hash.ts";
+import type { Timer } from "../../../ports/clock.ts";
+import { bucketNameOf, internalKeyOf, isPrefixAt } from "../../../ring/partition.ts";
+import type { Store, WriteBatch } from "../../../storage/store.ts";
+import type { Bucket } from "../../local/buckets/bucket-properties.ts";
+import { ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import type { RecordObserver } from "../../local/replica/record-writer.ts";
+import {
+  type ChangedKey,
+  type Changes,
+  type ChangesQuestion,
+  type FeedPosition,
+  CHANGES,
+  CHANGES_QUESTION,
+  exposedSinceMs,
+} from "./changes-message.ts";
+import { ChangeNotes } from "./change-notes.ts";
+import { ChangeScan } from "./change-scan.ts";
+import { dueByMs, eventAtMs, expiredEtag } from "../../local/node/expiry-events.ts";
+import { type IsMoved, MovedRecords } from "./moved-records.ts";
+import { LostHistory } from "./lost-history.ts";
+import { SequenceClock } from "./sequence-clock.ts";
+
+/** After this long without a request, changes are no longer noted. */
+const IDLE_MS = 30_000;
+/** Keys per response. A batch of writes is never split. */
+const KEYS_MAX = 1024;
+/** The longest wait of a long poll, whatever the request says. */
+const WAIT_MS_MAX = 10_000;
+/** The time limit of one scan of the store, so that the caller does not time out. */
+const SCAN_MS_MAX = 500;
+
+interface Waiting {
+  readonly prefix: Uint8Array;
+  readonly changed: Promise<void>;
+  readonly wake: () => void;
+}
+
+export class ChangeFeed implements RecordObserver {
+  readonly clock: SequenceClock;
+  readonly losses: LostHistory;
+  readonly #node: LocalNode;
+  readonly #moved: MovedRecords;
+  readonly #notes = new ChangeNotes();
+  /** One entry per pending request. The peer connections bound their number. */
+  readonly #waiting = new Set<Waiting>();
+  #askedMs = -Infinity;
+  #idle: Timer | undefined;
+  #isStopped = false;
+
+  constructor(node: LocalNode) {
+    this.#node = node;
+    this.clock = new SequenceClock(node);
+    this.losses = new LostHistory(node, this.clock);
+    this.#moved = new MovedRecords(node, this.clock);
+    node.replica.writer.observers.push(this);
+  }
+
+  /** Responds to every pending request. */
+  stop(): void {
+    this.#isStopped = true;
+    this.clock.ticks.stop();
+    this.losses.stop();
+    this.#idle?.cancel();
+    for (const { wake } of this.#waiting) wake();
+  }
+
+  /** A rolled-back change is skipped later, because the store has nothing newer for its key. */
+  changing(_batch: WriteBatch, _partition: number, _n: number, internalKey: Uint8Array): void {
+    if (!this.#notes.isOn) return;
+    this.#notes.add(internalKey, this.#node.store.lastSequence);
+    for (const waiting of this.#waiting)
+      if (isPrefixAt(internalKey, waiting.prefix)) waiting.wake();
+  }
+
+  /** The notes lack the keys of the SSTable, so the next request is served from the store. */
+  installed(): void {
+    if (!this.#notes.isOn) return;
+    this.#notes.begin(this.#node.store.lastSequence);
+    for (const { wake } of this.#waiting) wake();
+  }
+
+  /** For another node. Throws `DecodeError`. */
+  async answerPeer(body: Uint8Array, budgetMs: number): Promise<Uint8Array> {
+    const question = CHANGES_QUESTION.decode(body);
+    const waitMs = Math.min(question.waitMs, budgetMs / 2);
+    return CHANGES.encode(await this.answer({ ...question, waitMs }));
+  }
+
+  /**
+   * Throws `too-old` after a loss, and `shutting-down`, because a caller that got an immediate response would poll
+   * again immediately.
+   */
+  async answer(question: ChangesQuestion): Promise<Changes> {
+    const { clock } = this.#node;
+    if (this.#isStopped)
+      throw new HutchError("shutting-down", "Cannot report changes: the node is shutting down");
+    this.#asked();
+    if (question.isFromNow) return { reached: await this.#here(), after: EMPTY_BYTES, keys: [] };
+    const endMs = clock.monoMs() + Math.min(question.waitMs, WAIT_MS_MAX);
+    let position = question.since;
+    let since = this.#sequenceOf(position);
+    for (;;) {
+      if (this.losses.follows(position)) await this.#expectNothingLost(question);
+      const leftMs = endMs - clock.monoMs();
+      // Registered before the lookup, so that no change in between is missed.
+      const next = this.#nextChange(question.prefix, leftMs);
+      try {
+        const changes = await this.#look(question, since);
+        const isPiece = question.after.length > 0 || changes.after.length > 0;
+        const isNews = changes.keys.length > 0 || isPiece;
+        if (isNews || leftMs <= 0 || this.#isStopped) return changes;
+        position = changes.reached;
+        since = position.sequence;
+        await next.changed;
+      } finally {
+        next.wake();
+      }
+    }
+  }
+
+  #expectNothingLost({ prefix, since }: ChangesQuestion): Promise<void> {
+    const bucket = bucketNameOf(internalKeyOf(0, prefix, EMPTY_BYTES));
+    return this.losses.expectHeldElsewhere(bucket, exposedSinceMs(since));
+  }
+
+  #asked(): void {
+    const { clock, store } = this.#node;
+    this.#askedMs = clock.monoMs();
+    if (this.#notes.isOn || this.#isStopped) return;
+    this.#notes.begin(store.lastSequence);
+    this.#idle = clock.after(IDLE_MS, () => this.#rest());
+  }
+
+  #rest(): void {
+    const { clock } = this.#node;
+    const leftMs = this.#askedMs + IDLE_MS - clock.monoMs();
+    if (leftMs > 0) this.#idle = clock.after(leftMs, () => this.#rest());
+    else this.#notes.end();
+  }
+
+  /** Durable entries are never rolled back, so only their sequence numbers are stable. */
+  async #here(): Promise<FeedPosition> {
+    const { store, identity } = this.#node;
+    const { generation } = identity;
+    const here = { ms: this.clock.nowMs(), generation, sequence: store.lastSequence };
+    await store.whenComplete(here.sequence);
+    this.clock.note(here.ms, here.sequence);
+    return here;
+  }
+
+  #sequenceOf({ ms, generation, sequence }: FeedPosition): number {
+    return generation === this.#node.identity.generation ? sequence : this.clock.sequenceAt(ms);
+  }
+
+  async #look(question: ChangesQuestion, since: number): Promise<Changes> {
+    const here = await this.#here();
+    // Checked only now, because notes may be dropped during the wait for the disk.
+    const isNoted = question.after.length === 0 && this.#notes.reachTo(since);
+    return isNoted
+      ? this.#lookAtNotes(question, since, here)
+      : this.#lookAtStore(question, since, here);
+  }
+
+  async #lookAtNotes(
+    { prefix, since: position }: ChangesQuestion,
+    since: number,
+    here: FeedPosition,
+  ): Promise<Changes> {
+    const { keys, end } = this.#notes.since(since, prefix, KEYS_MAX);
+    const fetching = this.#node.store.whenAllCached([...keys]);
+    if (fetching !== undefined) await fetching;
+    const news = new ChangedKeys(
+      this.#node,
+      this.#node.store,
+      since,
+      this.#moved.filterAt(position.ms),
+    );
+    for (const internalKey of keys) {
+      const stored = this.#node.store.get(internalKey);
+      // Skip a change that the disk has refused, or the key would be reported again and again.
+      if (stored !== undefined && stored.sequence > since)
+        news.add(internalKey, stored.value, stored.sequence);
+    }
+    const isPart = end !== undefined && end < here.sequence;
+    const reached = isPart ? { ...here, ms: 0, sequence: end } : here;
+    return { reached, after: EMPTY_BYTES, keys: await news.durable() };
+  }
+
+  async #lookAtStore(
+    { prefix, after, since: position }: ChangesQuestion,
+    since: number,
+    reached: FeedPosition,
+  ): Promise<Changes> {
+    const { store, clock } = this.#node;
+    const endMs = clock.monoMs() + SCAN_MS_MAX;
+    const turn = new ScanTurn();
+    using scan = new ChangeScan(store, since, prefix, after);
+    const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position.ms));
+    try {
+      for (; await scan.hasEntry(); scan.next()) {
+        const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
+        if (isFull && scan.passed.length > 0) break;
+        if (scan.sequence > since) news.add(scan.key, scan.value, scan.sequence);
+        if (turn.add(scan.valueLength)) await clock.sleep(0);
+      }
+      return {
+        reached,
+        after: scan.isValid ? scan.passed : EMPTY_BYTES,
+        keys: await news.durable(),
+      };
+    } catch (thrown) {
+      store.reportDamage(thrown);
+      throw thrown;
+    }
+  }
+
+  /** `changed` resolves at the next change under `prefix`, or at the timeout. */
+  #nextChange(prefix: Uint8Array, waitMs: number): Waiting {
+    const { promise: changed, resolve } = Promise.withResolvers<void>();
+    const wake = (): void => {
+      timer.cancel();
+      this.#waiting.delete(waiting);
+      resolve();
+    };
+    const timer = this.#node.clock.after(Math.max(0, waitMs), wake);
+    const waiting: Waiting = { prefix, changed, wake };
+    this.#waiting.add(waiting);
+    return waiting;
+  }
+}
+
+/** The keys of one response. */
+class ChangedKeys {
+  readonly #node: LocalNode;
+  readonly #source: Pick<Store, "whenDurable">;
+  readonly #oldestMs: number;
+  readonly #isMoved: IsMoved | undefined;
+  readonly #keys: ChangedKey[] = [];
+  /** All keys are of one bucket. */
+  #bucket: Bucket | undefined;
+  #sequenceMax = 0;
+
+  /** @param source where the keys are read */
+  constructor(
+    node: LocalNode,
+    source: Pick<Store, "whenDurable">,
+    since: number,
+    isMoved: IsMoved | undefined,
+  ) {
+    this.#isMoved = isMoved;
+    this.#node = node;
+    this.#source = source;
+    this.#oldestMs = Math.min(
+      node.nowMs() - node.config.gcDelayMs,
+      node.horizon.reachedMsAt(since),
+    );
+  }
+
+  get count(): number {
+    return this.#keys.length;
+  }
+
+  /** @param key a view, as is `value` */
+  add(key: Uint8Array, value: Uint8Array, sequence: number): void {
+    if (this.#isMoved?.(key, sequence) === true) return;
+    const record = decodeStored(value);
+    const eventMs = eventAtMs((this.#bucket ??= this.#node.buckets.get(bucketNameOf(key))), value);
+    const hasExpired = eventMs <= dueByMs(this.#node);
+    const changedMs = Math.max(newestMs(record), hasExpired ? eventMs : 0);
+    if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
+    this.#sequenceMax = Math.max(this.#sequenceMax, sequence);
+    const etag = etagOf(record);
+    this.#keys.push({ internalKey: key.slice(), etag: hasExpired ? expiredEtag(etag) : etag });
+  }
+
+  /** Links may have been down for any time, and a backup may be of any age. */
+  #mayHaveArrivedLate(key: Uint8Array, record: Record): boolean {
+    const { buckets, floors, view } = this.#node;
+    const bucket = bucketNameOf(key);
+    if (wallMsOfHlc(floors.of(bucket).baselineHlc) >= this.#oldestMs) return true;
+    const { links } = buckets.get(bucket).properties;
+    return links.length > 0 && record.some(({ actor }) => !view.planned.has(nodeOf(actor)));
+  }
+
+  /** No change is reported that a power loss could undo. Rejects if the changes fail to become durable. */
+  async durable(): Promise<readonly ChangedKey[]> {
+    await this.#source.whenDurable(this.#sequenceMax);
+    return this.#keys;
+  }
+}
+
+/** The time of the record's latest write. */
+function newestMs(record: Record): number {
+  return wallMsOfHlc(record.reduce((most, { counterMax }) => Math.max(most, counterMax), 0));
+}

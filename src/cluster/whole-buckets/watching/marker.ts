@@ -1,0 +1,44 @@
+/**
+ * A watcher's resume position, as a string that any node understands, even an hour later:
+ *
+ *   1770091506789                                  Unix ms: every node's changes before this time, by its clock
+ *   1770091506789;5f0c2b7d90a1e344=1770091400000   except this unreachable node's, which end at that time
+ */
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+
+/** If more nodes are unreachable, all nodes resume at the earliest time. */
+export const EXCEPTIONS_MAX = 16;
+const MARKER = /^\d{1,15}(;[0-9a-f]{16}=\d{1,15}){0,16}$/;
+
+export class Marker {
+  readonly ms: number;
+  /** Nodes whose changes were delivered only up to an earlier time. */
+  readonly exceptions: ReadonlyMap<NodeId, number>;
+
+  constructor(ms: number, exceptions: ReadonlyMap<NodeId, number>) {
+    const isShort = exceptions.size <= EXCEPTIONS_MAX;
+    this.ms = isShort ? ms : Math.min(ms, ...exceptions.values());
+    this.exceptions = isShort ? exceptions : new Map();
+  }
+
+  /** Throws `bad-request`. */
+  static parse(text: string): Marker {
+    if (!MARKER.test(text))
+      throw new HutchError(
+        "bad-request",
+        `Cannot watch since "${text.slice(0, 64)}": want 0, a time, or the id of an event`,
+      );
+    const [ms, ...others] = text.split(";");
+    const exceptions = others.map((one) => one.split("=") as [NodeId, string]); // guaranteed by the pattern
+    return new Marker(Number(ms), new Map(exceptions.map(([node, at]) => [node, Number(at)])));
+  }
+
+  of(node: NodeId): number {
+    return this.exceptions.get(node) ?? this.ms;
+  }
+
+  toString(): string {
+    return [this.ms, ...this.exceptions.entries().map(([node, ms]) => `${node}=${ms}`)].join(";");
+  }
+}

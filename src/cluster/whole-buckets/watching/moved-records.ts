@@ -1,0 +1,65 @@
+/**
+ * Tells the records that this node has received as a new replica in the last layout change, which its feed leaves out.
+ *
+ * Invariant: a record is left out only if most of its former replicas are still replicas and up, and the reader was at
+ * most seconds behind when the change began. Those replicas get every write too, and report it. In any other case, and
+ * after a restart, the record is reported.
+ */
+import type { Layout } from "../../../ring/layout.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { ownersIn } from "../../local/view/cluster-view.ts";
+import type { SequenceClock } from "./sequence-clock.ts";
+
+/** A live reader's position lags by a poll and a marker, besides the drift of two clocks. */
+const LAG_MS_MAX = 5000;
+
+interface Move {
+  readonly from: Layout;
+  readonly to: Layout;
+  readonly startMs: number;
+  /** The last sequence number of the store before the change was complete. */
+  endSequence: number;
+}
+
+export type IsMoved = (internalKey: Uint8Array, sequence: number) => boolean;
+
+export class MovedRecords {
+  readonly #node: LocalNode;
+  #move: Move | undefined;
+
+  constructor(node: LocalNode, clock: SequenceClock) {
+    this.#node = node;
+    node.events.layoutsChanged.on(() => this.#follow(clock.nowMs()));
+  }
+
+  /** Returns `undefined` if a reader at this time gets all records. */
+  filterAt(positionMs: number): IsMoved | undefined {
+    const move = this.#move;
+    const lagMs = 2 * this.#node.config.driftMaxMs + LAG_MS_MAX;
+    if (move === undefined || positionMs < move.startMs - lagMs) return undefined;
+    return (internalKey, sequence) =>
+      sequence <= move.endSequence && this.#isToldByOthers(move, internalKey);
+  }
+
+  #follow(nowMs: number): void {
+    const { view, store } = this.#node;
+    const { layouts, layout } = view;
+    const move = this.#move;
+    if (move?.to.version === layout.version) {
+      if (!view.isChanging) move.endSequence = Math.min(move.endSequence, store.lastSequence);
+    } else
+      this.#move =
+        layouts.length === 2
+          ? { from: layouts[0]!, to: layout, startMs: nowMs, endSequence: Infinity }
+          : undefined;
+  }
+
+  #isToldByOthers({ from, to }: Move, internalKey: Uint8Array): boolean {
+    const { view, id } = this.#node;
+    const { bucket, partition } = this.#node.locate(internalKey);
+    const copies = view.copiesOf(bucket);
+    const [former, next] = [ownersIn(from, partition, copies), ownersIn(to, partition, copies)];
+    const staying = former.filter((owner) => next.includes(owner) && view.isServing(owner));
+    return !former.includes(id) && 2 * staying.length > former.length;
+  }
+}

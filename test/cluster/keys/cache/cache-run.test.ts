@@ -1,0 +1,40 @@
+import { describe, expect, test } from "bun:test";
+import { freshSeeds } from "../../../support/fresh-seeds.ts";
+import {
+  anotherRing,
+  givenUp,
+  littleMemory,
+  roomAndShortage,
+} from "../../../support/scenarios/cache-scenarios.ts";
+import { runCaches } from "../../../support/scenarios/cache-run.ts";
+import { sliced } from "../../../support/long-run.ts";
+
+describe("a cache shows nothing that an acknowledged write came after", () => {
+  // 12: partitions came back to a node with a new ring.
+  // 323: some had given a node up for longer than it knew, and took writes of its keys.
+  test.each([12, 323, ...freshSeeds(sliced(3, 1))])(
+    "seed %d",
+    (seed) => {
+      expect(runCaches(seed)).toBe("");
+    },
+    120_000,
+  );
+});
+
+describe("what was replaced is not shown again", () => {
+  test("by a node that was cut off, when the one that had its keys meanwhile is dead", () => {
+    expect(givenUp("given up")).toBe("");
+  });
+
+  test("by a node that took a write when others still went by an older ring", () => {
+    expect(anotherRing("ring")).toBe("");
+  });
+});
+
+test("caches evict within their share of the memory limit, and return it after expiry", () => {
+  expect(littleMemory("little memory")).toBe("");
+});
+
+test("caches reach their size while the node has room, and give way only in a shortage", () => {
+  expect(roomAndShortage("room")).toBe("");
+});

@@ -1,0 +1,220 @@
+/** Either a change of kind is refused and nothing changes, or no acknowledged write is hidden. */
+import { expect, test } from "bun:test";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import type { HutchError } from "../../../../src/base/errors.ts";
+import { emptyWrite } from "../../../../src/quorum/operation.ts";
+import { levelConsistency } from "../../../../src/quorum/parse-consistency.ts";
+import { SimCluster } from "../../../../src/simulator/cluster.ts";
+import {
+  CHANGES,
+  KindChangeRun,
+  runKindChanges,
+} from "../../../support/scenarios/kind-change-run.ts";
+import { setBucket } from "../../../support/scenarios/many-buckets-run.ts";
+import { codeOf, get, put } from "../../../support/sim-requests.ts";
+
+const STRONG = { strong: true };
+const CACHE = { cache: { bytesMax: 64 * 1024 } };
+const formed = (seed: string): SimCluster => new SimCluster(seed, { nodes: 3 }).form();
+const setting = (body: object): RequestInit => ({ method: "PUT", body: JSON.stringify(body) });
+
+test("kind change: every change under concurrent writes keeps what was acknowledged", () => {
+  const run = new KindChangeRun("every change");
+  for (const change of [...CHANGES, ...CHANGES]) run.round(change, "none");
+  expect(run.cluster.failures).toEqual([]);
+});
+
+test.each([1, 2])("kind change: nodes are cut off or die during the change, seed %d", (seed) => {
+  expect(runKindChanges(seed)).toBe("");
+});
+
+test("kind change: a cache that is made just after a network partition keeps concurrent writes", () => {
+  expect(runKindChanges(84)).toBe("");
+});
+
+test("kind change: a cache that is made just after the start keeps writes as soon as it exists", () => {
+  const cluster = formed("new cache");
+  const making = cluster.send(0, "/v1/buckets/b", setting(CACHE));
+  const { buckets } = cluster.clusterOf(1).local;
+  cluster.waitFor("the cache exists", () => !buckets.get("b").kind.isDurable, 5000);
+  cluster.world.run(20);
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  expect(cluster.world.runUntil(making)).toMatchObject({ status: 200 });
+  cluster.world.run(5000);
+  expect(get(cluster, 2, "k").text).toBe("x");
+});
+
+test("kind change: every interface writes to an open bucket, and none through a fence", () => {
+  const run = new KindChangeRun("interfaces");
+  const { cluster } = run;
+  const { local, coordinator } = cluster.clusterOf(0);
+  const acknowledged = (bucket: string): boolean[] =>
+    run.writes(bucket, "k").map((_, at) => {
+      const { path, init, isAcknowledged = () => true } = run.writes(bucket, `k${at}`)[at]!;
+      const answer = cluster.request(0, path, init);
+      return answer.status < 300 && isAcknowledged(answer);
+    });
+  expect(acknowledged("open")).not.toContain(false);
+  expect(setBucket(cluster, 0, "strong", STRONG).status).toBe(200);
+  expect(setBucket(cluster, 0, "cache", CACHE).status).toBe(200);
+  for (const bucket of ["plain", "strong", "cache"]) {
+    local.fences.raise({ bucket, proposer: local.id, attempt: 1 });
+    expect(acknowledged(bucket)).not.toContain(true);
+  }
+  const state = cluster.world.runUntil(coordinator.stateOf("open", utf8("k0"), 1000))!;
+  const linked = coordinator.mergeLinked("plain", utf8("k"), state, Infinity);
+  expect(cluster.world.runUntil(linked.catch(String))).toContain("its kind is being changed");
+});
+
+test("kind change: servers that start together all get their strong bucket", () => {
+  const cluster = formed("together");
+  const start = async (node: number): Promise<unknown> => {
+    const answer = await cluster.send(node, "/v1/buckets/b", setting(STRONG));
+    await cluster.send(node, `/v1/kv/b/k${node}`, { method: "PUT", body: "x" });
+    return answer;
+  };
+  for (const answer of cluster.world.runUntil(Promise.all(cluster.present.map(start))))
+    expect(answer).toMatchObject({ status: 200 });
+  expect(cluster.json(2, "/v1/buckets/b")).toMatchObject(STRONG);
+});
+
+test("kind change: it is refused while a node is down, and the bucket takes writes at once", () => {
+  const cluster = formed("down");
+  cluster.crash(2);
+  const refused = setBucket(cluster, 0, "b", STRONG);
+  expect(codeOf(refused)).toBe("503 unavailable");
+  expect(refused.text).toContain("n3");
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  expect(cluster.json(1, "/v1/buckets/b")).toMatchObject({ strong: false });
+});
+
+test("kind change: a write that exists only as a hint makes the bucket not empty", () => {
+  const cluster = formed("hint");
+  put(cluster, 0, "k", "x");
+  const { local, coordinator } = cluster.clusterOf(1);
+  const record = cluster.world.runUntil(coordinator.stateOf("b", utf8("k"), 1000))!;
+  const { internalKey } = local.placeOf(local.bucket("hinted"), utf8("k"));
+  // The target is no member, so the hint stays where it is.
+  cluster.world.runUntil(local.hints.add("ee".repeat(8), internalKey, record, undefined));
+  for (const kind of [STRONG, CACHE])
+    expect(codeOf(setBucket(cluster, 0, "hinted", kind))).toBe("409 bucket-not-empty");
+});
+
+test("kind change: a bucket that was used gets strong and another n at once, and keeps the next write", () => {
+  const cluster = formed("n");
+  expect(setBucket(cluster, 0, "b", { ttl: 3600 }).status).toBe(200);
+  expect(setBucket(cluster, 0, "b", { strong: true, n: 2 }).status).toBe(200);
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+  cluster.quiesce();
+  expect(get(cluster, 2, "k").text).toBe("x");
+
+  setBucket(cluster, 0, "moved", { ttl: 3600 });
+  expect(setBucket(cluster, 0, "moved", { n: 2 }).status).toBe(200);
+  cluster.quiesce();
+  expect(setBucket(cluster, 0, "moved", STRONG).text).toContain(`"n":3`);
+  expect(codeOf(setBucket(cluster, 0, "moved", { ...STRONG, n: 2 }))).toBe("400 bad-property");
+});
+
+test.each([
+  ["a cache", { cache: { ...CACHE.cache, policy: "lru" as const } }],
+  ["linked", { links: ["http://elsewhere:7001"] }],
+])("kind change: a large upload is refused if its bucket is %s when it ends", (_, properties) => {
+  const cluster = formed("upload");
+  const { coordinator } = cluster.clusterOf(1);
+  setBucket(cluster, 0, "b", { valueBytesMax: 32 * 1024 * 1024 });
+  async function* body(): AsyncGenerator<Uint8Array> {
+    yield new Uint8Array(200);
+    await coordinator.setBucket("b", "put", properties);
+    yield new Uint8Array(200);
+  }
+  const request = emptyWrite("put", levelConsistency("ONE", 1, true), 2000);
+  const upload = coordinator.writeLarge("b", utf8("k"), request, body(), 64);
+  const outcome = cluster.world.runUntil(upload.catch((thrown: HutchError) => thrown.code));
+  expect(outcome).toBe("value-too-large");
+});
+
+test("kind change: a voter that dies during the vote leaves the bucket unavailable until it is back", () => {
+  const cluster = formed("in doubt");
+  const { fences } = cluster.clusterOf(2).local;
+  const vote = fences.vote.bind(fences);
+  fences.vote = async (...args) => {
+    await vote(...args);
+    cluster.after(0, () => cluster.powerLoss(2));
+    await cluster.sleep(1000);
+  };
+  expect(codeOf(setBucket(cluster, 0, "b", STRONG))).toBe("504 write-indeterminate");
+  cluster.world.run(10_000);
+  for (const answer of [put(cluster, 1, "k", "x"), get(cluster, 1, "k")])
+    expect(codeOf(answer)).toBe("503 unavailable");
+  expect(cluster.request(1, "/v1/cluster/findings").text).toContain("kind-change-in-doubt");
+  cluster.restart(2);
+  cluster.quiesce();
+  cluster.world.run(3000);
+  expect(cluster.request(1, "/v1/cluster/findings").text).not.toContain("kind-change-in-doubt");
+  for (const index of cluster.present)
+    expect(cluster.json(index, "/v1/buckets/b")).toMatchObject(STRONG);
+  expect(put(cluster, 1, "k", "x").status).toBe(204);
+});
+
+test("deletion: a write between the check and the deletion keeps the bucket listed", () => {
+  const cluster = formed("relisted");
+  setBucket(cluster, 0, "b", { ttl: 3600 });
+  const { buckets } = cluster.clusterOf(0).local;
+  const remove = buckets.delete.bind(buckets);
+  buckets.delete = async (...args) => {
+    await cluster.send(1, "/v1/kv/b/k", {
+      method: "PUT",
+      body: "x",
+      headers: { "X-Consistency": "ALL" },
+    });
+    return remove(...args);
+  };
+  expect(cluster.request(0, "/v1/buckets/b", { method: "DELETE" }).status).toBe(204);
+  expect(get(cluster, 2, "k").text).toBe("x");
+  expect(cluster.clusterOf(2).local.buckets.names()).toEqual(["b"]);
+});
+
+test("a strong bucket with its own n is deleted and made again by the same request", () => {
+  const cluster = new SimCluster("made again", { nodes: 5 }).form();
+  const make = { method: "PUT", body: `{"strong":true,"n":5}` };
+  for (const round of [1, 2]) {
+    const made = cluster.request(0, "/v1/buckets/again", make);
+    expect([round, made.status, made.text]).toEqual([round, 200, expect.stringContaining(`"n":5`)]);
+    expect(cluster.request(1, "/v1/buckets/again", { method: "DELETE" }).status).toBe(204);
+    cluster.world.run(20_000);
+  }
+});
+
+test("a cache is deleted at once while it is written with long timeouts", () => {
+  const cluster = new SimCluster("busy cache", { nodes: 3 }).form();
+  cluster.request(0, "/v1/buckets/busy", { method: "PUT", body: `{"cache":{"bytesMax":"4MiB"}}` });
+  const startMs = cluster.nowMs;
+  const write = { method: "PUT", body: "x", headers: { "X-Timeout": "10s" } };
+  for (let at = 0; at < 300; at++)
+    cluster.after(at / 20, () => void cluster.send(at % 3, `/v1/kv/busy/k${at}`, write));
+  cluster.world.run(5);
+  expect(cluster.request(0, "/v1/buckets/busy", { method: "DELETE" }).status).toBe(204);
+  expect(cluster.nowMs - startMs).toBeLessThan(1000);
+});
+
+test.each(["down", "dead but not suspected"])(
+  "a cache is deleted while a member is %s",
+  (state) => {
+    const cluster = formed("cache without a member");
+    expect(setBucket(cluster, 0, "pages", CACHE).status).toBe(200);
+    expect(setBucket(cluster, 0, "names", STRONG).status).toBe(200);
+    cluster.powerLoss(2);
+    if (state === "down") cluster.world.run(30_000);
+    expect(cluster.request(0, "/v1/buckets/pages", { method: "DELETE" }).status).toBe(204);
+    expect(cluster.request(0, "/v1/buckets/names", { method: "DELETE" }).status).toBe(503);
+    expect(cluster.request(1, "/v1/kv/pages/a", { method: "PUT", body: "durable" }).status).toBe(
+      204,
+    );
+    cluster.restart(2);
+    cluster.quiesce();
+    for (const index of cluster.present) {
+      expect(cluster.request(index, "/v1/buckets/pages").text).toContain('"cache":null');
+      expect(cluster.request(index, "/v1/kv/pages/a").text).toBe("durable");
+    }
+  },
+);

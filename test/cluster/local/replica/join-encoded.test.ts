@@ -1,0 +1,88 @@
+/** `Replica.join` decides the common case on bytes. Without `encoded` it decodes, and is the twin of that shortcut. */
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import { HutchError } from "../../../../src/base/errors.ts";
+import { joinActor } from "../../../../src/causality/actor.ts";
+import {
+  type Record,
+  decodeRecord,
+  recordOf,
+  supersedes,
+} from "../../../../src/causality/record.ts";
+import { encodeState } from "../../../../src/cluster/local/replica/join-states.ts";
+import type { MergeOptions } from "../../../../src/cluster/local/replica/merge-gate.ts";
+import { MERGING_FORMAT } from "../../../../src/cluster/local/replica/merging-format.ts";
+import { makeLocalNode } from "../../../harness/parts/local-node.ts";
+import {
+  arbitraryActor,
+  arbitraryPayload,
+  arbitraryRecord,
+} from "../../../support/models/arbitrary-record.ts";
+
+const RUNS = 2000;
+const mostly = <T>(usual: fc.Arbitrary<T>, rare: fc.Arbitrary<T>) =>
+  fc.oneof({ weight: 4, arbitrary: usual }, rare);
+const seldom = mostly(fc.constant(false), fc.boolean());
+
+const single = fc
+  .record({
+    actor: mostly(fc.constant(joinActor("00000000000000a1", 1)), arbitraryActor),
+    counter: fc.constantFrom(1, 2, 255, 256, 257, 2 ** 32 - 1, 2 ** 32, 2 ** 48),
+    payload: arbitraryPayload,
+  })
+  .map(recordOf);
+const state = mostly<Record>(single, arbitraryRecord).map(encodeState);
+
+const situation = fc.record({
+  stored: fc.option(state, { nil: undefined }),
+  incoming: state,
+  conflicts: fc.constantFrom("siblings" as const, "lww" as const),
+  isConditional: fc.boolean(),
+  side: fc.constantFrom(undefined, { key: utf8("side"), value: utf8("entry") }),
+  isSuspect: seldom,
+  isVerified: seldom,
+  isLost: seldom,
+});
+type Situation = typeof situation extends fc.Arbitrary<infer Drawn> ? Drawn : never;
+
+const node = makeLocalNode({ config: { driftMaxMs: Infinity } });
+
+/** The result of a join, and all its effects. */
+function joined(
+  { stored, incoming, conflicts, isSuspect, isLost, ...options }: Situation,
+  more: MergeOptions,
+) {
+  const { replica, store } = node;
+  Object.assign(store, { format: MERGING_FORMAT, get: () => undefined });
+  const bucket = node.buckets.get("b");
+  const place = node.placeOf(
+    { ...bucket, properties: { ...bucket.properties, conflicts } },
+    utf8("k"),
+  );
+  Object.assign(store, { get: () => stored && { value: stored, sequence: 1 } });
+  replica.gate = { isSuspect: () => isSuspect, consider: () => Promise.resolve() };
+  replica.isLost = () => isLost;
+  replica.clock.last = replica.counters.merged = replica.counters.conflictsDropped = 0;
+  try {
+    const { after } = replica.join(place, decodeRecord(incoming), { ...options, ...more });
+    return { after: after?.toHex(), hlc: replica.clock.last, ...replica.counters };
+  } catch (thrown) {
+    if (thrown instanceof HutchError) return thrown.code;
+    throw thrown;
+  }
+}
+
+test("a join has the same result and effects with and without the incoming bytes", () => {
+  let shortcuts = 0;
+  fc.assert(
+    fc.property(situation, (drawn) => {
+      const { stored, incoming } = drawn;
+      const result = joined(drawn, { encoded: incoming });
+      expect(result).toEqual(joined(drawn, {}));
+      if (typeof result !== "string" && stored && supersedes(incoming, stored)) shortcuts++;
+    }),
+    { numRuns: RUNS },
+  );
+  expect(shortcuts).toBeGreaterThan(RUNS / 20);
+});

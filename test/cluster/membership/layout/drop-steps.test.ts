@@ -1,0 +1,65 @@
+/** Work over deletions grows with their number, and not with its square. Steps of the merging iterator are counted. */
+import { expect, spyOn, test } from "bun:test";
+import { utf8 } from "../../../../src/base/bytes.ts";
+import { Prng } from "../../../../src/base/prng.ts";
+import { ticketsIn } from "../../../../src/cluster/keys/large/tickets.ts";
+import { Handover } from "../../../../src/cluster/membership/layout/handover.ts";
+import { LeftOver } from "../../../../src/cluster/local/node/left-over.ts";
+import { bucketPrefix, internalKeyOf } from "../../../../src/ring/partition.ts";
+import { SimDisk } from "../../../../src/simulated-world/disk.ts";
+import { MergingIterator } from "../../../../src/storage/iterators/merging-iterator.ts";
+import { type Store, WriteBatch } from "../../../../src/storage/store.ts";
+import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
+import { DEFAULT_STORE_OPTIONS, openStore } from "../../../harness/parts/open-store.ts";
+
+const DROPPED = 1;
+
+async function stepsOf(work: () => Promise<unknown>): Promise<number> {
+  using next = spyOn(MergingIterator.prototype, "next");
+  await work();
+  return next.mock.calls.length;
+}
+
+/** Of a node that holds only partition 0 any more. */
+function handoverOf(store: Store): Handover {
+  const node = {
+    store,
+    id: "self",
+    clock: new ManualClock(),
+    identity: { q: 2 },
+    view: { holders: (partition: number) => (partition === DROPPED ? [] : ["self"]) },
+    copies: { all: () => [3] },
+    pace: { rest: () => Promise.resolve() },
+    replica: { name: { renew: () => undefined } },
+    leftOver: new LeftOver(),
+  };
+  return new Handover(node as never, { trees: { forget: () => undefined } } as never);
+}
+
+async function dropping(keyCount: number) {
+  const world = { disk: new SimDisk(), clock: new ManualClock(), random: new Prng("drop") };
+  const opened = await openStore(world, { ...DEFAULT_STORE_OPTIONS, memtableBytes: 4 << 20 });
+  const { store } = opened;
+  const batch = new WriteBatch();
+  for (let at = 0; at < keyCount; at++)
+    batch.put(internalKeyOf(DROPPED, bucketPrefix("b"), utf8(`${at}`)), utf8("v"));
+  await store.apply(batch);
+  const drop = await stepsOf(() => handoverOf(store).dropForeign());
+  const again = await stepsOf(() => handoverOf(store).dropForeign());
+  const tickets = await stepsOf(() => ticketsIn(store, DROPPED - 1));
+  using snapshot = store.snapshot();
+  const left = snapshot.iterator();
+  left.seekToFirst();
+  expect(left.isValid).toBe(false);
+  snapshot.close();
+  await opened.close();
+  return { drop, again, tickets };
+}
+
+test("ten times the keys cost at most twelve times the steps", async () => {
+  const [few, many] = [await dropping(1000), await dropping(10_000)];
+  expect(few.drop).toBeGreaterThanOrEqual(1000);
+  expect(many.drop).toBeLessThanOrEqual(12 * few.drop);
+  expect(many.again).toBeLessThanOrEqual(12 * few.again);
+  expect(many.tickets).toBe(0);
+});

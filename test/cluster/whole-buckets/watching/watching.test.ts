@@ -1,0 +1,46 @@
+/** Since when somebody can be told, and what. */
+import { expect, test } from "bun:test";
+import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
+import { SimCluster } from "../../../../src/simulator/cluster.ts";
+import { listen } from "../../../support/listen.ts";
+import { errorOf, OneNode } from "../../../harness/parts/one-node.ts";
+
+const DAY_MS = 86_400_000;
+
+test("a time that is too long ago, or still to come, is refused by how far it is away", async () => {
+  const node = await OneNode.start();
+  Object.assign(node.local.config, { gcDelayMs: DAY_MS });
+  const refusalOf = async (agoMs) => {
+    const since = `${node.clock.wallMs() - agoMs}`;
+    const request = { prefix: EMPTY_BYTES, since, withValues: false };
+    const error = await errorOf(async () => {
+      const events = await node.coordinator.watch("demo", request);
+      await events.return();
+    });
+    return error && `${error.code}: ${error.message}`;
+  };
+  expect(await refusalOf(1000)).toBeUndefined();
+  expect(await refusalOf(30 * DAY_MS + 5)).toStartWith("too-old: Cannot watch since 30d ago: ");
+  expect(await refusalOf(-2 * DAY_MS)).toStartWith("bad-request: Cannot watch since 2d from now");
+  await node.close();
+});
+
+test("a value is told with all that a listing says of it", () => {
+  const cluster = new SimCluster("told as listed", { nodes: 3 }).form();
+  const send = (path, method = "GET", body?) => cluster.request(0, path, { method, body });
+  send("/v1/buckets/b", "PATCH", '{"blindPut":"sibling"}');
+  let told;
+  const watch = async () => {
+    const lines = { headers: { Accept: "application/x-ndjson" } };
+    for await (const text of listen(cluster, 0, "/v1/watch/b?values=1", lines))
+      for (const line of text.trim().split("\n")) if (line.includes('"key"')) told = line;
+  };
+  void watch();
+  cluster.world.run(3000);
+  expect(send("/v1/kv/b/k", "PATCH", '{"increment":1}').status).toBe(200);
+  expect(send("/v1/kv/b/k", "PUT", "x").status).toBe(204);
+  cluster.world.run(3000);
+  const { keys } = JSON.parse(send("/v1/kv/b?values=1").text);
+  expect(keys[0].siblings).toContainEqual(expect.objectContaining({ merged: true }));
+  expect(JSON.parse(told)).toEqual(keys[0]);
+});
