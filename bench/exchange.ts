@@ -24,7 +24,7 @@ import { makeActor } from "../src/causality/actor.ts";
 import { NO_METADATA } from "../src/causality/payload.ts";
 import { encodeRecord } from "../src/causality/record.ts";
 import { AntiEntropy } from "../src/cluster/repair/anti-entropy/anti-entropy.ts";
-import { Coordinator } from "../src/cluster/interface/clients/coordinator.ts";
+import { ClientRequests } from "../src/cluster/interface/clients/client-requests.ts";
 import type { MerkleIndex } from "../src/cluster/repair/anti-entropy/merkle-index.ts";
 import { failedReplyOf } from "../src/cluster/peers/peer-failure.ts";
 import type { PeerReply, PeerRequest, Peers } from "../src/cluster/peers/peer-messages.ts";
@@ -87,7 +87,7 @@ function idOf(index: number): Uint8Array {
 class BenchNode {
   readonly id: string;
   readonly local: LocalNode;
-  readonly coordinator: Coordinator;
+  readonly clients: ClientRequests;
   readonly trees: MerkleIndex;
   readonly antiEntropy: AntiEntropy;
   peer!: BenchNode;
@@ -109,10 +109,10 @@ class BenchNode {
       identity: { nodeId: idOf(index), q: Q },
       views: new ViewHolder(viewOf(LAYOUT, this.id)),
     });
-    const load = this.local.foreground;
+    const load = this.local.work.foreground;
     const pace = new BackgroundPace(clock, load, 1e12);
     Object.assign(this.local, { pace });
-    this.coordinator = new Coordinator(this.local, new BucketExchange(this.local));
+    this.clients = new ClientRequests(this.local, new BucketExchange(this.local));
     this.antiEntropy = new AntiEntropy(this.local, new Tombstones(this.local));
     this.antiEntropy.side.confirmPauseMs = 1;
     this.trees = this.antiEntropy.trees;
@@ -166,8 +166,8 @@ class BenchNode {
   /** A newer value that only this node has. */
   async overwrite(key: Uint8Array): Promise<void> {
     const request: WriteRequest = { ...PUT, value: noise.slice(0, VALUE_BYTES) };
-    const place = this.local.locate(key);
-    await this.local.replica.mint(place, request, this.local.nowMs()).durable;
+    const place = this.local.buckets.locate(key);
+    await this.local.data.replica.mint(place, request, this.local.nowMs()).durable;
   }
 
   exchange(options: ExchangeOptions): Promise<ExchangeResult> {
@@ -176,7 +176,7 @@ class BenchNode {
 
   async close(): Promise<void> {
     await this.trees.close();
-    await this.coordinator.stop();
+    await this.clients.stop();
     await this.opened.close();
   }
 }

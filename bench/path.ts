@@ -12,7 +12,7 @@ import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Stage } from "../src/base/stages.ts";
 import { MerkleIndex } from "../src/cluster/repair/anti-entropy/merkle-index.ts";
-import { Coordinator } from "../src/cluster/interface/clients/coordinator.ts";
+import { KeyRequests } from "../src/cluster/interface/clients/key-requests.ts";
 import { PeerLink } from "../src/cluster/peers/peer-link.ts";
 import { ServerLink } from "../src/cluster/peers/peer-server-link.ts";
 import { RecordWriter } from "../src/cluster/local/replica/record-writer.ts";
@@ -82,8 +82,8 @@ interface Methods {
 const ONE_NODE: Methods = {
   guard: [[Guard, "admit"]],
   coordinate: [
-    [Coordinator, "write"],
-    [Coordinator, "read"],
+    [KeyRequests, "write"],
+    [KeyRequests, "read"],
     [Stage, "run"],
   ],
   decide: [

@@ -1,7 +1,7 @@
 /**
  * The composition root: from a configuration and ports to a running node.
  *
- *   data directory (lock, identity) -> cluster found or founded -> store -> coordinator, cluster, administration ->
+ *   data directory (lock, identity) -> cluster found or founded -> store -> cluster, clients, administration ->
  *     REST application
  *
  * Everything that touches the outside comes in as a port, so the same node runs on a machine (`cli/serve/serve.ts`),
@@ -17,7 +17,7 @@ import { forgetForests } from "./cluster/repair/anti-entropy/merkle-store.ts";
 import { Admin } from "./cluster/interface/admin/admin.ts";
 import { ClusterBootstrap } from "./node/cluster-bootstrap.ts";
 import type { ClusterNode } from "./cluster/cluster-node.ts";
-import { Coordinator } from "./cluster/interface/clients/coordinator.ts";
+import { ClientRequests } from "./cluster/interface/clients/client-requests.ts";
 import { BucketExchange } from "./cluster/local/node/bucket-exchange.ts";
 import { recoverBucketsAtStart } from "./cluster/whole-buckets/bucket-changes/bucket-recovery.ts";
 import { dueOfEntry } from "./cluster/local/keyspace/replica-store.ts";
@@ -147,7 +147,7 @@ function refuseGone(layouts: LayoutState | undefined, self: string): void {
   );
 }
 
-/** The time at which a compaction starts. One that starts before the coordinator knows the time expires nothing. */
+/** The time at which a compaction starts. One that starts before the node knows the time expires nothing. */
 class Retention {
   nowMs: (() => number) | undefined;
   /** False while the node is busy with clients. */
@@ -212,7 +212,7 @@ interface NodeParts {
 }
 
 /** The parts that serve requests: those of a cluster node, or the subset that a single node needs. */
-type Core = Pick<ClusterNode, "local" | "coordinator" | "links" | "mechanisms" | "tombstones">;
+type Core = Pick<ClusterNode, "local" | "clients" | "links" | "mechanisms" | "tombstones">;
 
 async function assemble(
   parts: NodeParts,
@@ -227,22 +227,22 @@ async function assemble(
   const metrics = new Metrics();
   const cluster = layouts && (await bootstrap?.enter(store, layouts, metrics));
   if (cluster === undefined) await forgetForests(store);
-  const { local, coordinator, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
+  const { local, clients, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
   const admin = new Admin(local, metrics, tombstones, cluster);
   cluster?.defineMetrics(metrics);
   bootstrap?.defineMetrics(metrics);
   local.events.failed.on(failure.resolve);
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();
-  if (cluster !== undefined) retention.mayScrub = () => local.pace.share >= SCRUB_SHARE_MIN;
+  if (cluster !== undefined) retention.mayScrub = () => local.work.pace.share >= SCRUB_SHARE_MIN;
   const { cursors, scripts, channels } = cluster ?? sharedAlone(ports);
   channels.defineMetrics(metrics);
   const others = cluster?.others;
   const neighbours = (): string[] => (ports.sharesAddress && others?.namesOnThisHost()) || [];
-  const memoryWatch = new MemoryWatch(config, ports.clock, store, coordinator);
+  const memoryWatch = new MemoryWatch(config, ports.clock, store, clients);
   const services = httpServices(
     appOptionsOf(parts, memoryWatch, {
-      kv: coordinator,
+      kv: clients,
       links,
       admin,
       metrics,
@@ -256,19 +256,19 @@ async function assemble(
   const app = appOn(services);
   local.events.deadRemoved.on((names) => services.audit.removedAutomatically(names));
   parts.alive.start();
-  if (cluster !== undefined) local.state.expectAllAmendments();
-  local.state.start();
+  if (cluster !== undefined) local.data.state.expectAllAmendments();
+  local.data.state.start();
   mechanisms.start();
   await recoverBucketsAtStart(local);
   const stopSampling = startSampling(services, local, memoryWatch);
   return {
     app,
-    id: coordinator.nodeId,
+    id: clients.nodeId,
     redis: respNodeOf(config, services, cursors),
     inside: { store, cluster },
     drain: async () => {
       // This comes first, because a node that has announced its stop no longer counts as a replica.
-      local.stages.runListed();
+      local.work.stages.runListed();
       admin.drain();
       channels.stop();
       await mechanisms.stop();
@@ -319,10 +319,10 @@ function coreAlone(parts: NodeParts): Core {
     peers: NO_PEERS,
   });
   const tombstones = new Tombstones(local);
-  const coordinator = new Coordinator(local, new BucketExchange(local));
-  const links = new Links(local, coordinator, tombstones);
-  const mechanisms = new MechanismList([coordinator, tombstones, links]);
-  return { local, coordinator, links, mechanisms, tombstones };
+  const clients = new ClientRequests(local, new BucketExchange(local));
+  const links = new Links(local, clients, tombstones);
+  const mechanisms = new MechanismList([clients, tombstones, links]);
+  return { local, clients, links, mechanisms, tombstones };
 }
 
 function appOptionsOf(
@@ -370,11 +370,12 @@ const WORKERS_WAIT_MS = 2000;
  */
 async function closeNode(
   { ports, directory, store, alive }: NodeParts,
-  { state, replica }: LocalNode,
+  { data }: LocalNode,
 ): Promise<void> {
-  await state.close();
+  await data.state.close();
   alive.check();
-  const isClean = (await store.close()) && replica.name.mayOutlive && !state.owesComparison;
+  const isClean =
+    (await store.close()) && data.replica.name.mayOutlive && !data.state.owesComparison;
   // Workers that are in the middle of a compaction end with the process.
   await Promise.race([ports.workers.close(), ports.clock.sleep(WORKERS_WAIT_MS)]);
   await alive.stop(isClean);

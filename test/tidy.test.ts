@@ -261,7 +261,7 @@ describe("tidy bites", () => {
     ["src/storage/deep/a.ts", 'const x = await import("../../bun/disk.ts");'],
     ["src/storage/a.ts", 'import "node:fs";'],
     ["src/cluster/a.ts", 'import { x } from "../storage/log/log-writer.ts";'],
-    ["src/http/a.ts", 'import { x } from "../cluster/interface/clients/coordinator.ts";'],
+    ["src/http/a.ts", 'import { x } from "../cluster/interface/clients/client-requests.ts";'],
     ["src/client/a.ts", 'import { x } from "../http/app.ts";'],
     ["src/bun/a.ts", 'import { x } from "../simulated-world/disk.ts";'],
     ["src/simulated-world/a.ts", 'import { x } from "../bun/disk.ts";'],

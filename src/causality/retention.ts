@@ -2,7 +2,7 @@
  * The retention rules of stored entries, which the storage engine itself does not know.
  *
  *   record        Compaction never drops one. A record without a live value may be garbage-collected by all its
- *                 replicas together, some time after its last value died (`cluster/repair/tombstones/tombstone-collector.ts`).
+ *                 replicas together, some time after its last value died (`tombstones/tombstone-collector.ts`).
  *   idempotency   Compaction drops it when its window is over.
  *   system        It stays.
  *   hint          It stays. The hint store deletes it when it is delivered or too old.

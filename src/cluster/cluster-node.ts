@@ -8,7 +8,7 @@ import { SharedCursors } from "./whole-buckets/listing/shared-cursors.ts";
 import { SharedScripts } from "./whole-buckets/broadcast/shared-scripts.ts";
 import { AntiEntropy } from "./repair/anti-entropy/anti-entropy.ts";
 import type { ClockCheck } from "./local/clocks/clock-check.ts";
-import { Coordinator } from "./interface/clients/coordinator.ts";
+import { ClientRequests } from "./interface/clients/client-requests.ts";
 import { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
 import { Healer } from "./repair/healing/healer.ts";
 import { Restorer } from "./repair/healing/restorer.ts";
@@ -43,7 +43,7 @@ export class ClusterNode {
   readonly ring: RingChange;
   readonly removal: AutomaticRemoval;
   readonly membership: NodeMembership;
-  readonly coordinator: Coordinator;
+  readonly clients: ClientRequests;
   readonly links: Links;
   readonly healer: Healer;
   readonly load: OwnLoad;
@@ -76,12 +76,12 @@ export class ClusterNode {
     const { layouts } = this.ring;
     this.removal = new AutomaticRemoval(node, peers, layouts);
     const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
-    node.stages.checkPause = () => membership.guard.check();
+    node.work.stages.checkPause = () => membership.guard.check();
     const lease = new WriteLease(node);
-    const coordinator = new Coordinator(node, buckets, membership.guard, layouts, lease);
-    this.links = new Links(node, coordinator, this.tombstones);
-    node.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
-    node.state.afterDamage(BUCKETS, () => healBucketTable(node, buckets));
+    const clients = new ClientRequests(node, buckets, membership.guard, layouts, lease);
+    this.links = new Links(node, clients, this.tombstones);
+    node.data.state.afterDamage(LAYOUT, () => saveLayouts(node.store, layouts.current));
+    node.data.state.afterDamage(BUCKETS, () => healBucketTable(node, buckets));
     this.healer = new Healer(node, new Restorer(node, antiEntropy));
     this.others = new OtherNodes(node, membership.gossip);
     this.strain = new Strain(node, membership.delay);
@@ -90,10 +90,10 @@ export class ClusterNode {
     this.channels = new SharedChannels(node);
     this.antiEntropy = antiEntropy;
     this.membership = membership;
-    this.coordinator = coordinator;
+    this.clients = clients;
     this.mechanisms = new MechanismList([
       clocks,
-      coordinator,
+      clients,
       buckets,
       membership,
       membership.slowNodes,
@@ -116,7 +116,7 @@ export class ClusterNode {
       { topics: this.channels.topics },
     ]);
     const { topics } = this.mechanisms;
-    this.handler = new NodePeerHandler(node, coordinator, handoff, membership, topics);
+    this.handler = new NodePeerHandler(node, clients, handoff, membership, topics);
   }
 
   get view(): ClusterView {
@@ -136,7 +136,7 @@ export class ClusterNode {
 
   defineMetrics(metrics: Metrics): void {
     this.peers.defineMetrics(metrics);
-    this.local.defineMetrics(metrics);
+    this.local.work.defineMetrics(metrics);
     this.mechanisms.defineMetrics(metrics);
   }
 

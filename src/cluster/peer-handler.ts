@@ -13,7 +13,7 @@ import type { WriteDraft } from "../quorum/operation.ts";
 import type { NodeMembership } from "./membership/node-membership.ts";
 import type { LocalNode } from "./local/node/local-node.ts";
 import { admitted, recordIn, takeState } from "./local/node/take-state.ts";
-import type { Coordinator } from "./interface/clients/coordinator.ts";
+import type { ClientRequests } from "./interface/clients/client-requests.ts";
 import { ForwardedReply } from "./keys/request/forwarded-reply.ts";
 import type { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
 import type {
@@ -44,7 +44,7 @@ interface PeerRead {
 
 export class NodePeerHandler {
   private readonly node: LocalNode;
-  private readonly coordinator: Coordinator;
+  private readonly clients: ClientRequests;
   private readonly handoff: HintedHandoff;
   private readonly membership: NodeMembership;
   private readonly topics: Topics;
@@ -54,17 +54,17 @@ export class NodePeerHandler {
 
   constructor(
     node: LocalNode,
-    coordinator: Coordinator,
+    clients: ClientRequests,
     handoff: HintedHandoff,
     membership: NodeMembership,
     topics: Topics,
   ) {
     this.node = node;
-    this.coordinator = coordinator;
+    this.clients = clients;
     this.handoff = handoff;
     this.membership = membership;
     this.topics = topics;
-    this.reading = node.stages.define("read", (reads) => this.readAll(reads));
+    this.reading = node.work.stages.define("read", (reads) => this.readAll(reads));
   }
 
   /** As in `PeerHandler`. */
@@ -80,7 +80,7 @@ export class NodePeerHandler {
         return this.coordinate(request, sender, budgetMs, waiter);
       case "strong":
         this.forwardedMs = this.node.clock.monoMs();
-        return this.coordinator.strong.answer(request.body, sender.node, budgetMs, waiter);
+        return this.clients.strong.answer(request.body, sender.node, budgetMs, waiter);
       default:
         return settle(waiter, this.handleRare(request, sender.node, budgetMs));
     }
@@ -100,7 +100,7 @@ export class NodePeerHandler {
       case "list":
         return answerScan(this.node, request);
       case "status":
-        return this.node.status();
+        return this.node.data.status();
       case "knock":
         throw new HutchError("internal", "Cannot handle a join request: `Formation` does that");
       default: {
@@ -136,12 +136,12 @@ export class NodePeerHandler {
   private read(request: ReadMessage, waiter: Waiter<PeerReply>): void {
     const { internalKey, knownDigest } = request;
     const { node } = this;
-    node.foreground.operations++;
+    node.work.foreground.operations++;
     if (internalKey[MARK_AT] === IDEMPOTENCY_KEY_MARK)
       return settle(waiter, this.readSide(internalKey));
-    const place = node.locate(internalKey);
-    const isOwner = node.isOwner(place);
-    const fetching = node.whenCached(internalKey, !isOwner);
+    const place = node.buckets.locate(internalKey);
+    const isOwner = node.cluster.isOwner(place);
+    const fetching = node.data.whenCached(internalKey, !isOwner);
     if (fetching === undefined) settle(waiter, this.readPlace(place, isOwner, knownDigest));
     else this.readAfter(fetching, request, waiter);
   }
@@ -153,8 +153,8 @@ export class NodePeerHandler {
   ): void {
     const { node } = this;
     detour(fetching, waiter, () => {
-      const now = node.locate(internalKey);
-      settle(waiter, this.readPlace(now, node.isOwner(now), knownDigest));
+      const now = node.buckets.locate(internalKey);
+      settle(waiter, this.readPlace(now, node.cluster.isOwner(now), knownDigest));
     });
   }
 
@@ -165,9 +165,9 @@ export class NodePeerHandler {
   ): PeerReply | Promise<PeerReply> {
     const { node } = this;
     if (place.bucket.kind.name === "cache")
-      return recordReply(this.coordinator.cachedRecord(place), knownDigest, true);
+      return recordReply(this.clients.keys.cachedRecord(place), knownDigest, true);
     // A reply that need not wait is encoded at once.
-    const { value, durable } = node.readHere(place, !isOwner, true);
+    const { value, durable } = node.data.readHere(place, !isOwner, true);
     const isServing = isOwner && node.view.isServing(node.id);
     const reply = recordReply(value, knownDigest, isServing);
     return durable === undefined ? reply : durable.then(() => reply);
@@ -187,16 +187,16 @@ export class NodePeerHandler {
   private async hint(message: HintMessage): Promise<PeerReply> {
     const { node, handoff } = this;
     const { target, targetIncarnation, internalKey, record, side } = message;
-    node.locate(internalKey);
-    node.replica.witness(recordIn(record), true);
+    node.buckets.locate(internalKey);
+    node.data.replica.witness(recordIn(record), true);
     await admitted(node.store, purposeOfWrite(node, internalKey, record));
     if (!handoff.admits(target, targetIncarnation))
       throw new HutchError(
         "unavailable",
         `Cannot keep a hint for node "${target}": it is alive again; send the write to it`,
       );
-    await node.hints.add(target, internalKey, record, side);
-    return node.storedReply;
+    await node.data.hints.add(target, internalKey, record, side);
+    return node.work.storedReply;
   }
 
   private coordinate(
@@ -211,7 +211,7 @@ export class NodePeerHandler {
     request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
     const reply = new ForwardedReply(request.value, sender, waiter);
-    this.coordinator.writes.coordinate(message, budgetMs, reply);
+    this.clients.keys.writes.coordinate(message, budgetMs, reply);
   }
 
   private async hintsHeld(message: HintsHeldMessage, from: NodeId): Promise<PeerReply> {

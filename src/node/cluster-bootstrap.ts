@@ -212,7 +212,7 @@ export class ClusterBootstrap implements PeerHandler {
     this.#clocks = new ClockCheck(local, peers);
     // A fork knows only the addresses of the original cluster yet, and compares once its members have met.
     if (directory.identity.fork === undefined) await this.#clocks.compare();
-    local.trusted.isInUse = true;
+    local.time.trusted.isInUse = true;
     const cluster = new ClusterNode(
       local,
       peers,

@@ -1,5 +1,5 @@
 /** Samples the memory of a node for its `MemoryTrend`, and tells it which memory the settings and the data explain. */
-import type { Coordinator } from "../cluster/interface/clients/coordinator.ts";
+import type { ClientRequests } from "../cluster/interface/clients/client-requests.ts";
 import type { Config } from "../config.ts";
 import { bloomBytesFor } from "../kernels/kernels.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -15,21 +15,21 @@ export class MemoryWatch {
   readonly trend: MemoryTrend;
   readonly #clock: Clock;
   readonly #store: Store;
-  readonly #coordinator: Coordinator;
+  readonly #clients: ClientRequests;
   #timer: Timer | undefined;
 
-  constructor(config: Config, clock: Clock, store: Store, coordinator: Coordinator) {
+  constructor(config: Config, clock: Clock, store: Store, clients: ClientRequests) {
     const { memtableBytes, blockCacheBytes } = config;
     this.trend = new MemoryTrend(PROCESS_BYTES + MEMTABLES_MAX * memtableBytes + blockCacheBytes);
     this.#clock = clock;
     this.#store = store;
-    this.#coordinator = coordinator;
+    this.#clients = clients;
   }
 
   start(meter: ProcessMeter): void {
     this.#timer = this.#clock.after(SAMPLE_MS, () => {
       const filterBytes = bloomBytesFor(this.#store.stats().entryCount);
-      const dataBytes = this.#coordinator.cacheCommittedBytes() + filterBytes;
+      const dataBytes = this.#clients.buckets.cacheCommittedBytes() + filterBytes;
       this.trend.record(meter.memory().unmappedBytes, dataBytes);
       this.start(meter);
     });

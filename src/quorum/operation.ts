@@ -27,7 +27,7 @@ export interface Sibling {
   readonly isMerged?: boolean;
   /** Empty for a tombstone and for a `large` value. */
   readonly value: Uint8Array;
-  /** The location of a value that is stored in chunks (`KvApi.readLarge`). */
+  /** The location of a value that is stored in chunks (`KeyApi.readLarge`). */
   readonly large?: LargeValue | undefined;
   /** "" when none was given. */
   readonly contentType: string;
@@ -103,7 +103,8 @@ export interface ReadResult extends KeyState {
   /** "" when the replies were equal. */
   readonly readRepair: "" | "done" | "incomplete";
   /**
-   * The same read gives the same result as long as `KvApi.isFresh(freshness)` holds; -1 if the result cannot be cached.
+   * The same read gives the same result as long as `KeyApi.isFresh(freshness)` holds; -1 if the result cannot be
+   * cached.
    */
   readonly freshness: number;
 }
@@ -116,7 +117,7 @@ export interface BoundedResult {
   /** The age at which a value of the result expires; `Infinity` for never. */
   readonly expiresAtAgeMs: number;
   /**
-   * For a cached result: no write of the key has ended on this node as long as `KvApi.isFresh(freshness)` holds. It is
+   * For a cached result: no write of the key has ended on this node as long as `KeyApi.isFresh(freshness)` holds. It is
    * -1 if the request has waited for the replicas.
    */
   readonly freshness: number;

@@ -51,22 +51,26 @@ import type { Channels } from "./pubsub/channels.ts";
 
 /** The interface that the commands need from a node. */
 export interface CommandStore {
-  /** Every node is known to run atomic steps (`atomic-step.ts`). Absent if that is unknown. */
-  readonly knowsSteps?: boolean;
-  /**
-   * min(bucket's n, nodes in the layout): the base for consistency levels. While n changes, the one
-   * that holds now.
-   */
-  effectiveN(bucket: string): number;
-  /** Effective properties; any well-formed name works. */
-  bucket(bucket: string): BucketProperties;
-  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
-  list(bucket: string, request: ListRequest): Promise<ListPage>;
-  /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
-  bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;
-  /** Drops all keys of a cache, on every node. */
-  flushCache(bucket: string): Promise<void>;
+  readonly keys: {
+    /** Every node is known to run atomic steps (`atomic-step.ts`). Absent if that is unknown. */
+    readonly knowsSteps?: boolean;
+    /**
+     * min(bucket's n, nodes in the layout): the base for consistency levels. While n changes, the one
+     * that holds now.
+     */
+    effectiveN(bucket: string): number;
+    read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+    write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+  };
+  readonly listings: { list(bucket: string, request: ListRequest): Promise<ListPage> };
+  readonly buckets: {
+    /** Effective properties; any well-formed name works. */
+    properties(bucket: string): BucketProperties;
+    /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
+    sizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;
+    /** Drops all keys of a cache, on every node. */
+    flushCache(bucket: string): Promise<void>;
+  };
 }
 
 /** The calling client and its permissions. */
@@ -267,7 +271,7 @@ export class BucketCommands {
 
   #meter(): Meter {
     const { store, clock } = this.world;
-    return new Meter(wholeBytesMax(store.bucket(this.bucket)), TurnWork.of(clock));
+    return new Meter(wholeBytesMax(store.buckets.properties(this.bucket)), TurnWork.of(clock));
   }
 
   #roomOf(entries: Map<string, Entry | undefined>, meter = this.#meter()): Room {
@@ -345,7 +349,7 @@ export class BucketCommands {
 
   /** A command that exceeds the value limit is refused before any work is done. */
   #refuseLong(words: readonly string[]): void {
-    const valueBytesMax = wholeBytesMax(this.world.store.bucket(this.bucket));
+    const valueBytesMax = wholeBytesMax(this.world.store.buckets.properties(this.bucket));
     const length = lengthOf(words);
     if (length > valueBytesMax + OTHER_WORDS_BYTES_MAX)
       throw new CommandError(
@@ -415,11 +419,11 @@ export class BucketCommands {
     const key = this.#keyOf(name, KEY_BYTES_MAX);
     this.caller.requirePrefix(key, false);
     const { store } = this.world;
-    const properties = store.bucket(this.bucket);
-    const result = store.read(this.bucket, key, this.#options(properties));
+    const properties = store.buckets.properties(this.bucket);
+    const result = store.keys.read(this.bucket, key, this.#options(properties));
     if (!(result instanceof Promise)) return take(result, this.#visible(result, properties), false);
     return result.then((state) =>
-      take(state, this.#visible(state, store.bucket(this.bucket)), true),
+      take(state, this.#visible(state, store.buckets.properties(this.bucket)), true),
     );
   }
 
@@ -442,14 +446,16 @@ export class BucketCommands {
   ): Promise<WriteResult> {
     const key = this.#keyOf(name, this.world.keyBytesMax);
     this.caller.requirePrefix(key, true);
-    const { consistency, timeoutMs } = this.#options(this.world.store.bucket(this.bucket));
+    const { consistency, timeoutMs } = this.#options(
+      this.world.store.buckets.properties(this.bucket),
+    );
     const request = emptyWrite("put", consistency, timeoutMs);
     request.value = value;
     request.expiry = expiry;
     request.condition = condition;
     request.isContextUnused = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
-    return this.#reads.write(() => this.world.store.write(this.bucket, key, request));
+    return this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
   }
 
   #keyOf(name: string, bytesMax: number): Uint8Array {
@@ -462,7 +468,7 @@ export class BucketCommands {
   /** Made again when the bucket has another replication factor, or becomes strong. */
   #options(properties: BucketProperties): ReadRequest {
     const { store, timeoutMs } = this.world;
-    const n = store.effectiveN(this.bucket);
+    const n = store.keys.effectiveN(this.bucket);
     const level = kindOf(properties).defaultLevel ?? "QUORUM";
     if (this.#made?.consistency.n === n && this.#made.consistency.level === level)
       return this.#made;

@@ -110,7 +110,7 @@ async function pageOf(
   bucket.caller.requirePrefix(prefix, false);
   const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
   const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
-  const { keys, cursor } = await wholePage(bucket.world.store, bucket.bucket, request);
+  const { keys, cursor } = await wholePage(bucket.world.store.listings, bucket.bucket, request);
   const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);
@@ -153,7 +153,7 @@ async function countKeys(bucket: BucketCommands): Promise<number> {
   for await (const keys of pagesOf(bucket, "*")) {
     count += keys.length;
     if (count <= countMax) continue;
-    const [size] = (await bucket.world.store.bucketSizes?.([bucket.bucket])) ?? [];
+    const [size] = (await bucket.world.store.buckets.sizes?.([bucket.bucket])) ?? [];
     if (size !== undefined && size.keys >= count) return size.keys;
     countMax += KEYS_MAX;
   }
@@ -184,8 +184,8 @@ async function flush(bucket: BucketCommands): Promise<Reply> {
   bucket.caller.requirePrefix(NO_BYTES, true);
   const { store } = bucket.world;
   await bucket.caller.audited("flush", async () => {
-    if (bucketKindOf(store.bucket(bucket.bucket)).name === "cache")
-      await store.flushCache(bucket.bucket);
+    if (bucketKindOf(store.buckets.properties(bucket.bucket)).name === "cache")
+      await store.buckets.flushCache(bucket.bucket);
     else for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
   });
   return OK;

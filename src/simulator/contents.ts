@@ -30,12 +30,12 @@ const COLLECTION_MS = 2000;
 
 /** The node must be up. */
 export function contentsOf(cluster: SimCluster, index: number): NodeContents {
-  const { coordinator, view, antiEntropy, local } = cluster.clusterOf(index);
+  const { clients, view, antiEntropy, local } = cluster.clusterOf(index);
   const records = new Map<string, HeldRecord>();
   const fresh = new Map<string, MerkleTree>();
   for (const [key, value] of recordsAt(cluster, index)) {
     const partition = partitionIn(key);
-    const { n } = coordinator.bucket(bucketNameOf(key));
+    const { n } = clients.buckets.properties(bucketNameOf(key));
     const place = placeOf(key);
     records.set(place, { place, partition, n, bytes: value.toHex() });
     const tree = `${partition}/${n}`;

@@ -18,7 +18,7 @@ export async function flood(
   const changing = (): void => {
     if (!isOver()) machine.work(recordMs);
   };
-  cluster.clusterOf(index).local.replica.writer.observers.push({ changing });
+  cluster.clusterOf(index).local.data.replica.writer.observers.push({ changing });
   for (let sent = 0; !isOver(); sent++) {
     const path = `/v1/kv/flood/k${sent % KEYS}`;
     void cluster.send(index, path, { method: "PUT", body: "flood" });

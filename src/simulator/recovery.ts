@@ -10,8 +10,8 @@ const IDLE = /^hutch_admission_waiting 0$/m;
 /** Call this when the cluster is quiescent. */
 export function checkRecovered(cluster: SimCluster): Violation[] {
   const standsAside = (index: number): boolean => {
-    const { aside, id } = cluster.clusterOf(index).local;
-    return aside.has(id);
+    const { local } = cluster.clusterOf(index);
+    return local.cluster.aside.has(local.id);
   };
   for (let ms = 0; ms < RETURN_MS_MAX && cluster.present.some(standsAside); ms += LOOK_EVERY_MS)
     cluster.world.run(LOOK_EVERY_MS);

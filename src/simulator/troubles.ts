@@ -133,7 +133,7 @@ export class Troubles {
 }
 
 function holdsHints(cluster: SimCluster, index: number): boolean {
-  const { hints } = cluster.clusterOf(index).local;
+  const { hints } = cluster.clusterOf(index).local.data;
   return hints.targets().some((target) => hints.heldFor(target).count > 0);
 }
 

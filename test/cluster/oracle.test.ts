@@ -45,7 +45,7 @@ test.each([1, 2, 3, 4, 5, 6])("a random history agrees with the model, seed %d",
   const blindPut = prng.pick(["supersede", "sibling"] as const);
   let node = await OneNode.start();
   let incarnation = 1;
-  await node.coordinator.setBucket("demo", "put", { blindPut, siblingsMax: 1000 });
+  await node.clients.buckets.set("demo", "put", { blindPut, siblingsMax: 1000 });
 
   for (let step = 0; step < 400; step++) {
     const key = prng.pick(KEYS);

@@ -10,7 +10,7 @@ const FITTING = Math.floor(VALUE_BYTES_MAX / LARGE_BYTES);
 
 test("siblings that outgrow a record are 409, nothing is written, and what was acknowledged is flushed and found again", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("large", "put", {
+  await node.clients.buckets.set("large", "put", {
     blindPut: "sibling",
     valueBytesMax: 16 * 1024 * 1024,
   });
@@ -31,7 +31,7 @@ test("siblings that outgrow a record are 409, nothing is written, and what was a
 
 test("a value of the largest size, 16 MiB, is stored, flushed and read back", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("large", "put", { valueBytesMax: 16 * 1024 * 1024 });
+  await node.clients.buckets.set("large", "put", { valueBytesMax: 16 * 1024 * 1024 });
   const value = new Uint8Array(16 * 1024 * 1024).fill(7);
   await node.put("k", "", { value }, "large");
   await node.opened.store.flush();

@@ -110,23 +110,23 @@ test("a state for a partition of others is taken as a hint", async () => {
 test("a dot of this node that it never gave out is 400 bad-dot, nothing is written and no clock moves", async () => {
   const [a] = await start(3);
   await a!.put("other", "v");
-  const { last } = a!.local.replica.clock;
+  const { last } = a!.local.data.replica.clock;
   const future = stateOf("v", last + 100 * HLC_STEPS_PER_MS, actorOf(a!));
   expect(await ask(a!, mergeOf(future))).toMatchObject({ kind: "failed", code: "bad-dot" });
   expect(a!.stored("k")).toEqual([]);
-  expect(a!.local.replica.clock.last).toBe(last);
+  expect(a!.local.data.replica.clock.last).toBe(last);
   expect(a!.amnesias).toBe(0);
 });
 
 test("a state from beyond the drift is 409 clock-skew; nothing is written and no clock moves", async () => {
   const [a, , , d] = await start(4);
   await a!.put("other", "v");
-  const { last } = a!.local.replica.clock;
+  const { last } = a!.local.data.replica.clock;
   const ahead = stateOf("v", nowHlc() + (DRIFT_MAX_MS + 50) * HLC_STEPS_PER_MS);
   expect(await ask(a!, mergeOf(ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
   expect(await ask(d!, hintOf(a!, ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
   expect([a!.stored("k"), d!.hinted("k")]).toEqual([[], []]);
-  expect(a!.local.replica.clock.last).toBe(last);
+  expect(a!.local.data.replica.clock.last).toBe(last);
 });
 
 test("a state within the drift is taken, and the next write is stamped after it", async () => {
@@ -142,7 +142,7 @@ test("a write of this node's own name under a key that it never wrote is merged 
   const [a, ...others] = await start(3);
   await a!.put("seen", "v");
   const copied = (value: string): Record =>
-    stateOf(value, a!.local.replica.clock.last, actorOf(a!));
+    stateOf(value, a!.local.data.replica.clock.last, actorOf(a!));
   expect(await ask(a!, mergeOf(copied("sent")))).toMatchObject({ kind: "stored" });
   expect(a!.stored("k")).toEqual(["sent"]);
 
@@ -222,7 +222,7 @@ test("hints-held tells how many there are", async () => {
 
 test("a node that has been repaired is told again of hints that were lost meanwhile", async () => {
   const [a, , , d] = await start(4);
-  const { needsRepair } = d!.local.hints;
+  const { needsRepair } = d!.local.data.hints;
   const held = (isRepaired: boolean) => {
     const { incarnation } = a!;
     return cluster.run(d!.ask({ kind: "hints-held", incarnation, isRepaired }, a!));
@@ -288,7 +288,7 @@ test("coordinate assigns one version here and does not forward; a node that may 
     expect(await ask(node!, message)).toMatchObject({ kind: "failed", code: "unavailable" });
   const reply = await ask(a!, message);
   expect(reply).toMatchObject({ kind: "coordinated", isReplay: false, acks: { n: 3 } });
-  expect(a!.coordinator.counters.minted).toBe(1);
+  expect(a!.clients.keys.counters.minted).toBe(1);
   expect(cluster.countSent("coordinate")).toBe(0);
 });
 
@@ -296,13 +296,13 @@ test("handoff, repair and merge assign no versions", async () => {
   const [a] = await start(3);
   for (const purpose of ["write", "repair", "handoff"] as const)
     await ask(a!, mergeOf(stateOf("v"), { purpose }));
-  expect(a!.coordinator.counters.minted).toBe(0);
+  expect(a!.clients.keys.counters.minted).toBe(0);
   expect(a!.recordOf("k")).toEqual(stateOf("v", a!.recordOf("k")[0]!.counterMax));
 });
 
 test("a node that is stopping takes no client's write from others", async () => {
   const [a] = await start(3);
-  await a!.coordinator.stop();
+  await a!.clients.stop();
   const message = {
     kind: "coordinate",
     bucket: "demo",

@@ -98,9 +98,9 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   ...(
     [
-      ["buckets/bucket-floors.ts FLOOR_ENTRY", FLOOR_ENTRY, floors],
+      ["local/buckets/bucket-floors.ts FLOOR_ENTRY", FLOOR_ENTRY, floors],
       [
-        "deletion/deletion-table.ts DELETION_ENTRY",
+        "whole-buckets/deletion/deletion-table.ts DELETION_ENTRY",
         DELETION_ENTRY,
         fc.record({
           id: fc.string(),
@@ -116,14 +116,14 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
           problem: fc.string(),
         }),
       ],
-      ["node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
+      ["local/node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
       [
-        "node/floor-exchange.ts ALL_FLOORS",
+        "local/node/floor-exchange.ts ALL_FLOORS",
         ALL_FLOORS,
         fc.array(fc.record({ bucket, floors }), { maxLength: 3 }),
       ],
       [
-        "node/floor-exchange.ts FLOOR_QUESTION",
+        "local/node/floor-exchange.ts FLOOR_QUESTION",
         FLOOR_QUESTION,
         fc.oneof(
           fc.record({ kind: fc.constant("one"), bucket, partition: fc.nat() }),

@@ -63,18 +63,18 @@ describe("a value in chunks", () => {
   test("leaves others their turn while it is read, though all of it is on this node", () => {
     const { cluster, put } = filmCluster("turns", 1);
     put(0, "a", text);
-    const { coordinator } = cluster.clusterOf(0);
+    const { clients } = cluster.clusterOf(0);
     let partsAtTurn = Infinity;
     let parts = 0;
     const readAll = async (): Promise<void> => {
-      const { siblings } = await coordinator.read("films", utf8("a"), readRequest(coordinator));
+      const { siblings } = await clients.keys.read("films", utf8("a"), readRequest(clients));
       const large = siblings[0]!.large!;
       const { clock } = cluster.machines[0]!;
       void clock.sleep(0).then(() => (partsAtTurn = parts));
       // The simulator shuffles events of one instant, whereas a real turn follows those asked for earlier.
       const sleep = clock.sleep.bind(clock);
       clock.sleep = (ms) => sleep(Math.max(ms, 0.001));
-      for await (const _ of coordinator.readLarge("films", large, 0, large.sizeBytes)) parts++;
+      for await (const _ of clients.keys.readLarge("films", large, 0, large.sizeBytes)) parts++;
     };
     cluster.world.runUntil(readAll());
     expect(parts).toBe(6);

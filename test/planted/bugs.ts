@@ -730,9 +730,9 @@ const MERGING: readonly PlantedBug[] = [
     foundBy: "merging",
     edits: [
       {
-        file: "cluster/keys/replicated/coordinate-put.ts",
-        find: "await recallElsewhere(this.#node, this.#write, this.#set);",
-        replace: "recallElsewhere(this.#node, this.#write, this.#set).catch(() => undefined);",
+        file: "cluster/keys/replicated/write-phases.ts",
+        find: "await recallElsewhere(node, write, set);",
+        replace: "recallElsewhere(node, write, set).catch(() => undefined);",
       },
     ],
   },

@@ -31,12 +31,16 @@ export const CLOCKS: readonly PlantedBug[] = [
   bug(
     "wrong-clock-serves-clients",
     "An outvoted node still admits requests.",
-    ["cluster/keys/request/request-gate.ts", "    this.#node.trusted.expectNotOutvoted();\n", ""],
+    [
+      "cluster/keys/request/request-gate.ts",
+      "    this.#node.time.trusted.expectNotOutvoted();\n",
+      "",
+    ],
     "wrong clocks",
   ),
   bug("wrong-clock-not-routed-around", "An outvoted node announces that it serves.", [
     "cluster/membership/syncing.ts",
-    "    if (this.node.trusted.isOutvoted) return;\n",
+    "    if (this.node.time.trusted.isOutvoted) return;\n",
     "",
   ]),
   bug("majority-of-all-from-a-sample", "A sample has to yield a majority of all members.", [
@@ -69,8 +73,8 @@ export const CLOCKS: readonly PlantedBug[] = [
     "wrong clocks",
   ),
   bug("hints-dated-by-wrong-clock", "An outvoted node dates its hints by its own wall clock.", [
-    "cluster/local/node/local-node.ts",
-    "config, this.trusted.asClock(), logger)",
+    "cluster/local/node/local-data.ts",
+    "config, time.trusted.asClock(), logger)",
     "config, clock, logger)",
   ]),
   bug("step-back-never-followed", "The time does not go back when a majority's clocks have.", [

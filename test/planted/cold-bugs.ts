@@ -9,20 +9,20 @@ export const COLD: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/replicated/coordinate-put.ts",
-        find: "wait = this.#inTime(this.#whenCached());",
-        replace: `const early = this.#node.readHere(this.#write.place, false).value;
-          wait = this.#inTime(this.#whenCached());
-          if (wait) this.early = early ? decodeRecord(early) : [];`,
+        find: "      const wait = this.#prepare();",
+        replace: `const early = this.#nextPhase === 0 && this.#node.data.readHere(place, false).value;
+          const wait = this.#prepare();
+          if (wait && this.#nextPhase === 1) this.early = early ? decodeRecord(early) : [];`,
       },
       {
         file: "cluster/keys/replicated/coordinate-put.ts",
-        find: "type NotRefused =",
-        replace: `import { decodeRecord } from "../../causality/record.ts"; type NotRefused =`,
+        find: "const PHASES",
+        replace: `import { decodeRecord } from "../../../causality/record.ts"; const PHASES`,
       },
       {
         file: "cluster/keys/replicated/coordinate-put.ts",
-        find: "this.#replication = replication;",
-        replace: "this.#replication = replication; replication.before ??= this.early;",
+        find: "this.#planRecipients(shared);",
+        replace: "this.#planRecipients(shared); this.#plan.before ??= this.early;",
       },
     ],
   },

@@ -66,7 +66,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
     foundBy: "rare situations",
     edits: [
       {
-        file: "cluster/local/node/local-node.ts",
+        file: "cluster/local/node/known-cluster.ts",
         find: "this.#wouldLose(place)",
         replace: "false",
       },

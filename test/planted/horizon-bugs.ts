@@ -12,7 +12,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "horizon-passes-hints",
     what: "A hint does not hold back the horizon.",
     foundBy: "horizon",
-    edits: [{ file: ANSWERS, find: "node.hints.oldest()", replace: "undefined" }],
+    edits: [{ file: ANSWERS, find: "node.data.hints.oldest()", replace: "undefined" }],
   },
   {
     name: "horizon-without-repair",
@@ -86,7 +86,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/repair/tombstones/collect-answers.ts",
-        find: "node.horizon.reachedMs",
+        find: "node.time.horizon.reachedMs",
         replace: "Infinity",
       },
     ],

@@ -28,8 +28,8 @@ export const LINKS: readonly PlantedBug[] = [
       },
       {
         file: "cluster/keys/replicated/import-state.ts",
-        find: "if (isVerified && knowLinks(",
-        replace: "if (!isVerified && knowLinks(",
+        find: "= isVerified && knowLinks(",
+        replace: "= !isVerified && knowLinks(",
       },
     ],
   },

@@ -9,7 +9,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/repair/tombstones/partition-facts.ts",
-        find: "this.node.state.owesComparison ? 0 : ",
+        find: "this.node.data.state.owesComparison ? 0 : ",
         replace: "",
       },
     ],

@@ -39,13 +39,13 @@ export const RECOVERY: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/repair/anti-entropy/anti-entropy.ts",
-        find: "hasForgotten || this.node.state.owesComparison",
+        find: "hasForgotten || this.node.data.state.owesComparison",
         replace: "hasForgotten",
       },
       {
         file: "cluster/repair/tombstones/partition-facts.ts",
-        find: "this.node.state.owesComparison ? 0",
-        replace: 'this.node.state.phase === "rebuilding" ? 0',
+        find: "this.node.data.state.owesComparison ? 0",
+        replace: 'this.node.data.state.phase === "rebuilding" ? 0',
       },
     ],
   },
@@ -130,8 +130,8 @@ export const RECOVERY: readonly PlantedBug[] = [
       },
       {
         file: "cluster/keys/strong/strong-copy.ts",
-        find: "this.node.terms.isSilent && view.others.length > 0",
-        replace: "this.node.terms.isSilent",
+        find: "this.node.data.terms.isSilent && view.others.length > 0",
+        replace: "this.node.data.terms.isSilent",
       },
     ],
   },

@@ -59,23 +59,23 @@ export const SECOND_FAULTS: readonly PlantedBug[] = [
   ]),
   bug("rollback-check-waits", 7, "The check for a rollback waits for the clock and the hints.", [
     SYNCING,
-    "if (this.node.horizon.isDiskInDoubt) await checkDisk(this.node);",
+    "if (this.node.time.horizon.isDiskInDoubt) await checkDisk(this.node);",
     "",
   ]),
   bug("unchecked-disk-vouches", 8, "A node vouches before the check for a rollback has ended.", [
     "cluster/repair/tombstones/partition-facts.ts",
-    "this.node.horizon.isDiskInDoubt ? 0 : ",
+    "this.node.time.horizon.isDiskInDoubt ? 0 : ",
     "",
   ]),
   bug("late-write-not-watched", 9, "A watch skips every state that is older than gc-delay.", [
     FEED,
-    "node.horizon.reachedMsAt(since)",
+    "node.time.horizon.reachedMsAt(since)",
     "Infinity",
   ]),
   bug("watch-by-latest-horizon", 9, "A watch that resumes skips by the horizon of now.", [
     FEED,
-    "node.horizon.reachedMsAt(since)",
-    "node.horizon.reachedMs",
+    "node.time.horizon.reachedMsAt(since)",
+    "node.time.horizon.reachedMs",
   ]),
   bug("watch-time-stays-ahead", 10, "The time of the watches is never set back.", [
     "cluster/whole-buckets/watching/sequence-clock.ts",

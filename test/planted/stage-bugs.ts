@@ -154,14 +154,14 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/request/request-gate.ts",
-        find: "  ): PendingWrite {\n    const node = this.#node;\n    node.fences.expectWritable(bucketName);",
+        find: "  ): PendingWrite {\n    const node = this.#node;\n    node.buckets.fences.expectWritable(bucketName);",
         replace: "  ): PendingWrite {\n    const node = this.#node;",
       },
       {
         file: "cluster/interface/clients/write-entry.ts",
         find: "    const { buckets } = shared.node;",
         replace:
-          "    const { buckets, fences } = shared.node;\n    fences.expectWritable(bucketName);",
+          "    const { buckets } = shared.node;\n    buckets.fences.expectWritable(bucketName);",
       },
     ],
   },
@@ -199,14 +199,14 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/local/node/take-state.ts",
-        find: "    if (!node.isOwner(place)) throw notOwner(node.view, place);\n",
+        find: "    if (!node.cluster.isOwner(place)) throw notOwner(node.view, place);\n",
         replace: "",
       },
       {
         file: "cluster/local/node/take-state.ts",
-        find: "  node.deciding.add(",
+        find: "  node.work.deciding.add(",
         replace:
-          "  const place = node.locate(message.internalKey);\n  if (!node.isOwner(place)) throw notOwner(node.view, place);\n  node.deciding.add(",
+          "  const place = node.buckets.locate(message.internalKey);\n  if (!node.cluster.isOwner(place)) throw notOwner(node.view, place);\n  node.work.deciding.add(",
       },
     ],
   },
@@ -374,8 +374,8 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/local/node/take-state.ts",
-        find: "node.pauseCount !== this.#pausesBefore",
-        replace: "node.pauseCount < this.#pausesBefore",
+        find: "node.time.pauseCount !== this.#pausesBefore",
+        replace: "node.time.pauseCount < this.#pausesBefore",
       },
     ],
   },
@@ -387,7 +387,7 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/strong/routed-write.ts",
-        find: "    this.#writes.copies.node.deadlines.remove(this);\n",
+        find: "    this.#writes.copies.node.work.deadlines.remove(this);\n",
         replace: "",
       },
     ],

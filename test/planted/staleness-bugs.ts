@@ -70,7 +70,7 @@ export const STALENESS: readonly PlantedBug[] = [
     "response-outlives-a-write",
     "A write through a node that is no replica leaves the cached response.",
     "cluster/interface/clients/bounded-reads.ts",
-    "    this.#node.stamps.written(place.fingerprint);\n",
+    "    this.#node.data.stamps.written(place.fingerprint);\n",
     "",
   ),
   bug(

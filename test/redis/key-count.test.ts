@@ -11,8 +11,7 @@ test.each([
   ["ignores an estimate that is too low", 120_500, [90_000], 120_500, 120_500],
 ])("DBSIZE %s", async (_, keyCount, estimates, expected, expectedListed) => {
   let [listed, asked] = [0, 0];
-  const store = {
-    bucketSizes: async () => [{ keys: estimates[asked++] }],
+  const listings = {
     async list(_bucket: string, { start, limit }: ListRequest) {
       const after = Number.parseInt(utf8Text(start) || "0");
       const length = Math.min(limit, keyCount - after);
@@ -21,6 +20,7 @@ test.each([
       return { keys, prefixes: [], cursor: after + length < keyCount ? "more" : "" };
     },
   };
+  const store = { listings, buckets: { sizes: async () => [{ keys: estimates[asked++] }] } };
   const bucket = { bucket: "app", world: { store, clock: {} }, caller: { requirePrefix() {} } };
   expect([await manyKeysCommand(["DBSIZE"])!(bucket as never), listed]).toEqual([
     expected,

@@ -24,9 +24,8 @@ class TestClient {
 
   constructor(options = {}) {
     const sibling = { value: VALUE, contentType: "", expiresAtMs: 0, isDeleted: false };
-    const store = (this.store = {
+    const keys = (this.store = {
       effectiveN: () => 1,
-      bucket: () => ({ valueBytesMax: VALUE.length }),
       read: () => {
         this.reads++;
         this.order.push("read");
@@ -38,6 +37,7 @@ class TestClient {
         this.order.push("written");
       },
     });
+    const store = { keys, buckets: { properties: () => ({ valueBytesMax: VALUE.length }) } };
     const clock = {
       wallMs: () => 0,
       sleep: () => Promise.resolve(),

@@ -39,10 +39,10 @@ function comeBack(cluster: SimCluster): void {
 
 /** Uploads the chunks of each key, and cuts the member off before it writes the keys that refer to them. */
 function uploadAndCut(cluster: SimCluster, value: string): void {
-  const { coordinator } = cluster.clusterOf(AWAY);
-  const write = coordinator.write.bind(coordinator);
+  const { clients } = cluster.clusterOf(AWAY);
+  const write = clients.keys.write.bind(clients.keys);
   const isCut = Promise.withResolvers<void>();
-  coordinator.write = (...parts) => isCut.promise.then(() => write(...parts));
+  clients.keys.write = (...parts) => isCut.promise.then(() => write(...parts));
   const written: Promise<unknown>[] = [];
   const { clock } = cluster.machines[AWAY]!;
   const body = async function* () {
@@ -51,7 +51,9 @@ function uploadAndCut(cluster: SimCluster, value: string): void {
   clock.after(0, () => {
     for (const key of KEYS) {
       const request = emptyWrite("put", levelConsistency("ONE", 3, true), 2000);
-      written.push(coordinator.writeLarge("b", utf8(`large-${key}`), request, body(), CHUNK_BYTES));
+      written.push(
+        clients.keys.writeLarge("b", utf8(`large-${key}`), request, body(), CHUNK_BYTES),
+      );
     }
   });
   cluster.world.run(1000);
@@ -59,7 +61,7 @@ function uploadAndCut(cluster: SimCluster, value: string): void {
   cluster.world.run(4000);
   clock.after(0, isCut.resolve);
   cluster.world.runUntil(Promise.all(written));
-  coordinator.write = write;
+  clients.keys.write = write;
 }
 
 test("counters, large values, caches and a deletion by prefix are right after an absence", () => {

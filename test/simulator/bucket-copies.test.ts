@@ -112,7 +112,7 @@ function storedAt(
 ): { key: Uint8Array; record: Uint8Array } | undefined {
   const { local } = cluster.clusterOf(index);
   const bytes = new TextEncoder().encode(name);
-  const { partition } = local.placeOf(local.bucket(BUCKET), bytes);
+  const { partition } = local.buckets.placeOf(local.buckets.served(BUCKET), bytes);
   const key = internalKeyOf(partition, bucketPrefix(BUCKET), bytes);
   const record = cluster.node(index).inside.store.get(key)?.value.slice();
   return record && { key, record };

@@ -117,7 +117,7 @@ describe("a fork", () => {
   test("is refused on a node's own directory, also after a loss, and on an empty one", () => {
     const cluster = formed("fork refused");
     const written = fill(cluster, 5);
-    cluster.clusterOf(1).local.directory.forget();
+    cluster.clusterOf(1).local.ports.directory.forget();
     for (const node of [0, 1]) {
       cluster.crash(node);
       cluster.mayEnd.add(node);
@@ -138,7 +138,7 @@ describe("a fork", () => {
     linked.put(eu, "k", "saved");
     const fork = machinesWith(eu, snapshotImages(eu), {
       flags: { cluster: "eu", forkCluster: "drill" },
-      ports: () => ({ outbound: eu.clusterOf(0).local.outbound! }),
+      ports: () => ({ outbound: eu.clusterOf(0).local.ports.outbound! }),
     }).form();
     expect(linked.patch(fork, { links: [linked.linkTo(us)] }).status).toBe(200);
     expect(linked.patch(fork, { links: [linked.linkTo(eu)] }).text).toContain("is a fork");

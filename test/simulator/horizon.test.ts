@@ -106,5 +106,5 @@ test("a node that knows no horizon yet expects no collection, however much time 
   const run = new HorizonRun("no horizon", 3);
   run.cluster.crash(2);
   run.run(2 * GC_DELAY_MS);
-  expect([run.horizonMs, run.local(0).horizon.collectedBeforeMs]).toEqual([0, 0]);
+  expect([run.horizonMs, run.local(0).time.horizon.collectedBeforeMs]).toEqual([0, 0]);
 });

@@ -12,7 +12,8 @@ const INCREMENT = {
   headers: { "Content-Type": "application/json" },
 };
 
-const versionsAt = (cluster: SimCluster, index: number) => cluster.clusterOf(index).local.versions;
+const versionsAt = (cluster: SimCluster, index: number) =>
+  cluster.clusterOf(index).local.cluster.versions;
 
 test("the first PATCH succeeds after a restart of all nodes but a dead one, also on a new node", () => {
   const cluster = new SimCluster("versions", { nodes: 3 }).form();

@@ -9,7 +9,7 @@ import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { expectAll, expectWhole, fill, formed } from "../support/sim-requests.ts";
 
 const nameOf = (cluster: SimCluster, node: number): string =>
-  cluster.clusterOf(node).local.replica.name.actor;
+  cluster.clusterOf(node).local.data.replica.name.actor;
 const namesOf = (cluster: SimCluster): string[] => cluster.present.map((i) => nameOf(cluster, i));
 
 const importInto = (cluster: SimCluster, node: number, bucket: string, lines: string): void => {
@@ -113,7 +113,7 @@ describe("a disk that was put back to an earlier state gives another name", () =
     cluster.machines[2]!.clock.step(60_000);
     cluster.world.run(1000);
     // As before each write.
-    for (const i of cluster.present) cluster.clusterOf(i).local.replica.name.settle();
+    for (const i of cluster.present) cluster.clusterOf(i).local.data.replica.name.settle();
     expect(namesOf(cluster)).toEqual([first!, second!, expect.not.stringMatching(third!)]);
   });
 });

@@ -138,7 +138,7 @@ describe("a coordinator whose machine sleeps does not write over what was acknow
     expect(cluster.request(0, PATH, { method: "PUT", body: "first", headers: ALL }).status).toBe(
       204,
     );
-    const minted = (i: number): number => cluster.clusterOf(i).local.replica.counters.minted;
+    const minted = (i: number): number => cluster.clusterOf(i).local.data.replica.counters.minted;
     const minter = cluster.present.find((i) => minted(i) > 0)!;
     return { cluster, minter, other: (minter + 1) % 3 };
   }

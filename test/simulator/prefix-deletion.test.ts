@@ -71,6 +71,6 @@ test("after the response, a node whose clock is behind gives a write a later tim
   const clocks = [{ offsetMs: 200 }, { offsetMs: 0 }];
   const cluster = new SimCluster("deletions/skew", { nodes: 2, clocks }).form();
   expect(cluster.request(0, "/v1/deletions/b?prefix=a", POST).status).toBe(202);
-  const [{ startHlc }] = cluster.clusterOf(0).coordinator.deletions.all() as [PrefixDeletion];
+  const [{ startHlc }] = cluster.clusterOf(0).clients.deletions.all() as [PrefixDeletion];
   expect(cluster.clusterOf(1).local.tick()).toBeGreaterThan(startHlc);
 });

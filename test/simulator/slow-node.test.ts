@@ -24,7 +24,7 @@ function withSlowDisks(...slow: number[]) {
     cluster.world.run(30);
   }
   const aside = [0, 1, 2].filter((index) =>
-    cluster.clusterOf(index).local.aside.has(cluster.clusterOf(index).local.id),
+    cluster.clusterOf(index).local.cluster.aside.has(cluster.clusterOf(index).local.id),
   );
   return { cluster, write, aside };
 }
@@ -75,7 +75,8 @@ test("where all replicas of a key stand aside, unknown to each other, the first 
   cluster.request(0, "/v1/buckets/pair", { method: "PUT", body: `{"n":2}` });
   cluster.world.run(1000);
   for (const index of [1, 2]) {
-    const { aside, id } = cluster.clusterOf(index).local;
+    const { id } = cluster.clusterOf(index).local;
+    const { aside } = cluster.clusterOf(index).local.cluster;
     aside.set(id, { untilMs: Infinity, hasDoubts: false });
   }
   for (let key = 0; key < 20; key++) {
@@ -91,20 +92,23 @@ test("where all replicas of a key stand aside, unknown to each other, the first 
 test("the lease of a node ends with its restart, in which it has forgotten it", () => {
   const { cluster } = withSlowDisks(2);
   const { id } = cluster.clusterOf(2).local;
-  const holders = () => [0, 1].filter((index) => cluster.clusterOf(index).local.aside.has(id));
+  const holders = () =>
+    [0, 1].filter((index) => cluster.clusterOf(index).local.cluster.aside.has(id));
   expect(holders()).toEqual([0, 1]);
   cluster.crash(2);
   cluster.machines[2]!.disk.faults.syncDelayMs = { min: 0.2, max: 2 };
   cluster.restart(2);
   cluster.waitFor("the restart", () => cluster.isStarted(2) && cluster.isServing(2), 5000);
   expect(holders()).toEqual([]);
-  expect(cluster.clusterOf(2).local.aside.hasDoubtsWithin(Infinity)).toBe(true);
+  expect(cluster.clusterOf(2).local.cluster.aside.hasDoubtsWithin(Infinity)).toBe(true);
 });
 
 test("a command that outlasts the drain of its node is coordinated by the next replica", () => {
   const cluster = new SimCluster("late command", { nodes: 3 }).form();
   const first = cluster.ownersOf("app", "k")[0]!;
-  const { aside, id, replica } = cluster.clusterOf(first).local;
+  const { id } = cluster.clusterOf(first).local;
+  const { aside } = cluster.clusterOf(first).local.cluster;
+  const { replica } = cluster.clusterOf(first).local.data;
   const mint = spyOn(replica, "mint");
   const sent = cluster.send(first, "/redis/app", { method: "POST", body: `["INCR","k"]` });
   // The command has begun once it asks what the other replicas hold.
@@ -122,7 +126,8 @@ test("a node that others spare the question for an earlier attempt refuses a PAT
   const cluster = new SimCluster("spared", { nodes: 3 }).form();
   const untilMs = cluster.nowMs + 3000;
   for (const index of [0, 1, 2]) {
-    const { aside, clock, id } = cluster.clusterOf(index).local;
+    const { clock, id } = cluster.clusterOf(index).local;
+    const { aside } = cluster.clusterOf(index).local.cluster;
     aside.set(id, { untilMs: Infinity, hasDoubts: false });
     aside.spareUntil(clock.monoMs() + 3000);
   }
@@ -158,7 +163,8 @@ test.each([
     const owners = cluster.ownersOf("b", "k");
     const [silent, ...others] = owners;
     for (const index of others) {
-      const { aside, id, clock } = cluster.clusterOf(index).local;
+      const { id, clock } = cluster.clusterOf(index).local;
+      const { aside } = cluster.clusterOf(index).local.cluster;
       aside.set(id, { untilMs: clock.monoMs() + 60_000, hasDoubts: false });
     }
     cluster.machines[silent].pause(5000);

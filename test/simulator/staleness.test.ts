@@ -56,10 +56,10 @@ test.each([
   put(outsider, "three");
   expect(get().text).toBe("three");
 
-  const { coordinator } = cluster.clusterOf(outsider);
-  const read = coordinator.read.bind(coordinator);
+  const { clients } = cluster.clusterOf(outsider);
+  const read = clients.keys.read.bind(clients.keys);
   let reads = 0;
-  coordinator.read = (...args) => (reads++, read(...args));
+  clients.keys.read = (...args) => (reads++, read(...args));
   for (let i = 0; i < 1000; i++) {
     const { text, headers } = get();
     // The refresh comes before the bound, so that no request waits.

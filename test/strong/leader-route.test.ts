@@ -17,7 +17,7 @@ function afterSilence(refusal: ErrorCode, kind: "put" | "read"): Promise<unknown
   const node = makeLocalNode({});
   const copies = new StrongCopy(node);
   copies.leaderElsewhere = () => OTHER;
-  const place = node.placeOf(node.buckets.get("s"), utf8("k"));
+  const place = node.buckets.placeOf(node.buckets.get("s"), utf8("k"));
   const write = emptyWrite("put", levelConsistency("STRONG", 3, true), 1000);
   const request = kind === "put" ? { ...write, idempotencyKey: "once" } : undefined;
   const route = new LeaderRoute(copies, place, "node", node.clock.monoMs() + 1000, request);

@@ -16,7 +16,7 @@ async function start(): Promise<ManyNode[]> {
     config: { gcDelayMs: 86_400_000 },
   });
   const nodes = cluster.walk("k", "s");
-  await cluster.run(nodes[0]!.coordinator.setBucket("s", "put", { strong: true }));
+  await cluster.run(nodes[0]!.clients.buckets.set("s", "put", { strong: true }));
   return nodes;
 }
 

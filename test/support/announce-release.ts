@@ -13,7 +13,7 @@ export function announceRelease(
   const { id } = cluster.clusterOf(member).local;
   let isUpgraded = false;
   for (const index of cluster.present.filter((one) => cluster.isStarted(one))) {
-    const { versions } = cluster.clusterOf(index).local;
+    const { versions } = cluster.clusterOf(index).local.cluster;
     const of = versions.of.bind(versions);
     versions.of = (asked) => (asked === id && !isUpgraded ? version : of(asked));
   }

@@ -55,7 +55,7 @@ export class ClockedCluster {
   rest(): void {
     const { sim } = this;
     sim.quiesce(60_000);
-    const votes = (index: number): boolean => !sim.clusterOf(index).local.terms.isSilent;
+    const votes = (index: number): boolean => !sim.clusterOf(index).local.data.terms.isSilent;
     sim.waitFor("all nodes vote on strong keys", () => sim.present.every(votes), 30_000);
   }
 
@@ -140,7 +140,7 @@ export class ClockedCluster {
 
   /** How far the hybrid clock of a node is ahead of the right time. */
   leadMs(index: number): number {
-    const { last } = this.sim.clusterOf(index).local.replica.clock;
+    const { last } = this.sim.clusterOf(index).local.data.replica.clock;
     const rightMs = this.sim.machines[index]!.clock.wallMs() - (this.#offsetsMs.get(index) ?? 0);
     return wallMsOfHlc(last) - rightMs;
   }

@@ -60,8 +60,8 @@ export async function sleep(cluster: ManyNodes, ms: number): Promise<void> {
 /** These nodes run no rounds of the horizon, so a test says when one has ended. */
 export async function passHorizon(cluster: ManyNodes): Promise<void> {
   for (const { local, isRunning } of cluster.nodes) {
-    const times = { writesMs: local.nowMs(), earlierMs: local.horizon.times.writesMs };
-    if (isRunning) await cluster.run(local.horizon.learn(times));
+    const times = { writesMs: local.nowMs(), earlierMs: local.time.horizon.times.writesMs };
+    if (isRunning) await cluster.run(local.time.horizon.learn(times));
   }
 }
 

@@ -32,7 +32,7 @@ export const statusesOf = (answers: readonly Answer[]): number[] =>
   answers.map(({ status }) => status);
 
 export const placeOf = (local: LocalNode, key: string, bucket = "b"): KeyPlace =>
-  local.placeOf(local.buckets.get(bucket), utf8(key));
+  local.buckets.placeOf(local.buckets.get(bucket), utf8(key));
 
 /** A blind PUT adds a sibling in bucket `b`, and replaces the value in bucket `plain`. */
 export class HeldTurns extends SimCluster {

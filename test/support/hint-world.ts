@@ -172,11 +172,11 @@ export class HintWorld {
     this.local = makeLocalNode({ ...parts, name: SELF, identity, config });
     const bucket = this.local.buckets.get("demo");
     // Whatever their hashes say, all keys of the tests are in one partition, in the order of their names.
-    this.local.locate = (internalKey) => ({
+    this.local.buckets.locate = (internalKey) => ({
       bucket,
       ...{ partition: 7, internalKey, fingerprint: 7, hashLow: 7, hashHigh: 7 },
     });
-    this.hints = this.local.hints;
+    this.hints = this.local.data.hints;
     this.handoff = new HintedHandoff(this.local, { push: (partition) => this.push(partition) });
     this.handoff.start();
   }

@@ -10,7 +10,7 @@ import { hex, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { type Record, decodeRecord } from "../../src/causality/record.ts";
 import { ClusterView } from "../../src/cluster/local/view/cluster-view.ts";
-import { Coordinator } from "../../src/cluster/interface/clients/coordinator.ts";
+import { ClientRequests } from "../../src/cluster/interface/clients/client-requests.ts";
 import type { ExplainAnswer } from "../../src/administration/reports.ts";
 import type { HintStore } from "../../src/cluster/local/hints/hint-store.ts";
 import { HintedHandoff } from "../../src/cluster/repair/handoff/hinted-handoff.ts";
@@ -350,7 +350,7 @@ export class ManyNode {
   directory!: TestDirectory;
   local!: LocalNode;
   isRunning = true;
-  coordinator!: Coordinator;
+  clients!: ClientRequests;
   hints!: HintStore;
   handoff!: HintedHandoff;
   handler!: NodePeerHandler;
@@ -399,27 +399,27 @@ export class ManyNode {
       },
     });
     const { local } = this;
-    this.hints = local.hints;
+    this.hints = local.data.hints;
     this.handoff = new HintedHandoff(local, {
       push: async () => ({ isComplete: false, bytesSent: 0 }),
     });
     this.handoff.start();
     this.extension = cluster.options.extend?.(this);
     this.exchange = new BucketExchange(local);
-    this.coordinator = new Coordinator(local, this.exchange);
+    this.clients = new ClientRequests(local, this.exchange);
     const membership = {
       gossip: { markAlive: () => undefined },
       lives: { beforeLastOf: () => 0 },
       mayServe: async () => true,
     };
-    const { fence } = this.coordinator.topics;
+    const { fence } = this.clients.topics;
     const topics = { fence, ...this.extension?.topics, ...this.exchange.topics };
     const status = () =>
       Promise.resolve({ kind: "status", keys: 0, bytes: 0, dataIncarnation: 1, hints: [] });
-    const { coordinator, handoff } = this;
+    const { clients, handoff } = this;
     this.handler = new NodePeerHandler(
       local,
-      coordinator,
+      clients,
       handoff,
       membership as never,
       topics,
@@ -469,7 +469,7 @@ export class ManyNode {
     this.isRunning = false;
     this.handoff.stop();
     await this.extension?.stop();
-    await this.coordinator.stop();
+    await this.clients.stop();
     await this.opened.close();
   }
 
@@ -504,18 +504,18 @@ export class ManyNode {
     { level = "QUORUM", bucket = "demo", ...changes }: Changes<WriteRequest>,
   ): Promise<WriteResult> {
     const consistency = this.consistency(level, bucket);
-    return this.coordinator.write(bucket, utf8(key), { ...request, consistency, ...changes });
+    return this.clients.keys.write(bucket, utf8(key), { ...request, consistency, ...changes });
   }
 
   async get(key: string, changes: Changes<ReadRequest> = {}): Promise<ReadResult> {
     const { level = "QUORUM", bucket = "demo", ...rest } = changes;
     const consistency = this.consistency(level, bucket);
-    return this.coordinator.read(bucket, utf8(key), { ...GET, consistency, ...rest });
+    return this.clients.keys.read(bucket, utf8(key), { ...GET, consistency, ...rest });
   }
 
   private consistency(level: string, bucket: string): ReadRequest["consistency"] {
-    const properties = this.coordinator.bucket(bucket);
-    return consistencyFor(level, properties, this.coordinator.effectiveN(bucket));
+    const properties = this.clients.buckets.properties(bucket);
+    return consistencyFor(level, properties, this.clients.keys.effectiveN(bucket));
   }
 
   async values(key: string, changes: Changes<ReadRequest> = {}): Promise<string[]> {
@@ -523,7 +523,7 @@ export class ManyNode {
   }
 
   explain(key: string, bucket = "demo"): Promise<ExplainAnswer> {
-    return this.coordinator.explain(bucket, utf8(key));
+    return this.clients.keys.explain(bucket, utf8(key));
   }
 
   /** The state under the key on this node's own disk. */
@@ -549,9 +549,9 @@ export class ManyNode {
   /** Puts a value here and nowhere else, as a write of which only this copy has heard. */
   async mintAlone(key: string, value: string, changes: Partial<WriteRequest> = {}): Promise<void> {
     const { local } = this;
-    const place = local.placeOf(local.buckets.get("demo"), utf8(key));
+    const place = local.buckets.placeOf(local.buckets.get("demo"), utf8(key));
     const request = { ...PUT, value: utf8(value), ...changes };
-    const outcome = local.replica.mint(place, request, local.nowMs());
+    const outcome = local.data.replica.mint(place, request, local.nowMs());
     await outcome.durable;
   }
 

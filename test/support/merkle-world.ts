@@ -77,8 +77,10 @@ export class MerkleWorld {
     });
     // What buckets say and how long work rests is in the test's hand.
     const pace = { rest: options.rest ?? (() => Promise.resolve()) };
-    if (options.isCopied === true) Object.assign(node.state, { causeAtStart: "restored" });
-    this.index = new MerkleIndex(Object.assign(node, { copies: this.copies, pace }));
+    if (options.isCopied === true) Object.assign(node.data.state, { causeAtStart: "restored" });
+    Object.assign(node.cluster, { copies: this.copies });
+    Object.assign(node.work, { pace });
+    this.index = new MerkleIndex(node);
   }
 
   /** Trees are loaded, nothing is built: `index.start(ALL)` does that. */

@@ -40,7 +40,7 @@ export class RepairPart implements NodeExtension {
       this.refused.push(internalKey.slice());
       return review(internalKey);
     };
-    if (gate !== undefined) local.replica.gate = gate;
+    if (gate !== undefined) local.data.replica.gate = gate;
     this.trees.start(PARTITIONS);
   }
 

@@ -13,7 +13,7 @@ import { DecodeError } from "../../base/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import { Routine } from "../peers/pacing/routine.ts";
 import {
   GREETING,
@@ -28,6 +28,8 @@ import {
   linkOutcomes,
   linkWords,
 } from "./link-messages.ts";
+
+type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets" | "nowMs">;
 
 const GREET_EVERY_MS = 2000;
 const GREET_TIMEOUT_MS = 3000;
@@ -53,7 +55,7 @@ export class FarCluster {
   onMet: () => void = () => undefined;
   /** The bytes of all requests. */
   sentBytes = 0;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #outbound: Outbound;
   readonly #addresses: readonly string[];
   #at = 0;
@@ -65,7 +67,7 @@ export class FarCluster {
 
   /** @param known the cluster id that this node saw at these addresses before its restart */
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     outbound: Outbound,
     bucket: string,
     link: string,

@@ -2,8 +2,8 @@
 import { readSent } from "../../base/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Coordinator } from "../interface/clients/coordinator.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { ClientRequests } from "../interface/clients/client-requests.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { TombstoneCollector } from "../repair/tombstones/tombstone-collector.ts";
 import {
@@ -20,24 +20,26 @@ import {
 import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
+type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets" | "nowMs">;
+
 /** The number of states of one message that are merged concurrently. */
 const MERGES_AT_ONCE = 64;
 export class LinkAnswers {
-  readonly #node: LocalNode;
-  readonly #coordinator: Coordinator;
+  readonly #node: NodeParts;
+  readonly #clients: ClientRequests;
   readonly #collector: TombstoneCollector;
   readonly #owners: OwnersWord;
   readonly #table: LinkTable;
 
   constructor(
-    node: LocalNode,
-    coordinator: Coordinator,
+    node: NodeParts,
+    clients: ClientRequests,
     collector: TombstoneCollector,
     owners: OwnersWord,
     table: LinkTable,
   ) {
     this.#node = node;
-    this.#coordinator = coordinator;
+    this.#clients = clients;
     this.#collector = collector;
     this.#owners = owners;
     this.#table = table;
@@ -50,7 +52,7 @@ export class LinkAnswers {
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
-    const bucket = this.#node.bucket(bucketName);
+    const bucket = this.#node.buckets.served(bucketName);
     switch (ask.kind) {
       case "offer": {
         const words = await this.#owners.ask(bucket, ask.keys, linkTimeoutMs);
@@ -64,7 +66,7 @@ export class LinkAnswers {
         return linkOutcomes(ask.states.length).encode(await this.#store(bucketName, ask.states));
       case "read":
         return LINKED_COPY.encode(
-          await this.#coordinator.stateOf(bucketName, ask.key, linkTimeoutMs),
+          await this.#clients.keys.stateOf(bucketName, ask.key, linkTimeoutMs),
         );
     }
   }
@@ -79,7 +81,7 @@ export class LinkAnswers {
       conflicts,
       holds: !looks
         ? "unsaid"
-        : (await this.#coordinator.isUntouched(bucketName))
+        : (await this.#clients.buckets.isUntouched(bucketName))
           ? "nothing"
           : "something",
       links: this.#table.of(bucketName).flatMap(({ far }) => far.greeting?.cluster ?? []),
@@ -126,7 +128,7 @@ export class LinkAnswers {
     untilMs: number,
   ): Promise<LinkOutcome> {
     try {
-      await this.#coordinator.mergeLinked(bucketName, key, record, untilMs);
+      await this.#clients.keys.mergeLinked(bucketName, key, record, untilMs);
       return "stored";
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;

@@ -141,7 +141,7 @@ export class LinkCheck {
         isWhole = (await this.#offer(offered)) && isWhole;
         offered = [];
       }
-      await this.#node.pace.rest(workMs, turn.bytes);
+      await this.#node.work.pace.rest(workMs, turn.bytes);
       if (this.#isStopped) return false;
     } while (after.length > 0);
     if (!isWhole) return false;
@@ -222,7 +222,9 @@ export class LinkCheck {
         if (words[at] === "same") this.#refused.delete(hex(key));
     let isWhole = !words.includes("later");
     const bucket = this.#node.buckets.get(this.#far.bucket);
-    await store.whenAllCached(lacking.map((key) => this.#node.placeOf(bucket, key).internalKey));
+    await store.whenAllCached(
+      lacking.map((key) => this.#node.buckets.placeOf(bucket, key).internalKey),
+    );
     for (let next = 0; next < lacking.length;) {
       const readAtMs = this.#node.nowMs();
       const batch = this.#read(lacking, next);
@@ -245,7 +247,7 @@ export class LinkCheck {
     while (from + count < keys.length && bytes < BATCH_BYTES_MAX) {
       const key = keys[from + count]!;
       count++;
-      const stored = store.get(this.#node.placeOf(bucket, key).internalKey);
+      const stored = store.get(this.#node.buckets.placeOf(bucket, key).internalKey);
       if (stored === undefined) continue;
       states.push({ key, record: stored.value.slice() });
       bytes += stored.value.length;

@@ -10,7 +10,7 @@
 import { WriteBatch } from "../../storage/store.ts";
 import { OwnTable } from "../local/keyspace/own-table.ts";
 import { ownEntry } from "../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import {
   type Message,
   type ValueOf,
@@ -21,6 +21,8 @@ import {
   varint,
 } from "../../base/message-table.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
+
+type NodeParts = NodeWith<"store" | "ports" | "buckets" | "nowMs">;
 
 const LINKS = new OwnTable("link/", { afterDamage: "kept", afterRestore: "kept" });
 const VERSION = 1;
@@ -46,12 +48,12 @@ export const CURSORS: Message<Cursors> = message(FIELDS, VERSION);
 export type CheckKind = "first" | "all";
 
 export class LinkCursors {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #bucket: string;
   readonly #key: Uint8Array;
   #now: Cursors | undefined;
 
-  constructor(node: LocalNode, bucket: string, link: string) {
+  constructor(node: NodeParts, bucket: string, link: string) {
     this.#node = node;
     this.#bucket = bucket;
     this.#key = LINKS.key(`${bucket} ${link}`);
@@ -92,7 +94,8 @@ export class LinkCursors {
 
   /** Settles when the cursor is on disk. */
   async move(kind: CheckKind, to: number, cluster: Uint8Array): Promise<void> {
-    const { buckets, random } = this.#node;
+    const { buckets } = this.#node;
+    const { random } = this.#node.ports;
     const nowMs = this.#node.nowMs();
     const since = buckets.stampOf(this.#bucket);
     const isWhole = this.at(kind) === 0;
@@ -111,7 +114,7 @@ export class LinkCursors {
 
 /** Deletes the cursors of links that no longer exist. */
 export async function forgetLinks(
-  node: LocalNode,
+  node: NodeParts,
   isThere: (bucket: string, link: string) => boolean,
 ): Promise<void> {
   const batch = new WriteBatch();

@@ -8,11 +8,13 @@
  */
 import { DecodeError } from "../../base/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Coordinator } from "../interface/clients/coordinator.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { ClientRequests } from "../interface/clients/client-requests.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import { type FarCluster, FarFailure } from "./far-cluster.ts";
 import { type LinkedState, type LinkOutcome, STATES_MAX } from "./link-messages.ts";
+
+type NodeParts = NodeWith<"config" | "nowMs">;
 
 const SLOTS = 16;
 const BATCH_BYTES_MAX = 1024 * 1024;
@@ -36,8 +38,8 @@ export class LinkStream {
   readonly counters = { sent: 0, dropped: 0 };
   /** The Unix ms since which the other cluster may lack writes; 0 if it lacks none. */
   behindSinceMs = 0;
-  readonly #node: LocalNode;
-  readonly #coordinator: Coordinator;
+  readonly #node: NodeParts;
+  readonly #clients: ClientRequests;
   readonly #far: FarCluster;
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
@@ -47,9 +49,9 @@ export class LinkStream {
   #forgotMs = 0;
   #isCatchingUp = false;
 
-  constructor(node: LocalNode, coordinator: Coordinator, far: FarCluster) {
+  constructor(node: NodeParts, clients: ClientRequests, far: FarCluster) {
     this.#node = node;
-    this.#coordinator = coordinator;
+    this.#clients = clients;
     this.#far = far;
   }
 
@@ -72,7 +74,7 @@ export class LinkStream {
   async #sendAgain(key: Uint8Array): Promise<void> {
     const readAtMs = this.#node.nowMs();
     try {
-      const record = await this.#coordinator.stateOf(this.#far.bucket, key, READ_TIMEOUT_MS);
+      const record = await this.#clients.keys.stateOf(this.#far.bucket, key, READ_TIMEOUT_MS);
       if (record !== undefined) await this.deliver({ key, record, readAtMs });
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;

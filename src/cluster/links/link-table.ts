@@ -1,7 +1,7 @@
 /** The running links of this node, as the bucket properties define them. */
 import type { LinkSummary } from "../../administration/reports.ts";
 import { isLinked } from "../local/buckets/bucket-entry.ts";
-import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { forgetLinks } from "./link-cursors.ts";
 import { unpairedWith } from "./link-group.ts";
@@ -10,15 +10,15 @@ import type { Restored } from "./restored.ts";
 
 export class LinkTable {
   readonly #node: LocalNode;
-  readonly #coordinator: Coordinator;
+  readonly #clients: ClientRequests;
   readonly #restored: Restored;
   /** By bucket, in the order of its property. */
   #links = new Map<string, readonly Link[]>();
   #isRunning = false;
 
-  constructor(node: LocalNode, coordinator: Coordinator, restored: Restored) {
+  constructor(node: LocalNode, clients: ClientRequests, restored: Restored) {
     this.#node = node;
-    this.#coordinator = coordinator;
+    this.#clients = clients;
     this.#restored = restored;
     restored.onVouched = () => this.#follow();
     node.events.bucketsChanged.on(() => this.#follow());
@@ -48,7 +48,8 @@ export class LinkTable {
 
   /** This runs for every new bucket, so buckets without links must cost little. */
   #follow(): void {
-    const { buckets, outbound } = this.#node;
+    const { buckets } = this.#node;
+    const { outbound } = this.#node.ports;
     if (!this.#isRunning || outbound === undefined) return;
     const before = this.#links;
     this.#links = new Map();
@@ -61,7 +62,7 @@ export class LinkTable {
         const known = before.get(name)?.find(({ far }) => far.link === address);
         // If the properties were set again, a new link checks everything from the beginning.
         if (known?.stamp === stamp) return known;
-        return new Link(this.#node, this.#coordinator, outbound, name, address);
+        return new Link(this.#node, this.#clients, outbound, name, address);
       });
       for (const link of own) kept.add(link);
       this.#links.set(name, own);

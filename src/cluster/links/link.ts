@@ -2,7 +2,7 @@
 import { hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
-import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { FarCluster } from "./far-cluster.ts";
 import { LinkCheck } from "./link-check.ts";
@@ -20,7 +20,7 @@ export class Link {
 
   constructor(
     node: LocalNode,
-    coordinator: Coordinator,
+    clients: ClientRequests,
     outbound: Outbound,
     bucket: string,
     address: string,
@@ -29,7 +29,7 @@ export class Link {
     this.stamp = node.buckets.stampOf(bucket);
     this.#cursors = new LinkCursors(node, bucket, address);
     this.far = new FarCluster(node, outbound, bucket, address, this.#cursors.cluster);
-    this.stream = new LinkStream(node, coordinator, this.far);
+    this.stream = new LinkStream(node, clients, this.far);
     this.check = new LinkCheck(node, this.far, this.#cursors, this.stream);
     this.far.onUp = () => void this.check.run();
     this.far.onMet = () => void this.stream.catchUp();

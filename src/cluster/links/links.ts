@@ -19,7 +19,7 @@ import type { Metrics, Sample } from "../../base/metrics.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import { internalPrefixBytes } from "../../ring/partition.ts";
 import type { Bucket } from "../local/buckets/bucket-properties.ts";
-import type { Coordinator } from "../interface/clients/coordinator.ts";
+import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { LinkedClusters } from "../keys/replicated/linked-clusters.ts";
 import type { CoordinatedWrite, PendingWrite } from "../keys/request/pending-write.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
@@ -40,21 +40,21 @@ import { Restored } from "./restored.ts";
 export class Links implements Mechanism, LinkedClusters, OtherClusters {
   readonly topics: Topics;
   readonly #node: LocalNode;
-  readonly #coordinator: Coordinator;
+  readonly #clients: ClientRequests;
   readonly #restored: Restored;
   readonly #table: LinkTable;
   readonly #answers: LinkAnswers;
 
-  constructor(node: LocalNode, coordinator: Coordinator, { facts, collector }: Tombstones) {
+  constructor(node: LocalNode, clients: ClientRequests, { facts, collector }: Tombstones) {
     const owners = new OwnersWord(node, facts);
     this.#node = node;
-    this.#coordinator = coordinator;
+    this.#clients = clients;
     this.#restored = new Restored(node, owners);
-    this.#table = new LinkTable(node, coordinator, this.#restored);
-    this.#answers = new LinkAnswers(node, coordinator, collector, owners, this.#table);
+    this.#table = new LinkTable(node, clients, this.#restored);
+    this.#answers = new LinkAnswers(node, clients, collector, owners, this.#table);
     this.topics = { link: (body) => owners.answer(body) };
     collector.others = this;
-    coordinator.replicated.linked = this;
+    clients.replicated.linked = this;
   }
 
   start(): void {
@@ -118,7 +118,7 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     const fetches = this.#table.of(bucket.name).map(async ({ far }) => {
       const record = await far.read(key, Math.min(timeoutMs, config.linkTimeoutMs));
       if (record !== undefined)
-        await this.#coordinator.mergeLinked(bucket.name, key, record, untilMs);
+        await this.#clients.keys.mergeLinked(bucket.name, key, record, untilMs);
     });
     try {
       await Promise.all(fetches);
@@ -185,19 +185,19 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     links: readonly string[],
     isMerging: boolean,
   ): Promise<void> {
-    const known = this.#node.bucket(bucketName).properties.links;
+    const known = this.#node.buckets.served(bucketName).properties.links;
     const added = links.filter((link) => !known.includes(link));
     if (added.length === 0) return;
     if (this.#node.identity.fork !== undefined)
       throw new HutchError("link-conflict", `Cannot link bucket "${bucketName}": ${WHY_FORKED}`);
-    if (this.#node.outbound === undefined)
+    if (this.#node.ports.outbound === undefined)
       throw new HutchError("not-implemented", "Cannot link: this node has no way to others");
-    if (isMerging || (await this.#coordinator.isUntouched(bucketName))) return;
+    if (isMerging || (await this.#clients.buckets.isUntouched(bucketName))) return;
     await Promise.all(added.map((link) => this.#expectNoMerge(bucketName, link)));
   }
 
   async #expectNoMerge(bucketName: string, link: string): Promise<void> {
-    const { outbound } = this.#node;
+    const { outbound } = this.#node.ports;
     const far = new FarCluster(this.#node, outbound!, bucketName, link, undefined);
     far.greetings.stop();
     const greeting = await far.greet(true);

@@ -11,7 +11,7 @@ import { stateDigest } from "../../kernels/kernels.ts";
 import { quorumOf } from "../../quorum/parse-consistency.ts";
 import type { Bucket } from "../local/buckets/bucket-properties.ts";
 import type { KeyPlace } from "../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import { hear } from "../peers/topics.ts";
 import {
   type Message,
@@ -25,6 +25,8 @@ import {
 import { type CollectItem, COLLECT_ITEM } from "../repair/tombstones/collect-messages.ts";
 import type { PartitionFacts } from "../repair/tombstones/partition-facts.ts";
 import { type LinkWord, type Offered, STATES_MAX, linkWords } from "./link-messages.ts";
+
+type NodeParts = NodeWith<"id" | "store" | "peers" | "buckets" | "cluster" | "view">;
 
 const VERSION = 1;
 const QUESTION = variants(
@@ -42,12 +44,12 @@ export const INTACT: Message<boolean> = message(flag, VERSION);
 const INTACT_TIMEOUT_MS = 1000;
 
 export class OwnersWord {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #facts: PartitionFacts;
   /** This node's own answer to `intact`. */
   isIntact: () => boolean = () => true;
 
-  constructor(node: LocalNode, facts: PartitionFacts) {
+  constructor(node: NodeParts, facts: PartitionFacts) {
     this.#node = node;
     this.#facts = facts;
   }
@@ -63,7 +65,7 @@ export class OwnersWord {
     const copies = view.copiesOf(bucket);
     const byOwner = new Map<NodeId, number[]>();
     const states = offered.map(({ key, newest, digest }, at): CollectItem => {
-      const { partition, internalKey } = node.placeOf(bucket, key);
+      const { partition, internalKey } = node.buckets.placeOf(bucket, key);
       for (const owner of view.owners(partition, copies)) {
         byOwner.getOrInsert(owner, []).push(at);
       }
@@ -129,8 +131,8 @@ export class OwnersWord {
   }
 
   #wordOn({ internalKey, newest, digest }: CollectItem): LinkWord {
-    const place = this.#node.locate(internalKey);
-    if (!this.#node.isOwner(place)) return "later";
+    const place = this.#node.buckets.locate(internalKey);
+    if (!this.#node.cluster.isOwner(place)) return "later";
     const word = attempt(HutchError, () => {
       const stored = this.#node.store.get(internalKey);
       if (stored === undefined) return this.#isForgotten(place, newest) ? "gone" : "other";

@@ -35,8 +35,8 @@ export class Restored {
   constructor(node: LocalNode, owners: OwnersWord) {
     this.#node = node;
     this.#owners = owners;
-    this.#since = node.state.hasStartedFromCopy ? node.tick() : this.#stored();
-    node.state.afterDamage(RESTORED, () => this.#save());
+    this.#since = node.data.state.hasStartedFromCopy ? node.tick() : this.#stored();
+    node.data.state.afterDamage(RESTORED, () => this.#save());
     owners.isIntact = () => this.#since === 0;
     this.#asking = new Routine(node.clock, ASK_EVERY_MS, () =>
       unattended(node.logger, "links_not_resumed", () => this.#ask()),

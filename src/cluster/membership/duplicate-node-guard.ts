@@ -7,22 +7,24 @@ import { HutchError, messageOf } from "../../base/errors.ts";
 import type { Doubt } from "../../gossip/effects.ts";
 import { type NodeId, generationOf } from "../../gossip/member.ts";
 import { LinkRefusedError } from "../../ports/transport.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
 import { readRefusal } from "../peers/peer-refusal.ts";
 import type { GossipService } from "./gossip-service.ts";
+
+type NodeParts = NodeWith<"clock" | "logger" | "ports" | "events" | "view">;
 
 const DOUBT_TIMEOUT_MS = 1000;
 /** Quick restarts and ordinary clock skew put a generation less far ahead. */
 const AHEAD_MS_MIN = 60_000;
 
 export class DuplicateNodeGuard {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly peers: PeerClient;
   private readonly gossip: GossipService;
 
-  constructor(node: LocalNode, peers: PeerClient, gossip: GossipService) {
+  constructor(node: NodeParts, peers: PeerClient, gossip: GossipService) {
     this.node = node;
     this.peers = peers;
     this.gossip = gossip;
@@ -47,7 +49,8 @@ export class DuplicateNodeGuard {
    * far ahead is the exception, and a disk that went back to before that start would be refused until that time.
    */
   private superseded(incarnation: number): void {
-    const { clock, directory, events } = this.node;
+    const { clock, events } = this.node;
+    const { directory } = this.node.ports;
     const generation = generationOf(incarnation);
     const isAhead = generation * 1000 > clock.wallMs() + AHEAD_MS_MIN;
     if (isAhead) directory.skipGeneration(generation);

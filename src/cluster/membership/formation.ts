@@ -21,7 +21,7 @@ import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
 import type { ClusterIds } from "../../storage/store.ts";
 import { JOIN, nameTaken, newcomer } from "./layout/layout-join.ts";
 import { layouts } from "./layout/layout-store.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
 import {
   type Field,
@@ -37,6 +37,8 @@ import {
 import type { PeerClient } from "../peers/peer-client.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
 import { readRefusal, uncertified } from "../peers/peer-refusal.ts";
+
+type NodeParts = NodeWith<"identity" | "view">;
 
 const ASK_EVERY_MS = 200;
 const ASK_TIMEOUT_MS = 1000;
@@ -89,7 +91,7 @@ export class Formation {
   private readonly beforeMs: number;
   private readonly startedMs: number;
   /** This node, once it belongs to a cluster. */
-  private local: LocalNode | undefined;
+  private local: NodeParts | undefined;
   /** Fresh nodes that have asked, by id. */
   private readonly waiting = new Map<string, LayoutMember>();
 
@@ -110,7 +112,7 @@ export class Formation {
   }
 
   /** From now on, joining nodes are sent the current state of the cluster. Call this once that is durable. */
-  formed(local: LocalNode): void {
+  formed(local: NodeParts): void {
     this.local = local;
     this.waiting.clear();
   }

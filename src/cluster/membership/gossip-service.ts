@@ -58,13 +58,14 @@ export class GossipService {
 
   /** @param guard checks for a process pause before each datagram */
   constructor(node: LocalNode, peers: PeerClient, datagrams: Datagrams, guard: PauseGuard) {
-    const { id, identity, config, clock, random, view, events } = node;
+    const { id, identity, config, clock, view, events } = node;
+    const { random } = node.ports;
     const { state } = view;
     const { record } = view.members.get(id)!; // the first view has this node in it
     const self = { ...record, version: firstRecordVersion(VERSIONS.max) };
     const { clusterId } = identity;
     const { gossipIntervalMs: intervalMs } = config;
-    const times = { nowMs: clock.monoMs(), wallMs: node.trusted.wallMs() };
+    const times = { nowMs: clock.monoMs(), wallMs: node.time.trusted.wallMs() };
     const prng = new Prng(`${random.u32()}/${random.u32()}`);
     this.#node = node;
     this.#peers = peers;
@@ -167,7 +168,7 @@ export class GossipService {
 
   #renewView(state: LayoutState): void {
     const members = this.membership.members();
-    this.#node.views.view = new ClusterView(state, this.#node.id, members);
+    this.#node.cluster.views.view = new ClusterView(state, this.#node.id, members);
   }
 
   #receive(bytes: Uint8Array, from: PeerAddress): void {
@@ -188,7 +189,8 @@ export class GossipService {
   }
 
   #tick(): void {
-    const { clock, trusted } = this.#node;
+    const { clock } = this.#node;
+    const { trusted } = this.#node.time;
     this.#armedMs = Infinity;
     this.#carryOut(this.membership.tick(clock.monoMs(), trusted.wallMs()));
     this.#warnOfFlood();
@@ -280,7 +282,7 @@ export class GossipService {
 
   async #pullFirst(): Promise<void> {
     const { others } = this.view;
-    const first = others.length === 0 ? 0 : this.#node.random.u32() % others.length;
+    const first = others.length === 0 ? 0 : this.#node.ports.random.u32() % others.length;
     for (let i = 0; i < Math.min(others.length, FIRST_PULLS_MAX); i++) {
       if (this.#life !== "running") return;
       if (await this.pull(others[(first + i) % others.length]!)) return;

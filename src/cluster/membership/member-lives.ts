@@ -8,9 +8,11 @@
 import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import { OwnTable } from "../local/keyspace/own-table.ts";
 import { type Message, type ValueOf, message, struct, u64 } from "../../base/message-table.ts";
+
+type NodeParts = NodeWith<"id" | "logger" | "store" | "events">;
 
 /** By node id. */
 export const LIVES = new OwnTable("lives/", { afterDamage: "kept", afterRestore: "kept" });
@@ -22,10 +24,10 @@ const ENTRY: Message<Lives> = message(LIVES_FIELDS, 1);
 const NONE: Lives = { last: 0, before: 0 };
 
 export class MemberLives {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly seen: Map<NodeId, Lives>;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
     this.seen = LIVES.load(node.store, ENTRY);
     node.events.viewChanged.on((changes) => {

@@ -62,7 +62,7 @@ export class NodeMembership implements Mechanism {
       (gapMs) => this.paused(gapMs),
       (lateMs) => {
         this.delay.beat(lateMs);
-        node.steadiness.beat(node.view);
+        node.cluster.steadiness.beat(node.view);
       },
     );
     this.slowNodes = new SlowNodes(node, this.delay);
@@ -134,7 +134,7 @@ export class NodeMembership implements Mechanism {
     this.node.logger.warn("paused", { ms: Math.round(gapMs) });
     this.gossip.notePause();
     this.syncing.enter("paused");
-    this.node.pauseCount++;
+    this.node.time.pauseCount++;
     this.peers.dropAllLinks();
     this.node.events.paused.tell(gapMs);
   }

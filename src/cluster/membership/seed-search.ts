@@ -13,9 +13,11 @@ import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
-import type { LocalNode } from "../local/node/local-node.ts";
+import type { NodeWith } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { EMPTY_KNOCK } from "../peers/peer-knock.ts";
+
+type NodeParts = NodeWith<"id" | "identity" | "config" | "clock" | "logger" | "view">;
 
 /** The silence before a search, in ms and in gossip intervals. A member at its old address has been heard by then. */
 const SILENCE_MS_MIN = 5000;
@@ -28,7 +30,7 @@ const PAUSE_MS_MIN = 2000;
 const PAUSE_MS_MAX = 30_000;
 
 export class SeedSearch {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #peers: PeerClient;
   readonly #greet: (node: NodeId, address: PeerAddress) => void;
   readonly #seeds: readonly PeerAddress[];
@@ -40,7 +42,7 @@ export class SeedSearch {
 
   /** @param greet called with a node that claims to be of this cluster, and its address */
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     peers: PeerClient,
     greet: (node: NodeId, address: PeerAddress) => void,
   ) {

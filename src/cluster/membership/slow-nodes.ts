@@ -52,7 +52,7 @@ export class SlowNodes implements Mechanism {
     this.#node = node;
     this.#delay = delay;
     // The store remembers the attempts from before a restart, but not how they ended.
-    if (!node.store.isNew) node.aside.noteDoubt();
+    if (!node.store.isNew) node.cluster.aside.noteDoubt();
   }
 
   stop(): void {
@@ -60,7 +60,8 @@ export class SlowNodes implements Mechanism {
   }
 
   defineMetrics(metrics: Metrics): void {
-    const { aside, id } = this.#node;
+    const { id } = this.#node;
+    const { aside } = this.#node.cluster;
     metrics.gauge(
       "hutch_own_delay_seconds",
       "How long this node keeps work waiting for its event loop or its disk, in the second worst of ten seconds",
@@ -92,7 +93,8 @@ export class SlowNodes implements Mechanism {
 
   /** Returns whether the peer stands aside. */
   async #ask(peer: NodeId): Promise<boolean> {
-    const { aside, clock, peers, view } = this.#node;
+    const { clock, peers, view } = this.#node;
+    const { aside } = this.#node.cluster;
     for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
       if (tries > 0) await clock.sleep(RETRY_MS);
       if (!peers.isReachable(peer)) continue;
@@ -118,7 +120,8 @@ export class SlowNodes implements Mechanism {
 
   /** A caller that is not much faster gets the remainder of the lease that another node obtained. */
   async #answer(callerDelayMs: number): Promise<Uint8Array> {
-    const { aside, clock, id } = this.#node;
+    const { clock, id } = this.#node;
+    const { aside } = this.#node.cluster;
     const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * callerDelayMs);
     if (isSlow) {
       if (!aside.has(id)) this.#stepAside();
@@ -133,7 +136,9 @@ export class SlowNodes implements Mechanism {
   }
 
   #stepAside(): void {
-    const { aside, clock, logger, writes } = this.#node;
+    const { clock, logger } = this.#node;
+    const { aside } = this.#node.cluster;
+    const { writes } = this.#node.work;
     logger.warn("standing_aside", { delayMs: Math.round(this.#delay.ms) });
     aside.drainUntil(Promise.race([writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]));
   }

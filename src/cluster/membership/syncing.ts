@@ -107,7 +107,7 @@ export class Syncing {
     this.peers = peers;
     this.antiEntropy = antiEntropy;
     this.gossip = gossip;
-    this.knownGeneration = node.directory.previousGeneration;
+    this.knownGeneration = node.ports.directory.previousGeneration;
     node.events.declaredDown.on(() => this.enter("declared_down"));
     node.events.accused.on((accuser) => this.accused(accuser));
     node.events.clockJudged.on(() => this.enter("clock"));
@@ -127,7 +127,7 @@ export class Syncing {
 
   /** A loss before this call has no session to end, and the first one covers it. */
   start(): void {
-    const { state } = this.node;
+    const { state } = this.node.data;
     state.mustCompare.on((cause) => this.enter(cause));
     this.enter(state.phase === "rebuilding" ? "rebuilding" : "started");
   }
@@ -157,7 +157,7 @@ export class Syncing {
     this.session?.end();
     if (this.node.view.others.length === 0) return this.leave(0);
     this.node.logger.info("syncing", { reason });
-    this.node.state.fallBehind();
+    this.node.data.state.fallBehind();
     this.gossip.setSelf({ phase: "syncing" });
     this.session = new SyncSession();
     this.session.areLinksBroken = reason === "links_broken";
@@ -169,7 +169,7 @@ export class Syncing {
     this.session = undefined;
     this.knownGeneration = Math.max(this.knownGeneration, lastGeneration);
     this.node.logger.info("serving");
-    this.node.state.caughtUp(() => this.gossip.setSelf({ phase: "serving" }));
+    this.node.data.state.caughtUp(() => this.gossip.setSelf({ phase: "serving" }));
   }
 
   /**
@@ -207,8 +207,8 @@ export class Syncing {
   }
 
   private async round(session: SyncSession): Promise<void> {
-    if (this.node.horizon.isDiskInDoubt) await checkDisk(this.node);
-    if (this.node.trusted.isOutvoted) return;
+    if (this.node.time.horizon.isDiskInDoubt) await checkDisk(this.node);
+    if (this.node.time.trusted.isOutvoted) return;
     const open = this.node.view.others.filter((id) => !session.done.has(id));
     const awaited: NodeId[] = [];
     await forEachConcurrently(ASKED_AT_ONCE_MAX, open, async (id) => {
@@ -233,7 +233,8 @@ export class Syncing {
 
   /** True if the node cannot store the writes that it has missed, and may serve without them. */
   private isTooFull({ areLinksBroken }: SyncSession): boolean {
-    const { store, state } = this.node;
+    const { store } = this.node;
+    const { state } = this.node.data;
     const mustFetch = state.owesComparison || this.absentIn > 0;
     return !store.hasRoomFor("put") && !mustFetch && !areLinksBroken;
   }
@@ -287,7 +288,7 @@ export class Syncing {
     session: SyncSession,
   ): boolean {
     session.lastGeneration = Math.max(session.lastGeneration, lastGeneration);
-    if (lastGeneration > this.knownGeneration && this.node.state.phase !== "rebuilding")
+    if (lastGeneration > this.knownGeneration && this.node.data.state.phase !== "rebuilding")
       this.rolledBack(node, lastGeneration);
     if (isIncomplete) session.wereHintsLost = true;
     if (count === 0) session.done.add(node);
@@ -302,11 +303,11 @@ export class Syncing {
   /** Other nodes have seen a generation that this disk does not know, so the writes coordinated then are lost. */
   private rolledBack(toldBy: NodeId, generation: number): void {
     this.node.logger.error("rolled_back", { toldBy, generation });
-    this.node.state.lost("reported-rollback");
+    this.node.data.state.lost("reported-rollback");
   }
 
   private async pullIfNeeded(session: SyncSession): Promise<boolean> {
-    const { phase, owesComparison } = this.node.state;
+    const { phase, owesComparison } = this.node.data.state;
     if (!owesComparison && !session.wereHintsLost && this.absentIn === 0) return true;
     // The node knows all its partitions and buckets only when it has acknowledged that version.
     if (this.node.view.state.trackers.of(this.node.id).ack < this.absentIn) return false;

@@ -180,34 +180,34 @@ function listBuckets(exchange: Exchange): Promise<object> {
 
 /** The list is not complete for a token whose scopes hide a bucket. */
 async function listAllBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
-  const all = await kv.allBuckets();
+  const all = await kv.buckets.all();
   const buckets = all.filter(({ name }) => grant?.allowsBucket(name) !== false);
   return { buckets, complete: buckets.length === all.length };
 }
 
 async function listOwnBuckets({ grant, services: { kv } }: Exchange): Promise<object> {
-  const names = kv.bucketNames().filter((name) => grant?.allowsBucket(name) !== false);
-  const sizes = await kv.bucketSizes?.(names);
+  const names = kv.buckets.names().filter((name) => grant?.allowsBucket(name) !== false);
+  const sizes = await kv.buckets.sizes?.(names);
   return { buckets: names.map((name, at) => ({ name, ...shownOf(kv, name), size: sizes?.[at] })) };
 }
 
 async function showBucket(exchange: Exchange): Promise<object> {
   const { kv } = exchange.services;
   const name = bucketOf(exchange, PREFIX);
-  const properties = kv.bucket(name);
-  const sizes = await kv.bucketSizes?.([name]);
+  const properties = kv.buckets.properties(name);
+  const sizes = await kv.buckets.sizes?.([name]);
   return { ...properties, size: sizes?.[0] };
 }
 
 async function listCaches({ grant, services: { kv } }: Exchange): Promise<object> {
-  const { caches, silent } = await kv.cacheReport();
+  const { caches, silent } = await kv.buckets.cacheReport();
   return { caches: caches.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false), silent };
 }
 
 /** A bucket that this node cannot serve is listed with the reason, and hides none of the others. */
 function shownOf(kv: KvApi, name: string): BucketProperties | { readonly problem: string } {
   try {
-    return kv.bucket(name);
+    return kv.buckets.properties(name);
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
     return { problem: thrown.message };
@@ -219,7 +219,7 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
   requireType(exchange.header("accept"), ["application/json"]);
   const { kv, limits } = exchange.services;
   const body = await readJson(exchange, BUCKET_BODY, "bad-property");
-  const before = kv.bucket(bucket);
+  const before = kv.buckets.properties(bucket);
   // The bucket may keep its current limit even if the node's setting has been lowered since.
   const valueBytesMax = Math.max(limits.valueBytesMax, before.valueBytesMax);
   const properties = propertiesOf(body, valueBytesMax, mode === "put" ? null : before.cache);
@@ -229,7 +229,7 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
     await exchange.services.links?.expectFree(bucket, links, body.merge === true);
   // A change that fails may still take effect, so its line names what was requested.
   exchange.services.audit.noteChanges(exchange, before, properties);
-  const after = await kv.setBucket(bucket, mode, properties);
+  const after = await kv.buckets.set(bucket, mode, properties);
   exchange.services.audit.noteChanges(exchange, before, after);
   return jsonAnswer(exchange, after);
 }
@@ -239,17 +239,17 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   const { kv, limits } = exchange.services;
   const { links, ...body } = await readJson(exchange, BUCKET_BODY, "bad-property");
   if (links !== undefined) throw badProperty('a restore sets no "links"');
-  const before = kv.bucket(bucket);
+  const before = kv.buckets.properties(bucket);
   const properties = propertiesOf(body, Math.max(limits.valueBytesMax, before.valueBytesMax), null);
   checkRelations(before, properties, "patch");
   const savedMs = Number(exchange.query.text("until"));
   await backupsOf(exchange).restoreProperties(bucket, properties, savedMs);
-  exchange.services.audit.noteChanges(exchange, before, kv.bucket(bucket));
-  return jsonAnswer(exchange, kv.bucket(bucket));
+  exchange.services.audit.noteChanges(exchange, before, kv.buckets.properties(bucket));
+  return jsonAnswer(exchange, kv.buckets.properties(bucket));
 }
 
 async function deleteBucket(exchange: Exchange): Promise<Response> {
-  await exchange.services.kv.deleteBucket(bucketOf(exchange, PREFIX));
+  await exchange.services.kv.buckets.delete(bucketOf(exchange, PREFIX));
   return emptyAnswer(exchange, 204);
 }
 

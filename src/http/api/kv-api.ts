@@ -1,12 +1,12 @@
 /**
- * The interface that the REST API needs from a node. `node.ts` hands it a coordinator; tests hand
+ * The interface that the REST API needs from a node. `node.ts` hands it `ClientRequests`; tests hand
  * it a map.
  *
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
 import type { NearlyFullCollection } from "../../administration/findings.ts";
-import type { BucketSize, CacheReport, ExplainAnswer } from "../../administration/reports.ts";
+import type { CacheReport, ExplainAnswer } from "../../administration/reports.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
 import type {
   BoundedResult,
@@ -27,6 +27,14 @@ import type { BackupApi } from "./backup-api.ts";
 export interface KvApi extends CommandStore {
   /** As `/v1/cluster/nodes` shows it and `X-Node` says it. */
   readonly nodeId: string;
+  readonly keys: CommandStore["keys"] & KeyApi;
+  readonly listings: CommandStore["listings"] & ListingApi;
+  readonly buckets: CommandStore["buckets"] & BucketApi;
+  readonly backups?: BackupApi;
+  readonly deletions?: PrefixDeletionApi;
+}
+
+interface KeyApi {
   /** Since its start. */
   readonly counters: {
     /** PUTs that replaced a value here without a causal context to show that the client had read it. */
@@ -60,13 +68,6 @@ export interface KvApi extends CommandStore {
     start: number,
     end: number,
   ): AsyncGenerator<Uint8Array, void, undefined>;
-  /**
-   * All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot.
-   * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
-   */
-  export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
-  /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
-  watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
   /** Throws `bad-context` or `context-mismatch` unless `context` is a token of this key. */
   checkContext(bucket: string, key: Uint8Array, context: string): void;
   /** Throws `bad-session` unless `session` is `new` or a token. */
@@ -81,27 +82,35 @@ export interface KvApi extends CommandStore {
    * `importMerge`.
    */
   importWrite?(bucket: string, exported: ExportedKey): Promise<number>;
-  readonly backups?: BackupApi;
-  readonly deletions?: PrefixDeletionApi;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
+}
 
+interface ListingApi {
+  /**
+   * All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot.
+   * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
+   */
+  export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
+  /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
+  watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
+}
+
+interface BucketApi {
   /** The usage and hit rates of the caches of all nodes. */
   cacheReport(): Promise<CacheReport>;
   /** The caches that refuse writes on this node. */
   fullCaches?(): readonly string[];
   nearlyFullCollections?(): NearlyFullCollection[];
 
-  /** The estimated sizes of buckets in the whole cluster, in the order of their names. */
-  bucketSizes?(buckets: readonly string[]): Promise<readonly (BucketSize | undefined)[]>;
-  bucketNames(): readonly string[];
+  names(): readonly string[];
   /** Every bucket of the cluster that holds a key or has properties; throws if the list may be incomplete. */
-  allBuckets(): Promise<readonly InventoryBucket[]>;
+  all(): Promise<readonly InventoryBucket[]>;
   /** Replaces (`put`) or changes (`patch`) the explicitly set properties, durably. */
-  setBucket(
+  set(
     bucket: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
   ): Promise<BucketProperties>;
   /** Forgets the properties; `bucket-not-empty` while a live key is there. */
-  deleteBucket(bucket: string): Promise<void>;
+  delete(bucket: string): Promise<void>;
 }

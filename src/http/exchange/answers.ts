@@ -122,7 +122,9 @@ export function problemAnswer(exchange: Exchange, thrown: unknown): Response {
     ...headersOfRead(exchange),
   };
   if (document.status === 412 && exchange.bucket !== "")
-    headers["X-Condition"] = kindOf(exchange.services.kv.bucket(exchange.bucket)).conditions;
+    headers["X-Condition"] = kindOf(
+      exchange.services.kv.buckets.properties(exchange.bucket),
+    ).conditions;
   if (endsConnection(exchange, document.status)) headers["Connection"] = "close";
   return bytesAnswer(
     exchange,

@@ -125,8 +125,8 @@ export function consistencyOf(exchange: Exchange, bucket: string): Consistency {
   const { kv } = exchange.services;
   return consistencyFor(
     exchange.head.consistency ?? exchange.twin("consistency", "bad-consistency"),
-    kv.bucket(bucket),
-    kv.effectiveN(bucket),
+    kv.buckets.properties(bucket),
+    kv.keys.effectiveN(bucket),
   );
 }
 
@@ -210,7 +210,7 @@ export function checkOptions(exchange: Exchange, bucket: string): void {
 /** Refuses a session that is no token. */
 export function checkSession(exchange: Exchange): void {
   const session = sessionOf(exchange);
-  if (session !== "") exchange.services.kv.checkSession(session);
+  if (session !== "") exchange.services.kv.keys.checkSession(session);
 }
 
 export function sessionOf(exchange: Exchange): string {

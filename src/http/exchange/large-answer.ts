@@ -29,7 +29,7 @@ export async function largeAnswer(
   }
   const range = takeRange(exchange, headers, large.sizeBytes);
   const { start, end } = range ?? { start: 0, end: large.sizeBytes };
-  const parts = services.kv.readLarge(exchange.bucket, large, start, end);
+  const parts = services.kv.keys.readLarge(exchange.bucket, large, start, end);
   const status = range === undefined ? 200 : 206;
   if (end - start > SHORT_BYTES_MAX)
     return streamedAnswer(exchange, services.transfers, parts, { status, headers });

@@ -104,7 +104,7 @@ export function httpServices(options: AppOptions) {
   metrics?.count(
     "hutch_replaced_unread",
     "PUTs coordinated by this node that replaced a value without a causal context",
-    () => kv.counters.replacedUnread,
+    () => kv.keys.counters.replacedUnread,
   );
   return {
     ...options,

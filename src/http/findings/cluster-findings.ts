@@ -40,11 +40,11 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
 
 /** Only the buckets that have a quota are counted. */
 async function quotaUses({ services: { kv }, grant }: Exchange): Promise<readonly QuotaUse[]> {
-  const quotaOf = (bucket: string): number => kv.bucket(bucket).quotaBytes ?? 0;
-  const names = kv
-    .bucketNames()
+  const quotaOf = (bucket: string): number => kv.buckets.properties(bucket).quotaBytes ?? 0;
+  const names = kv.buckets
+    .names()
     .filter((name) => quotaOf(name) > 0 && grant?.allowsBucket(name) !== false);
-  const sizes = await kv.bucketSizes?.(names);
+  const sizes = await kv.buckets.sizes?.(names);
   return names.map((bucket, at) => ({
     bucket,
     share: (sizes?.[at]?.bytes ?? 0) / quotaOf(bucket),

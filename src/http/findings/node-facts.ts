@@ -113,8 +113,8 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const failing = summaries.filter(({ state }) => !WORKING_LINK_STATES.includes(state));
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
   const memoryShortage = services.memory?.shortage;
-  const fullCaches = services.kv.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
-  const nearlyFullCollections = services.kv.nearlyFullCollections?.() ?? [];
+  const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
+  const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
   return {
     ...selfOf(services).facts(),
     ...(memoryShortage && { memoryShortage }),

@@ -1,7 +1,7 @@
 /**
  * A cache of the responses to hot plain GETs, complete except for the request id.
  *
- *   a URL is requested three times with one freshness -> its response is cached -> reused while `KvApi.isFresh`
+ *   a URL is requested three times with one freshness -> its response is cached -> reused while `KeyApi.isFresh`
  *
  * A plain request has no query and no header that changes the response; all others take the normal
  * path. Nothing here can be stale: the node moves a key's stamp in the turn in which a write
@@ -103,7 +103,7 @@ export class HotAnswers {
     if (this.#answers.count === 0) return undefined;
     const answer = request.method === "GET" ? this.#answers.get(url) : undefined;
     if (answer === undefined) return undefined;
-    if (!this.#kv.isFresh(answer.freshness)) {
+    if (!this.#kv.keys.isFresh(answer.freshness)) {
       this.#answers.delete(url);
       return undefined;
     }
@@ -181,7 +181,7 @@ export class HotAnswers {
 
   #holds(url: string, { result }: BoundedResult): boolean {
     const answer = this.#answers.get(url);
-    return answer?.bounded?.result === result && this.#kv.isFresh(answer.freshness);
+    return answer?.bounded?.result === result && this.#kv.keys.isFresh(answer.freshness);
   }
 
   #admits(bytes: number): boolean {

@@ -96,7 +96,7 @@ async function saveKey(exchange: Exchange): Promise<Response> {
   const { record, large } = saved;
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
     for (const piece of jsonLinePieces({ ...keyMember(key), record })) yield utf8(piece);
-    for (const value of large) yield* kv.readLarge(bucket, value, 0, value.sizeBytes);
+    for (const value of large) yield* kv.keys.readLarge(bucket, value, 0, value.sizeBytes);
   }
   return streamedAnswer(exchange, transfers, chunks(), { headers });
 }

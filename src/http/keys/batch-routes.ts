@@ -206,7 +206,7 @@ function operationOf(exchange: Exchange, unchecked: unknown, idempotencyKey: str
   if (input.op === "get") grant?.requireRole("read");
   grant?.requirePrefix(bucket, key);
   const consistency = consistencyOf(exchange, bucket);
-  if (members.context !== "") services.kv.checkContext(bucket, key, members.context);
+  if (members.context !== "") services.kv.keys.checkContext(bucket, key, members.context);
   if (input.op === "get") return { bucket, key, write: undefined };
   const write = { ...emptyWrite(input.op, consistency, timeoutOf(exchange)), ...members };
   return { bucket, key, write: observed(exchange, write) };
@@ -292,7 +292,7 @@ async function runRead(
 ): Promise<unknown> {
   if (room.leftBytes < 0) throw noRoom(exchange);
   const { kv } = exchange.services;
-  const result = await kv.read(bucket, key, readRequestOf(exchange, bucket));
+  const result = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   result.siblings.forEach(expectWhole);
   const valueBytes = valueBytesOf(result);
   room.leftBytes -= valueBytes;
@@ -328,8 +328,8 @@ async function runWrite(
   room: AnswerRoom,
 ): Promise<unknown> {
   const { kv } = exchange.services;
-  expectStorable(write.value, kv.bucket(bucket), bucket);
-  const { context, state } = await kv.write(bucket, key, write);
+  expectStorable(write.value, kv.buckets.properties(bucket), bucket);
+  const { context, state } = await kv.keys.write(bucket, key, write);
   const done = { status: 204, context, etag: `"${state.etag}"` };
   const [only, second] = state.siblings;
   const valueBytes = only?.value.length ?? 0;

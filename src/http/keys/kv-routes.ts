@@ -64,17 +64,17 @@ export function getKey(exchange: Exchange, key: Uint8Array): Response | Promise<
   const { bucket, services } = exchange;
   const { kv } = services;
   beginOperation(exchange, "read");
-  const properties = kv.bucket(bucket);
+  const properties = kv.buckets.properties(bucket);
   const request = readRequestOf(exchange, bucket);
   if (exchange.hasQuery && exchange.query.flag("explain")) return explain(exchange, key);
   const maxStalenessMs = maxStalenessOf(exchange);
-  if (maxStalenessMs !== undefined && request.session === "" && kv.readBounded !== undefined) {
-    const bounded = kv.readBounded(bucket, key, request, maxStalenessMs);
+  if (maxStalenessMs !== undefined && request.session === "" && kv.keys.readBounded !== undefined) {
+    const bounded = kv.keys.readBounded(bucket, key, request, maxStalenessMs);
     const answer = (settled: BoundedResult): Response | Promise<Response> =>
       answerOf(exchange, properties.n, request, settled.result, settled);
     return bounded instanceof Promise ? bounded.then(answer) : answer(bounded);
   }
-  const result = kv.read(bucket, key, request);
+  const result = kv.keys.read(bucket, key, request);
   return result instanceof Promise
     ? answerWhen(exchange, result, (settled) => answerOf(exchange, properties.n, request, settled))
     : answerOf(exchange, properties.n, request, result);
@@ -96,14 +96,14 @@ function answerOf(
 }
 
 async function explain(exchange: Exchange, key: Uint8Array): Promise<Response> {
-  const explanation = await exchange.services.kv.explain(exchange.bucket, key);
+  const explanation = await exchange.services.kv.keys.explain(exchange.bucket, key);
   return jsonAnswer(exchange, { ...keyMember(key), ...explanation });
 }
 
 export async function writeKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
   const { bucket, services } = exchange;
   const { kv, bodies, room, limits } = services;
-  const properties = kv.bucket(bucket);
+  const properties = kv.buckets.properties(bucket);
   beginOperation(exchange, "write");
   const request = writeRequestOf(exchange, bucket, "put");
   if (exchange.preconditions !== undefined) await pinCondition(exchange, key, request);
@@ -117,7 +117,7 @@ export async function writeKey(exchange: Exchange, key: Uint8Array): Promise<Res
   try {
     request.value = await bodies.read(exchange, bytesMax, raisesValues(bucket));
     restartOperation(exchange);
-    return answerPut(exchange, properties, request, await kv.write(bucket, key, request));
+    return answerPut(exchange, properties, request, await kv.keys.write(bucket, key, request));
   } finally {
     room.release(takenBytes);
   }
@@ -164,7 +164,7 @@ function mayBeLong({ head }: Exchange): boolean {
 export async function patchKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
   const { bucket, services } = exchange;
   const { kv, room, counters, limits } = services;
-  const properties = kv.bucket(bucket);
+  const properties = kv.buckets.properties(bucket);
   beginOperation(exchange, "write");
   const request = writeRequestOf(exchange, bucket, "patch");
   if (exchange.preconditions !== undefined) await pinCondition(exchange, key, request);
@@ -173,7 +173,7 @@ export async function patchKey(exchange: Exchange, key: Uint8Array): Promise<Res
   const change = async (): Promise<WriteResult> => {
     request.value = await receivedChange(exchange, valueBytesMax);
     restartOperation(exchange);
-    return kv.write(bucket, key, request);
+    return kv.keys.write(bucket, key, request);
   };
   const result = await room.within(exchange, valueBytesMax, change, JSON_COPIES);
   endOperation(exchange);
@@ -188,11 +188,11 @@ export async function patchKey(exchange: Exchange, key: Uint8Array): Promise<Res
 export async function removeKey(exchange: Exchange, key: Uint8Array): Promise<Response> {
   const { bucket, services } = exchange;
   const { kv, counters } = services;
-  const properties = kv.bucket(bucket);
+  const properties = kv.buckets.properties(bucket);
   beginOperation(exchange, "delete");
   const request = writeRequestOf(exchange, bucket, "delete");
   if (exchange.preconditions !== undefined) await pinCondition(exchange, key, request);
-  const result = await kv.write(bucket, key, request);
+  const result = await kv.keys.write(bucket, key, request);
   endOperation(exchange);
   counters.acknowledged(request.consistency, result.acks);
   return emptyWriteAnswer(writeHeaders(exchange, properties, result, request));
@@ -208,7 +208,7 @@ async function pinCondition(
   request: WriteDraft,
 ): Promise<void> {
   const { bucket, services, preconditions } = exchange;
-  const state = await services.kv.read(bucket, key, readRequestOf(exchange, bucket));
+  const state = await services.kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   request.condition = pinnedCondition(preconditions!, storedVersionOf(state));
 }
 
@@ -216,7 +216,7 @@ async function pinCondition(
 export async function postKey(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, KV);
   const { kv, bodies, room } = exchange.services;
-  const properties = kv.bucket(bucket);
+  const properties = kv.buckets.properties(bucket);
   const request = writeRequestOf(exchange, bucket, "put");
   const { ifMatch, ifNoneMatch } = exchange.preconditions ?? {};
   if (request.condition.kind !== "none" || (ifMatch ?? ifNoneMatch) !== undefined) {
@@ -276,7 +276,7 @@ async function writeServerKey(
   request: WriteRequest,
 ): Promise<WrittenKey> {
   const allowed = allowedKey(exchange, utf8(key));
-  return [key, await exchange.services.kv.write(exchange.bucket, allowed, request)];
+  return [key, await exchange.services.kv.keys.write(exchange.bucket, allowed, request)];
 }
 
 // Keys that the server makes for `POST /v1/kv/{bucket}`. Without `Idempotency-Key`: 48 bits of

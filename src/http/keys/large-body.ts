@@ -47,9 +47,9 @@ export async function writeLongBody(
     restartOperation(exchange);
     if (isWhole) {
       request.value = concatBytes(...pieces);
-      return await kv.write(bucket, key, request);
+      return await kv.keys.write(bucket, key, request);
     }
-    return await kv.writeLarge(
+    return await kv.keys.writeLarge(
       bucket,
       key,
       request,
@@ -75,7 +75,7 @@ async function expectCondition(
 ): Promise<void> {
   if (!("etags" in condition)) return;
   const { bucket, services } = exchange;
-  const state = await services.kv.read(bucket, key, readRequestOf(exchange, bucket));
+  const state = await services.kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   if (conditionHolds(condition, storedVersionOf(state).etag)) return;
   throw preconditionFailed(state);
 }

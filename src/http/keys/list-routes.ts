@@ -79,7 +79,7 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
 function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
   const { bucket, services } = exchange;
   const { kv, values, valuePages } = services;
-  if (!request.withValues) return kv.list(bucket, request);
+  if (!request.withValues) return kv.listings.list(bucket, request);
   values.requireMemory();
   if (valuePages.waitingCount >= PAGES_WAITING_MAX)
     throw new HutchError(
@@ -88,14 +88,14 @@ function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
     );
   return valuePages.run(async () => {
     if (values.isCrowded) await requirePlace(exchange, request);
-    return kv.list(bucket, request);
+    return kv.listings.list(bucket, request);
   });
 }
 
 /** Sizes are available without values. A value above the limit for whole values is not held in memory. */
 async function requirePlace(exchange: Exchange, request: ListRequest): Promise<void> {
   const { kv } = exchange.services;
-  const { keys } = await kv.list(exchange.bucket, { ...request, withValues: false });
+  const { keys } = await kv.listings.list(exchange.bucket, { ...request, withValues: false });
   const held = new HeldValues(exchange);
   const whole = keys.filter(({ sizeBytes }) => sizeBytes <= WHOLE_VALUE_BYTES_MAX);
   held.add(whole.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0));

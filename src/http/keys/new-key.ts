@@ -11,7 +11,7 @@ export async function refuseNewKey(
   keyBytesMax = exchange.services.limits.keyBytesMax,
 ): Promise<void> {
   const { kv } = exchange.services;
-  const { siblings } = await kv.read(bucket, key, readRequestOf(exchange, bucket));
+  const { siblings } = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   if (siblings.some(({ isDeleted }) => !isDeleted)) return;
   throw new HutchError(
     "key-too-long",

@@ -107,7 +107,7 @@ async function runPath(exchange: Exchange): Promise<Response> {
   const kind = SUBSCRIPTIONS.get(name);
   if (kind !== undefined && path.length > 1) return subscribe(exchange, kind, path.slice(1));
   const { bodies, kv, room } = exchange.services;
-  const bytesMax = isPost ? wholeBytesMax(kv.bucket(bucket)) : 0;
+  const bytesMax = isPost ? wholeBytesMax(kv.buckets.properties(bucket)) : 0;
   return room.within(exchange, bytesMax, async () => {
     const body = isPost ? await bodies.read(exchange, bytesMax) : undefined;
     const words = [...path, ...(body?.length ? [byteText(body)] : []), ...queryWords(exchange)];
@@ -240,7 +240,10 @@ function withBody(
   run: (body: unknown) => Promise<Response>,
 ): Promise<Response> {
   const { bodies, turns, kv, limits, room } = exchange.services;
-  const bytesMax = Math.max(wholeBytesMax(kv.bucket(exchange.bucket)), limits.batchBytesMax);
+  const bytesMax = Math.max(
+    wholeBytesMax(kv.buckets.properties(exchange.bucket)),
+    limits.batchBytesMax,
+  );
   const task = async (): Promise<Response> => {
     const bytes = await bodies.read(exchange, bytesMax);
     return run(await turns.run(parseJsonSteps(textOfJson(bytes), { keepsDigits: true })));

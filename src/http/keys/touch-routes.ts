@@ -46,13 +46,13 @@ export const touchRoutes: readonly Route[] = [
 
 async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promise<Response> {
   const { kv } = exchange.services;
-  const { n, ttl } = kv.bucket(bucket);
+  const { n, ttl } = kv.buckets.properties(bucket);
   const ttlMs = ttlOf(exchange, ttl);
   const isShown = prefers(exchange, "representation");
   if (isShown) exchange.grant?.requireRole("read");
   const request = readRequestOf(exchange, bucket);
   beginOperation(exchange, "read");
-  const state = await kv.touch(bucket, key, request, ttlMs);
+  const state = await kv.keys.touch(bucket, key, request, ttlMs);
   endOperation(exchange);
   if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))
     return answerRead(exchange, n, state, request.consistency);

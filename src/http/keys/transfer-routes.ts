@@ -130,7 +130,11 @@ async function* exportLines(
   after: Uint8Array,
 ): AsyncGenerator<unknown, void, undefined> {
   const isWhole = exchange.query.flag("whole");
-  for await (const { key, record } of exchange.services.kv.export(bucket, after, isWhole)) {
+  for await (const { key, record } of exchange.services.kv.listings.export(
+    bucket,
+    after,
+    isWhole,
+  )) {
     exchange.grant?.requirePrefix(bucket, EMPTY_BYTES);
     yield { ...keyMember(key), record };
   }
@@ -197,7 +201,7 @@ class Import {
     this.#exchange = exchange;
     this.#bucket = bucket;
     this.#mode = exchange.query.word("mode", MODES);
-    this.#properties = exchange.services.kv.bucket(bucket);
+    this.#properties = exchange.services.kv.buckets.properties(bucket);
     this.#consistency = consistencyOf(exchange, bucket);
     this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
   }
@@ -282,7 +286,10 @@ class Import {
   #merge(members: Members, record: unknown): ImportStep {
     const exported = { key: this.#keyOf(members), record };
     const { kv } = this.#exchange.services;
-    const run = this.#mode === "write" ? kv.importWrite?.bind(kv) : kv.importMerge.bind(kv);
+    const run =
+      this.#mode === "write"
+        ? kv.keys.importWrite?.bind(kv.keys)
+        : kv.keys.importMerge.bind(kv.keys);
     if (run === undefined)
       throw new HutchError("bad-request", "Cannot write an exported record; send only values");
     return { key: exported.key, run: () => run(this.#bucket, exported), isIdempotent: true };
@@ -317,7 +324,7 @@ class Import {
     const run = async (): Promise<number> => {
       if (key.length > keyBytesMax)
         await refuseNewKey(this.#exchange, this.#bucket, key, keyBytesMax);
-      return (await kv.write(this.#bucket, key, request)).state.conflictDropped;
+      return (await kv.keys.write(this.#bucket, key, request)).state.conflictDropped;
     };
     return { key, run, isIdempotent: !isChange && this.#properties.blindPut !== "sibling" };
   }

@@ -66,7 +66,7 @@ async function getItem(exchange: Exchange): Promise<Response> {
   const base = baseOf(key);
   if (base !== undefined) return jsonAnswer(exchange, await keysBelow(exchange, base));
   const { kv } = exchange.services;
-  const { siblings } = await kv.read(bucket, key, readRequestOf(exchange, bucket));
+  const { siblings } = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
   const newest = siblings.find(({ isDeleted }) => !isDeleted);
   if (newest === undefined) throw new HutchError("key-not-found", "The key is not there");
   const headers = itemHeaders(exchange, newest);
@@ -104,7 +104,8 @@ async function deleteItem(exchange: Exchange): Promise<Response> {
   const request = writeRequestOf(exchange, bucket, "delete");
   exchange.grant?.requirePrefix(bucket, utf8(base));
   await exchange.services.audit.during(exchange, "unstorage clear", bucket, async () => {
-    if (base === "" && kindOf(kv.bucket(bucket)).name === "cache") await kv.flushCache(bucket);
+    if (base === "" && kindOf(kv.buckets.properties(bucket)).name === "cache")
+      await kv.buckets.flushCache(bucket);
     else await deleteBelow(exchange, base, request);
   });
   return emptyAnswer(exchange, 204);
@@ -119,7 +120,9 @@ async function deleteBelow(exchange: Exchange, base: string, request: WriteReque
       while (names.length > 0) {
         exchange.requireAllowed();
         const some = names.splice(0, limits.concurrentWritesMax);
-        const deletes = some.map(async (name) => kv.write(exchange.bucket, utf8(name), request));
+        const deletes = some.map(async (name) =>
+          kv.keys.write(exchange.bucket, utf8(name), request),
+        );
         await Promise.allSettled(deletes);
         await Promise.all(deletes);
       }
@@ -151,7 +154,7 @@ async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<str
   grant?.requirePrefix(bucket, prefix);
   let cursor = "";
   do {
-    const page = await wholePage(services.kv, bucket, { ...FIRST_PAGE, prefix, cursor });
+    const page = await wholePage(services.kv.listings, bucket, { ...FIRST_PAGE, prefix, cursor });
     // A key that is not text cannot have come from here.
     yield page.keys.flatMap(({ key }) => utf8Text(key) ?? []);
     cursor = page.cursor;

@@ -68,7 +68,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   const release = watchers.take(exchange.grant?.id);
   let events: WatchEvents;
   try {
-    events = await kv.watch(bucket, { prefix, ...start, withValues });
+    events = await kv.listings.watch(bucket, { prefix, ...start, withValues });
   } catch (thrown) {
     release();
     throw thrown;

@@ -156,7 +156,7 @@ export class LiveFeed {
       repair: this.#repair,
       change: this.#change,
       hotKeys: this.#hotKeys.report(),
-      replacedUnread: this.#kv.counters.replacedUnread,
+      replacedUnread: this.#kv.keys.counters.replacedUnread,
     };
   }
 }

@@ -57,7 +57,7 @@ export class CommandQueue {
   }
 
   get knowsSteps(): boolean {
-    return this.#bucket.world.store.knowsSteps === true;
+    return this.#bucket.world.store.keys.knowsSteps === true;
   }
 
   get readWindow(): number {

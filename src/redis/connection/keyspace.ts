@@ -26,7 +26,7 @@ export class Keyspace {
   }
 
   async #estimate(): Promise<void> {
-    const sizes = (await this.#world.store.bucketSizes?.(this.#buckets)) ?? [];
+    const sizes = (await this.#world.store.buckets.sizes?.(this.#buckets)) ?? [];
     this.#keyCounts = sizes.map((size) => size?.keys ?? 0);
   }
 

@@ -153,12 +153,12 @@ test.each(["RENAME a b", "SMOVE a b member"])(
       meta: [],
       expiresAtMs: 0,
     };
-    const store = {
+    const keys = {
       effectiveN: () => 1,
-      bucket: () => DEFAULT_BUCKET_PROPERTIES,
       read: () => ({ siblings: [sibling] }),
       write: async (...write: unknown[]) => Promise.reject(written.push(write)),
     };
+    const store = { keys, buckets: { properties: () => DEFAULT_BUCKET_PROPERTIES } };
     const world = { store, clock: { wallMs: () => 0 }, random: { u32: () => 0 }, keyBytesMax: 256 };
     const requirePrefix = (key: Uint8Array, isWrite: boolean) => {
       if (isWrite && utf8Text(key) === "a") throw new Error("forbidden");
@@ -172,7 +172,10 @@ test.each(["RENAME a b", "SMOVE a b member"])(
 test("KEYS goes on behind a page that has only tombstones", async () => {
   const list = async (_: string, { cursor }: { cursor: string }) =>
     cursor === "" ? { keys: [], cursor: "more" } : { keys: [{ key: utf8("late") }], cursor: "" };
-  const world = { store: { list }, clock: new StillClock() } as unknown as CommandWorld;
+  const world = {
+    store: { listings: { list } },
+    clock: new StillClock(),
+  } as unknown as CommandWorld;
   const bucket = new BucketCommands(world, "b", { requirePrefix() {} });
   expect(await manyKeysCommand(["KEYS", "*"])!(bucket)).toEqual(["late"]);
 });

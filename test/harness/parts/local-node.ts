@@ -2,7 +2,7 @@
 import { hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Store } from "../../../src/storage/store.ts";
-import { LocalNode, type LocalNodeParts } from "../../../src/cluster/local/node/local-node.ts";
+import { LocalNode, type LocalNodeInputs } from "../../../src/cluster/local/node/local-node.ts";
 import type {
   NodeConfig,
   NodeDirectory,
@@ -15,7 +15,7 @@ import { ManualClock } from "../fakes/manual-clock.ts";
 
 const HOUR_MS = 3_600_000;
 
-export interface LocalNodeChanges extends Partial<Omit<LocalNodeParts, "config" | "directory">> {
+export interface LocalNodeChanges extends Partial<Omit<LocalNodeInputs, "config" | "directory">> {
   readonly name?: string;
   readonly config?: Partial<NodeConfig>;
   readonly identity?: Partial<NodeIdentity>;

@@ -2,7 +2,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
-import { Coordinator } from "../../../src/cluster/interface/clients/coordinator.ts";
+import { ClientRequests } from "../../../src/cluster/interface/clients/client-requests.ts";
 import { BucketExchange } from "../../../src/cluster/local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import type { KvApi } from "../../../src/http/api/kv-api.ts";
@@ -78,7 +78,7 @@ export interface NodeOptions {
 export class OneNode {
   readonly clock: ManualClock;
   readonly local: LocalNode;
-  readonly coordinator: Coordinator;
+  readonly clients: ClientRequests;
   readonly opened: OpenStore;
   readonly disk: SimDisk;
 
@@ -92,9 +92,9 @@ export class OneNode {
       identity: { incarnation: options.incarnation ?? 1, q: options.q ?? 16 },
       config: { isDurable: options.isDurable ?? true },
     });
-    this.coordinator = new Coordinator(this.local, new BucketExchange(this.local));
+    this.clients = new ClientRequests(this.local, new BucketExchange(this.local));
     // The REST face takes it as it is.
-    const api: KvApi = this.coordinator;
+    const api: KvApi = this.clients;
     void api;
   }
 
@@ -113,13 +113,13 @@ export class OneNode {
 
   /** Stops cleanly and starts again on the same disk. */
   async restart(options: NodeOptions = {}): Promise<OneNode> {
-    await this.coordinator.stop();
+    await this.clients.stop();
     await this.opened.close();
     return OneNode.start({ ...options, disk: this.disk, clock: options.clock ?? this.clock });
   }
 
   async close(): Promise<void> {
-    await this.coordinator.stop();
+    await this.clients.stop();
     await this.opened.close();
   }
 
@@ -129,15 +129,15 @@ export class OneNode {
     changes: Partial<WriteRequest> = {},
     bucket = "demo",
   ): Promise<WriteResult> {
-    return this.coordinator.write(bucket, utf8(key), { ...PUT, value: utf8(value), ...changes });
+    return this.clients.keys.write(bucket, utf8(key), { ...PUT, value: utf8(value), ...changes });
   }
 
   delete(key: string, changes: Partial<WriteRequest> = {}, bucket = "demo"): Promise<WriteResult> {
-    return this.coordinator.write(bucket, utf8(key), { ...PUT, kind: "delete", ...changes });
+    return this.clients.keys.write(bucket, utf8(key), { ...PUT, kind: "delete", ...changes });
   }
 
   async get(key: string, changes: Partial<ReadRequest> = {}, bucket = "demo"): Promise<ReadResult> {
-    return this.coordinator.read(bucket, utf8(key), { ...GET, ...changes });
+    return this.clients.keys.read(bucket, utf8(key), { ...GET, ...changes });
   }
 
   /** The values shown, newest first, "-" for a deleted one. */
@@ -146,7 +146,7 @@ export class OneNode {
   }
 
   list(changes: Partial<ListRequest> = {}, bucket = "demo"): Promise<ListPage> {
-    return this.coordinator.list(bucket, { ...LIST, ...changes });
+    return this.clients.listings.list(bucket, { ...LIST, ...changes });
   }
 }
 

@@ -134,7 +134,7 @@ describe("rules", () => {
       { bucket: "b", cluster: "eu", state: "incomplete", why: "key PLANTED" },
     ];
     const facts = ownFacts({
-      kv: {},
+      kv: { buckets: {} },
       self: { facts: () => node("a") },
       links: { summaries },
     } as never);

@@ -127,6 +127,17 @@ interface FakeRecord {
 
 export class FakeKv implements KvApi {
   readonly nodeId = "n1";
+  readonly keys = this;
+  readonly listings = this;
+  readonly buckets: KvApi["buckets"] = {
+    properties: (name) => this.bucket(name),
+    names: () => this.bucketNames(),
+    all: () => this.allBuckets(),
+    set: (name, mode, properties) => this.setBucket(name, mode, properties),
+    delete: (name) => this.deleteBucket(name),
+    flushCache: () => this.flushCache(),
+    cacheReport: () => this.cacheReport(),
+  };
   readonly counters = { replacedUnread: 0 };
   readonly clock: Clock;
   /** Nodes in the layout. */
@@ -457,7 +468,7 @@ export class FakeKv implements KvApi {
     };
   }
 
-  async allBuckets(): ReturnType<KvApi["allBuckets"]> {
+  async allBuckets(): ReturnType<KvApi["buckets"]["all"]> {
     return this.bucketNames().map((name) => ({ name, ...this.bucket(name) }));
   }
 

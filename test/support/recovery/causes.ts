@@ -93,7 +93,7 @@ function revertedWithMemory(stage: Stage): Loss {
       machine.revert(cluster);
       stage.reconnect();
       // The node responds with its old state until it first reads its clock.
-      const isServing = () => stage.victim.local.state.phase === "serving";
+      const isServing = () => stage.victim.local.data.state.phase === "serving";
       for (let ms = 0; ms < DETECTION_MS_MAX && isServing(); ms++) cluster.world.run(1);
     },
   };

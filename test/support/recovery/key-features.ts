@@ -113,7 +113,7 @@ export const strongTerms: Feature = {
       meanwhile: () => void increment(),
       check() {
         succeed();
-        const speaks = () => !stage.victim.local.terms.isSilent;
+        const speaks = () => !stage.victim.local.data.terms.isSilent;
         stage.cluster.waitFor("the victim votes again", speaks, LIMIT_MS);
         succeed();
       },
@@ -270,7 +270,10 @@ export const clockCeiling: Feature = {
       meanwhile() {
         const { local } = stage.victim;
         // A node that doubts its clock stamps no write.
-        demand(local.trusted.isWrong || local.tick() > lostTick, "a timestamp precedes a lost one");
+        demand(
+          local.time.trusted.isWrong || local.tick() > lostTick,
+          "a timestamp precedes a lost one",
+        );
         if (stage.request(VICTIM, "PUT", place, ONE, "later").status === 204)
           stage.expect(place, "later");
       },

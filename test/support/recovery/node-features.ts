@@ -153,7 +153,7 @@ export const kindVotes: Feature = {
     let count = 0;
     return {
       lately() {
-        const voter = cluster.clusterOf(WITNESS).coordinator["voter"];
+        const voter = cluster.clusterOf(WITNESS).clients.voter;
         const { announce } = voter;
         voter.announce = (...args) => {
           voter.announce = announce;
@@ -168,7 +168,8 @@ export const kindVotes: Feature = {
       },
       check() {
         for (const node of cluster.present) {
-          const isStrong = () => cluster.clusterOf(node).coordinator.bucket("changed").strong;
+          const isStrong = () =>
+            cluster.clusterOf(node).clients.buckets.properties("changed").strong;
           cluster.waitFor("the new kind is known", isStrong, LIMIT_MS);
           const put = stage.patiently(() =>
             stage.request(node, "PUT", `changed/n${node}`, {}, "v"),
@@ -281,13 +282,17 @@ export const horizon: Feature = {
     const { cluster } = stage;
     const [place] = stage.places("plain", 1) as [string];
     let writtenMs = 0;
-    const hasPassed = (node: number) => cluster.clusterOf(node).local.horizon.reachedMs > writtenMs;
+    const hasPassed = (node: number) =>
+      cluster.clusterOf(node).local.time.horizon.reachedMs > writtenMs;
     const expectEverywhere = () => {
       for (const node of [VICTIM, WITNESS, LAGGARD]) {
         const { local } = cluster.clusterOf(node);
         if (!cluster.isServing(node) || local.store.lostRanges.length > 0) continue;
         const key = new TextEncoder().encode(place.split("/")[1]);
-        const { value } = local.readHere(local.placeOf(local.bucket("plain"), key), false);
+        const { value } = local.data.readHere(
+          local.buckets.placeOf(local.buckets.served("plain"), key),
+          false,
+        );
         demand(value !== undefined, `the horizon has passed a write that node ${node} lacks`);
       }
     };

@@ -172,7 +172,7 @@ function oneLosesPower(seed: number): void {
 function lostVoteOnKind(seed: number): void {
   const cluster = new SimCluster(`recovery/kind/${seed}`, { nodes: 3 }).form();
   const image = takeSnapshot(cluster, 0);
-  const voter = cluster.clusterOf(1).coordinator["voter"];
+  const voter = cluster.clusterOf(1).clients.voter;
   const { announce } = voter;
   voter.announce = (...args) => {
     cluster.cutOff([1]);
@@ -183,18 +183,21 @@ function lostVoteOnKind(seed: number): void {
   expectStatus(change, 200, "the change of kind");
   startFrom(cluster, 0, image);
   cluster.world.run(ABSTENTION_MS);
-  const { fences } = cluster.clusterOf(2).local;
+  const { fences } = cluster.clusterOf(2).local.buckets;
   demand(fences.has("s"), "a voter has aborted a committed change");
   voter.announce = announce;
   cluster.heal();
   cluster.waitFor("the voter learns the outcome", () => !fences.has("s"), LIMIT_MS);
-  demand(cluster.clusterOf(2).coordinator.bucket("s").strong, "the voter keeps the old kind");
+  demand(
+    cluster.clusterOf(2).clients.buckets.properties("s").strong,
+    "the voter keeps the old kind",
+  );
 }
 
 function lostLeaseOfFallbackActors(seed: number): void {
   const cluster = new SimCluster(`recovery/lease/${seed}`, { nodes: 3 }).form();
   const take = () => {
-    const { fallbackActor } = cluster.clusterOf(0).coordinator.replicated;
+    const { fallbackActor } = cluster.clusterOf(0).clients.replicated;
     cluster.world.runUntil(fallbackActor.prepare() ?? Promise.resolve());
     return JSON.stringify(fallbackActor.take());
   };

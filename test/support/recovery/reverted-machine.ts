@@ -54,13 +54,13 @@ export class RevertedMachine {
     cluster.machines[index] = twin;
     cluster.restart(index);
     while (!cluster.isStarted(index) && !cluster.isFailed) world.run(1);
-    const { local, coordinator } = cluster.clusterOf(index);
+    const { local, clients } = cluster.clusterOf(index);
     const { generation, incarnation } = frozen.local.identity;
     const isSame =
       local.identity.generation === generation && local.identity.incarnation === incarnation;
     demand(isSame, "the twin differs from the frozen process");
-    for (const [group, lead] of frozen.coordinator.strong.leader["leads"])
-      coordinator.strong.leader["leads"].set(group, { ...lead });
+    for (const [group, lead] of frozen.clients.strong.leader["leads"])
+      clients.strong.leader["leads"].set(group, { ...lead });
 
     this.#revert = () => {
       cluster.crash(index);

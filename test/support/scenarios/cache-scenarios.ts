@@ -58,7 +58,7 @@ class Scene {
   /** The nodes that may have a key, as this one knows the ring. */
   lineOf(key: string, asked: number): readonly number[] {
     const { view, local } = this.cluster.clusterOf(asked);
-    const { partition } = local.placeOf(local.bucket(BUCKET), utf8(key));
+    const { partition } = local.buckets.placeOf(local.buckets.served(BUCKET), utf8(key));
     return view.walk(partition).map((id) => this.cluster.names.indexOf(view.nameOf(id)));
   }
 
@@ -144,7 +144,7 @@ class SmallNode {
   }
 
   get committedBytes(): number {
-    return this.cluster.node(0).inside.cluster!.coordinator.cacheCommittedBytes();
+    return this.cluster.node(0).inside.cluster!.clients.buckets.cacheCommittedBytes();
   }
 
   put(path: string, body: string, headers = {}): number {

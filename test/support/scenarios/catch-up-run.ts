@@ -21,7 +21,7 @@ export class CatchUpRun {
   }
 
   #charge(index: number): void {
-    const { observers } = this.cluster.clusterOf(index).local.replica.writer;
+    const { observers } = this.cluster.clusterOf(index).local.data.replica.writer;
     observers.push({ changing: () => this.cluster.machines[index]!.work(RECORD_MS) });
   }
 
@@ -70,7 +70,7 @@ export class CatchUpRun {
 
   #hintCount(): number {
     const held = this.cluster.present.slice(1).flatMap((index) => {
-      const { hints } = this.cluster.clusterOf(index).local;
+      const { hints } = this.cluster.clusterOf(index).local.data;
       return hints.targets().map((target) => hints.heldFor(target).count);
     });
     return held.reduce((sum, count) => sum + count, 0);

@@ -66,14 +66,14 @@ class ColdPaths {
     for (const bucket of ["plain", "strong"])
       for (let at = 0; at < 30; at++) this.#increment(bucket, `first-${at}`);
     this.#redis(["SET", "a", "1"], ["SET", "b", "2"], ["HSET", "h", "f", "v"]);
-    const { coordinator } = this.#cluster.clusterOf(0);
+    const { clients } = this.#cluster.clusterOf(0);
     const write = emptyWrite(
       "put",
-      levelConsistency("QUORUM", coordinator.effectiveN("films"), true),
+      levelConsistency("QUORUM", clients.keys.effectiveN("films"), true),
       5000,
     );
     const body = ReadableStream.from([utf8(FILM)]);
-    this.#on(0, () => coordinator.writeLarge("films", utf8("film"), write, body, 100));
+    this.#on(0, () => clients.keys.writeLarge("films", utf8("film"), write, body, 100));
   }
 
   keyRequests(bucket: string): void {

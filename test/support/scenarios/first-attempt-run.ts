@@ -22,7 +22,7 @@ function steady(seed: number) {
   if (opened.some(({ status }) => status !== 204)) throw cluster.broken("a plain PUT has failed");
   cluster.world.run(2 * STEADY_AFTER_MS);
   const [a, b, c] = cluster.ownersOf("b", "k") as [number, number, number];
-  const versionsBy = (index: number) => cluster.clusterOf(index).local.replica.counters.minted;
+  const versionsBy = (index: number) => cluster.clusterOf(index).local.data.replica.counters.minted;
   const before = cluster.present.map(versionsBy);
   const assignedBy = (...nodes: number[]): number =>
     nodes.reduce((sum, index) => sum + versionsBy(index) - before[index]!, 0);

@@ -39,7 +39,8 @@ export class FloodRun {
     this.#prng = new Prng(`flood/${seed}`);
     this.#recordMs = recordMs ?? this.#prng.pick([1, 1.5, 2]);
     for (const [index, machine] of this.cluster.machines.entries()) {
-      const { replica, events } = this.cluster.clusterOf(index).local;
+      const { events } = this.cluster.clusterOf(index).local;
+      const { replica } = this.cluster.clusterOf(index).local.data;
       replica.writer.observers.push({ changing: () => machine.work(this.#recordMs) });
       events.viewChanged.on(() => void (this.#hasLeftService ||= !this.cluster.isServing(index)));
     }

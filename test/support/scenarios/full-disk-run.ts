@@ -126,7 +126,7 @@ export function horizonBesideFullNode(seed: number): void {
     run.expect(200, "GET kv/lww/k", {}, full);
     const writtenMs = run.local(other).nowMs();
     cluster.world.run(2 * GC_DELAY_MS);
-    const hasPassed = run.local(other).horizon.reachedMs > writtenMs;
+    const hasPassed = run.local(other).time.horizon.reachedMs > writtenMs;
     if (hasPassed !== (missed === "nothing"))
       throw cluster.broken(`the horizon ${hasPassed ? "has passed the" : "waits for"} ${missed}`);
   }

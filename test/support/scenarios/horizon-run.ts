@@ -53,12 +53,12 @@ export class HorizonRun {
 
   /** The latest horizon that any node knows. */
   get horizonMs(): number {
-    return Math.max(...this.#started.map((index) => this.local(index).horizon.times.writesMs));
+    return Math.max(...this.#started.map((index) => this.local(index).time.horizon.times.writesMs));
   }
 
   get internalKey(): Uint8Array {
     const local = this.local(this.#started[0]!);
-    return local.placeOf(local.buckets.get("plain"), utf8(KEY)).internalKey;
+    return local.buckets.placeOf(local.buckets.get("plain"), utf8(KEY)).internalKey;
   }
 
   write(index: number, method: "PUT" | "DELETE", level: string): void {
@@ -85,7 +85,7 @@ export class HorizonRun {
   }
 
   addHint(holder: number, target: number, record: Record): Promise<void> {
-    const { hints } = this.local(holder);
+    const { hints } = this.local(holder).data;
     return hints.add(this.local(target).id, this.internalKey, encodeState(record), undefined);
   }
 
@@ -116,7 +116,7 @@ export class HorizonRun {
       if (!held.every((other) => knowsAll(other, record)))
         throw new Error("a replica lacks a write that precedes the horizon");
     for (const index of this.#started) {
-      const hinted = this.local(index).hints.read(internalKey)?.record ?? [];
+      const hinted = this.local(index).data.hints.read(internalKey)?.record ?? [];
       if (!isBehind(hinted)) continue;
       const isKept = held.some((record) => record.length > 0 && !isBehind(record));
       if (!isKept) throw new Error("a hint holds a write that precedes the horizon");
@@ -189,7 +189,7 @@ export function deletedValueInLateHint(seed: number): void {
   run.run(1000);
   run.write(target, "DELETE", "ALL");
   // The candidate of the next round is the first that covers the tombstone.
-  run.cluster.world.run(run.local(holder).horizon.graceMs + 100);
+  run.cluster.world.run(run.local(holder).time.horizon.graceMs + 100);
   const { antiEntropy } = run.cluster.clusterOf(holder);
   const pushAll = antiEntropy.pushAll.bind(antiEntropy);
   antiEntropy.pushAll = async (peer) => {
@@ -257,7 +257,7 @@ export function hintIsRefused(seed: number): void {
   const run = new HorizonRun(seed, 2);
   const { cluster } = run;
   // The replica has never assigned this version of its own actor.
-  const forged = { ...run.newValue(0, HOUR_MS)[0]!, actor: run.local(1).replica.name.actor };
+  const forged = { ...run.newValue(0, HOUR_MS)[0]!, actor: run.local(1).data.replica.name.actor };
   cluster.world.runUntil(run.addHint(0, 1, [forged]));
   cluster.world.runUntil(cluster.stop(1));
   cluster.restart(1);

@@ -22,7 +22,7 @@ function claimFloor(run: HorizonRun): void {
   for (const index of run.replicas) {
     const local = run.local(index);
     const { facts } = run.cluster.clusterOf(index).tombstones;
-    facts.learnFloor(local.locate(run.internalKey).partition, hlcOfWallMs(local.nowMs()));
+    facts.learnFloor(local.buckets.locate(run.internalKey).partition, hlcOfWallMs(local.nowMs()));
     run.cluster.world.runUntil(facts.saved());
   }
 }
@@ -125,14 +125,15 @@ function sessionWaitsForOldWrite(
   const [holder, target] = [run.fallbacks[0]!, run.replicas[seed % 3]!];
   const near = run.replicas[(seed + 1) % 3]!;
   const [local, value] = [run.local(holder), run.newValue(holder)];
-  const token = new Sessions(local).afterWrite("new", local.locate(run.internalKey), value);
+  const token = new Sessions(local).afterWrite("new", local.buckets.locate(run.internalKey), value);
   run.cluster.world.runUntil(run.addHint(holder, target, value));
   beforeCrash?.(run, near);
   run.cluster.crash(near);
   run.run(COLLECTED_MS);
   run.cluster.restart(near);
   run.run(2000);
-  const { horizon, view } = run.local(near);
+  const { view } = run.local(near);
+  const { horizon } = run.local(near).time;
   if (horizon.reachedMs > 0 || view.others.some((id) => !view.isServing(id)))
     throw new Error("the situation has not come about");
   if (requestInSession(run, near, "GET", token).status === 404)
@@ -143,7 +144,7 @@ function sessionWaitsForOldWrite(
 function sessionIgnoresAssumedFloor(seed: number): void {
   sessionWaitsForOldWrite(seed, (run, index) => {
     const local = run.local(index);
-    const other = (local.locate(run.internalKey).partition + 1) % local.identity.q;
+    const other = (local.buckets.locate(run.internalKey).partition + 1) % local.identity.q;
     const batch = new WriteBatch().put(FACTS.key(partitionName(other)), Uint8Array.of(0));
     run.cluster.world.runUntil(local.store.apply(batch));
   });
@@ -163,7 +164,7 @@ function sessionOutlivesUpgrade(seed: number): void {
   run.cluster.crash(near);
   run.cluster.restart(near);
   run.run(1000);
-  if (run.local(near).horizon.reachedMs > 0 || run.recordAt(near).length > 0)
+  if (run.local(near).time.horizon.reachedMs > 0 || run.recordAt(near).length > 0)
     throw new Error("the situation has not come about");
   const { status } = requestInSession(run, near, "GET", token);
   if (status !== 404) throw new Error(`the session gets ${status} for a collected key`);

@@ -174,7 +174,7 @@ export class KindChangeRun {
     const merge = buckets.merge.bind(buckets);
     // The proposer adopts the entry at the moment at which it announces the commit.
     buckets.merge = (entries) => {
-      if (cluster.clusterOf(voter).local.fences.all.some(({ vote }) => vote !== undefined))
+      if (cluster.clusterOf(voter).local.buckets.fences.all.some(({ vote }) => vote !== undefined))
         world.network.partition([names[voter]!], others);
       return merge(entries);
     };
@@ -263,8 +263,8 @@ export class KindChangeRun {
     const locals = cluster.present.map((index) => cluster.clusterOf(index).local);
     const isCalm = (): boolean =>
       locals.every(
-        ({ fences, buckets }) =>
-          fences.all.length === 0 && buckets.hash === locals[0]!.buckets.hash,
+        ({ buckets }) =>
+          buckets.fences.all.length === 0 && buckets.hash === locals[0]!.buckets.hash,
       );
     cluster.waitFor("all fences are lifted", isCalm, 30_000);
   }

@@ -7,7 +7,7 @@
 import { HutchError, messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
-import type { Coordinator } from "../../../src/cluster/interface/clients/coordinator.ts";
+import type { ClientRequests } from "../../../src/cluster/interface/clients/client-requests.ts";
 import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
 import type { ReadRequest, WriteRequest } from "../../../src/quorum/operation.ts";
 import { decodeRecord } from "../../../src/causality/record.ts";
@@ -129,12 +129,12 @@ export class LargeRun {
   /** Runs at the node, as long as it lives; `undefined` where no answer came. */
   async #at<T>(
     node: number,
-    work: (coordinator: Coordinator) => Promise<T>,
+    work: (clients: ClientRequests) => Promise<T>,
   ): Promise<T | undefined> {
     const cluster = this.cluster;
-    const { coordinator } = cluster.clusterOf(node);
+    const { clients } = cluster.clusterOf(node);
     const working = new Promise<T>((resolve, reject) => {
-      cluster.machines[node]!.clock.after(1, () => void work(coordinator).then(resolve, reject));
+      cluster.machines[node]!.clock.after(1, () => void work(clients).then(resolve, reject));
     });
     return Promise.race([working, cluster.sleep(GIVE_UP_MS).then(() => undefined)]);
   }
@@ -145,11 +145,11 @@ export class LargeRun {
     this.#sent.push(sent);
     this.figures.uploads++;
     try {
-      const answer = await this.#at(node, (coordinator) => {
-        const request = writeRequest(text === undefined ? "delete" : "put", coordinator);
-        if (text === undefined) return coordinator.write(BUCKET, utf8(key), request);
+      const answer = await this.#at(node, (clients) => {
+        const request = writeRequest(text === undefined ? "delete" : "put", clients);
+        if (text === undefined) return clients.keys.write(BUCKET, utf8(key), request);
         const body = this.#slowly(utf8(text), prng);
-        return coordinator.writeLarge(BUCKET, utf8(key), request, body, CHUNK_BYTES);
+        return clients.keys.writeLarge(BUCKET, utf8(key), request, body, CHUNK_BYTES);
       });
       if (answer === undefined) return;
       sent.endMs = cluster.nowMs;
@@ -173,7 +173,7 @@ export class LargeRun {
   async #read(prng: Prng, node: number, key: string): Promise<void> {
     this.figures.reads++;
     try {
-      const texts = await this.#at(node, (coordinator) => this.#textsAt(coordinator, key, prng));
+      const texts = await this.#at(node, (clients) => this.#textsAt(clients, key, prng));
       for (const text of texts ?? []) this.#expectSent(key, text, `a read at n${node + 1}`);
     } catch (thrown) {
       if (!isAnswer(thrown)) this.#wrong.push(`a read threw ${messageOf(thrown)}`);
@@ -182,8 +182,8 @@ export class LargeRun {
   }
 
   /** Of each sibling; "" for one that is a deletion. */
-  async #textsAt(coordinator: Coordinator, key: string, prng?: Prng): Promise<string[]> {
-    const { siblings } = await coordinator.read(BUCKET, utf8(key), readRequest(coordinator));
+  async #textsAt(clients: ClientRequests, key: string, prng?: Prng): Promise<string[]> {
+    const { siblings } = await clients.keys.read(BUCKET, utf8(key), readRequest(clients));
     const texts: string[] = [];
     for (const { value, large } of siblings) {
       if (large === undefined) {
@@ -191,7 +191,7 @@ export class LargeRun {
         continue;
       }
       let text = "";
-      for await (const bytes of coordinator.readLarge(BUCKET, large, 0, large.sizeBytes)) {
+      for await (const bytes of clients.keys.readLarge(BUCKET, large, 0, large.sizeBytes)) {
         text += utf8Text(bytes);
         if (prng?.chance(0.2) === true) await this.cluster.sleep(prng.between(1, 500));
       }
@@ -215,7 +215,7 @@ export class LargeRun {
     let texts: string[] | undefined;
     try {
       texts = cluster.world.runUntil(
-        this.#at(node, (coordinator) => this.#textsAt(coordinator, key)),
+        this.#at(node, (clients) => this.#textsAt(clients, key)),
         GIVE_UP_MS * 2,
       );
     } catch (thrown) {
@@ -284,14 +284,14 @@ function withBucket(name: string, own: Flags = {}): SimCluster {
 
 /** Uploads `half` twice as the key `film`, and calls `pause` in between. */
 function uploadHalves(cluster: SimCluster, half: string, pause: () => Promise<void>): void {
-  const { coordinator } = cluster.clusterOf(0);
+  const { clients } = cluster.clusterOf(0);
   const body = async function* (): AsyncGenerator<Uint8Array> {
     yield utf8(half);
     await pause();
     yield utf8(half);
   };
-  const request = writeRequest("put", coordinator);
-  const writing = coordinator.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES);
+  const request = writeRequest("put", clients);
+  const writing = clients.keys.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES);
   cluster.world.runUntil(writing, GIVE_UP_MS);
 }
 
@@ -315,9 +315,9 @@ function staleTicket(seed: number | string): string {
     const { local } = cluster.clusterOf(sweeper);
     const [key, early] = [...recordsAt(cluster, sweeper)].find(([one]) => isTicket(one))!;
     makeStale = () => {
-      const [batch, place] = [new WriteBatch(), local.locate(key)];
-      local.replica.writer.put(batch, place, local.store.get(key)!.value, early);
-      return local.replica.writer.apply(batch, [place]);
+      const [batch, place] = [new WriteBatch(), local.buckets.locate(key)];
+      local.data.replica.writer.put(batch, place, local.store.get(key)!.value, early);
+      return local.data.replica.writer.apply(batch, [place]);
     };
   });
   cluster.world.run(200);
@@ -363,7 +363,7 @@ function growingUploads(
   happen: (cluster: SimCluster, sweeper: number) => Promise<void>,
 ): string {
   const cluster = withBucket(name, { repairIntervalMs: "1h" });
-  const { coordinator } = cluster.clusterOf(0);
+  const { clients } = cluster.clusterOf(0);
   let happened = 0;
   for (let number = 0; number < 6; number++) {
     const body = async function* (): AsyncGenerator<Uint8Array> {
@@ -377,9 +377,9 @@ function growingUploads(
       }
       yield utf8("b".repeat(6 * CHUNK_BYTES));
     };
-    const request = writeRequest("put", coordinator);
+    const request = writeRequest("put", clients);
     const key = utf8(`film${number}`);
-    cluster.world.runUntil(coordinator.writeLarge(BUCKET, key, request, body(), CHUNK_BYTES));
+    cluster.world.runUntil(clients.keys.writeLarge(BUCKET, key, request, body(), CHUNK_BYTES));
     cluster.heal();
     cluster.world.run(200);
     cluster.request(0, `/v1/kv/${BUCKET}/film${number}`, { method: "DELETE" });
@@ -396,7 +396,7 @@ export function lastChunks(seed: number | string): string {
   const cluster = new SimCluster(`last/${seed}`, { nodes: 5, flags: SHORT_DELAYS }).form();
   const { names, world } = cluster;
   cluster.request(0, `/v1/buckets/${BUCKET}`, { method: "PUT", body: `{"valueBytesMax":"1GiB"}` });
-  const { coordinator } = cluster.clusterOf(0);
+  const { clients } = cluster.clusterOf(0);
   const text = "a".repeat(3 * CHUNK_BYTES);
   const isCut = Promise.withResolvers<void>();
   const done: string[] = [];
@@ -407,8 +407,8 @@ export function lastChunks(seed: number | string): string {
       await isCut.promise;
       yield utf8(text.slice(CHUNK_BYTES));
     };
-    const request = writeRequest("put", coordinator);
-    const writing = coordinator.writeLarge(BUCKET, utf8(key), request, body(), CHUNK_BYTES);
+    const request = writeRequest("put", clients);
+    const writing = clients.keys.writeLarge(BUCKET, utf8(key), request, body(), CHUNK_BYTES);
     writing.then(
       () => done.push(key),
       () => undefined,
@@ -435,27 +435,27 @@ export function onlyCopyOfKeys(seed: number | string, isRelease = false): string
   const cluster = withBucket(`only/${seed}`);
   if (isRelease) announceRelease(cluster, 0);
   const { names, world } = cluster;
-  const { coordinator } = cluster.clusterOf(0);
+  const { clients } = cluster.clusterOf(0);
   const all = Array.from({ length: 60 }, (_, i) => `film${i}`);
   const keys = all.filter((key) => cluster.ownersOf(BUCKET, key)[0] === 0).slice(0, 6);
   const text = "a".repeat(3 * CHUNK_BYTES);
   // All chunks are stored, and no key is.
   const isCut = Promise.withResolvers<void>();
-  const write = coordinator.write.bind(coordinator);
-  coordinator.write = (...args) => isCut.promise.then(() => write(...args));
-  const one = { ...readRequest(coordinator), consistency: levelConsistency("ONE", 3, false) };
+  const write = clients.keys.write.bind(clients.keys);
+  clients.keys.write = (...args) => isCut.promise.then(() => write(...args));
+  const one = { ...readRequest(clients), consistency: levelConsistency("ONE", 3, false) };
   const writing = keys.map((key) => {
     const body = async function* (): AsyncGenerator<Uint8Array> {
       yield utf8(text);
     };
-    const request = { ...writeRequest("put", coordinator), ...one };
-    return coordinator.writeLarge(BUCKET, utf8(key), request, body(), CHUNK_BYTES);
+    const request = { ...writeRequest("put", clients), ...one };
+    return clients.keys.writeLarge(BUCKET, utf8(key), request, body(), CHUNK_BYTES);
   });
   world.run(1000);
   world.network.partition([names[0]!], names.slice(1));
   isCut.resolve();
   world.runUntil(Promise.all(writing), GIVE_UP_MS);
-  coordinator.write = write;
+  clients.keys.write = write;
   world.run(3 * GC_DELAY_MS);
   cluster.heal();
   cluster.quiesce();
@@ -498,14 +498,14 @@ export function chunksIn(cluster: SimCluster): ReadonlyMap<string, number> {
   return found;
 }
 
-export function readRequest(coordinator: Coordinator): ReadRequest {
-  const n = coordinator.effectiveN(BUCKET);
+export function readRequest(clients: ClientRequests): ReadRequest {
+  const n = clients.keys.effectiveN(BUCKET);
   return { consistency: levelConsistency("QUORUM", n, false), timeoutMs: 2000, session: "" };
 }
 
-function writeRequest(kind: "put" | "delete", coordinator: Coordinator): WriteRequest {
+function writeRequest(kind: "put" | "delete", clients: ClientRequests): WriteRequest {
   return {
-    ...readRequest(coordinator),
+    ...readRequest(clients),
     ...{ kind, value: new Uint8Array(0), contentType: "", contentEncoding: "", meta: [] },
     ...{
       expiry: { kind: "default" },

@@ -172,7 +172,7 @@ export function deletedBehindHints(variant: Variant): void {
   const written = new Map(places.map((place) => [place, split.put(near, place, "old", hinted)]));
   written.set(counter, split.patch(near, counter, { increment: 10 }, 10, hinted));
   const replaced = contextOf(split.put(near, expiring, "old", hinted));
-  if (!split.minority.some((node) => cluster.clusterOf(node).local.hints.targets().length > 0))
+  if (!split.minority.some((node) => cluster.clusterOf(node).local.data.hints.targets().length > 0))
     throw new Error("the minority holds no hint");
   split.cut(split.minority);
   cluster.restart(down);
@@ -188,10 +188,10 @@ export function manifestInHints(variant: Variant): void {
   const split = new Split("manifest", variant);
   const { cluster } = split;
   const far = split.minority[0]!;
-  const { coordinator } = cluster.clusterOf(far);
-  const write = coordinator.write.bind(coordinator);
+  const { clients } = cluster.clusterOf(far);
+  const write = clients.keys.write.bind(clients.keys);
   let waitingCount = 0;
-  coordinator.write = async (...request) => {
+  clients.keys.write = async (...request) => {
     waitingCount++;
     await cluster.machines[far]!.clock.sleep(1000 + NOTICE_MS);
     return write(...request);
@@ -210,7 +210,7 @@ export function manifestInHints(variant: Variant): void {
     expectStatus(answer, 204, `the upload of ${place}`);
     split.expect(place, body);
   }
-  coordinator.write = write;
+  clients.keys.write = write;
   split.end();
 }
 

@@ -19,7 +19,8 @@ const WAIT_MS = 20_000;
 const formed = (name: string, nodes: number): SimCluster =>
   new SimCluster(name, { nodes, flags: FLAGS }).form();
 
-const placeOf = (local: LocalNode, key: string) => local.placeOf(local.buckets.get("b"), utf8(key));
+const placeOf = (local: LocalNode, key: string) =>
+  local.buckets.placeOf(local.buckets.get("b"), utf8(key));
 
 function newValue(local: LocalNode) {
   const counter = hlcOfWallMs(local.nowMs());
@@ -56,7 +57,7 @@ function oneRoundRepairsAll(seed: number): void {
   const keys = keysWhere((key) => placeOf(local, key).partition === partition, 12);
   for (const [at, key] of keys.entries()) {
     const holder = cluster.clusterOf(at % 2).local;
-    cluster.world.runUntil(holder.replica.merge(placeOf(holder, key), newValue(holder), {}));
+    cluster.world.runUntil(holder.data.replica.merge(placeOf(holder, key), newValue(holder), {}));
   }
   cluster.world.runUntil(antiEntropy.runNow().finished);
   const counts = cluster.present.map((index) => countAt(cluster, index));
@@ -76,8 +77,10 @@ function hintForLeavingNode(seed: number): void {
   cluster.waitFor("the leave begins", () => !local.view.isStaying(id), WAIT_MS);
   const key = keysWhere((one) => !local.view.holdersOf(placeOf(local, one)).includes(id), 1)[0]!;
   const { internalKey } = placeOf(local, key);
-  cluster.world.runUntil(local.hints.add(id, internalKey, encodeState(newValue(local)), undefined));
-  cluster.waitFor("the hint is delivered", () => local.hints.heldFor(id).count === 0, WAIT_MS);
+  cluster.world.runUntil(
+    local.data.hints.add(id, internalKey, encodeState(newValue(local)), undefined),
+  );
+  cluster.waitFor("the hint is delivered", () => local.data.hints.heldFor(id).count === 0, WAIT_MS);
   if (get(cluster, holder, key).text !== "value") throw new Error("the hinted write is lost");
 }
 
@@ -99,7 +102,9 @@ function targetCrashesUnderHint(seed: number): void {
     return call(to, message, ...rest);
   };
   const { internalKey } = placeOf(local, "key");
-  cluster.world.runUntil(local.hints.add(id, internalKey, encodeState(newValue(local)), undefined));
+  cluster.world.runUntil(
+    local.data.hints.add(id, internalKey, encodeState(newValue(local)), undefined),
+  );
   cluster.waitFor("the hint is sent", () => !cluster.isUp(target), WAIT_MS);
   cluster.restart(target);
   cluster.quiesce();
@@ -148,7 +153,7 @@ function hintsBeforeAcknowledgement(seed: number): void {
   for (const key of keys) {
     const { internalKey } = placeOf(local, key);
     const state = encodeState(newValue(local));
-    cluster.world.runUntil(local.hints.add(id, internalKey, state, undefined));
+    cluster.world.runUntil(local.data.hints.add(id, internalKey, state, undefined));
   }
   for (const index of [0, 1, 2, 3].filter((one) => one !== lost && one !== holder)) {
     const { handover } = cluster.clusterOf(index).ring;
@@ -156,7 +161,7 @@ function hintsBeforeAcknowledgement(seed: number): void {
     handover.dropLeftOver = (version) => cluster.sleep(WAIT_MS).then(() => drop(version));
   }
   cluster.world.runUntil(new SimOperator(cluster).remove(lost, { force: true }));
-  const isOver = () => !local.view.isChanging && local.hints.heldFor(id).count === 0;
+  const isOver = () => !local.view.isChanging && local.data.hints.heldFor(id).count === 0;
   cluster.waitFor("the removal is over", isOver, 6 * WAIT_MS);
   if (keys.some((key) => get(cluster, holder, key).text !== "value"))
     throw new Error("a hinted write is lost");

@@ -169,7 +169,7 @@ function oneCutOff(run: RemovalRun): void {
   const keys = cluster.world.runUntil(local.status()).keys;
   const partitions = local.view.held(3);
   let kept = Promise.resolve(-1);
-  local.events.gone.on(() => void (kept = local.keyCount.in([...partitions])));
+  local.events.gone.on(() => void (kept = local.data.keyCount.in([...partitions])));
   heal();
   cluster.waitFor("the removed node exits", () => !cluster.isUp(victim), WAIT_MS_MAX);
   const isKept = keys > 0 && cluster.world.runUntil(kept) === keys;

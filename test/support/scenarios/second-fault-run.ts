@@ -165,7 +165,7 @@ function revertedDisk(seed: number, beside: "wrong clock" | "no calls"): void {
   machine.clock.step(offsetMs);
   cluster.restart(2);
   cluster.waitFor("n3 starts", () => cluster.isStarted(2), NOTICE_MS);
-  const { phase } = cluster.clusterOf(2).local.state;
+  const { phase } = cluster.clusterOf(2).local.data.state;
   cluster.world.run(GC_DELAY_MS);
   machine.clock.step(-offsetMs);
   cluster.heal();
@@ -205,7 +205,7 @@ function lateWriteIsWatched(seed: number): void {
   let sinceMs = local.nowMs();
   const hasPassed = (): boolean => {
     if (!connected().includes('"late"')) sinceMs = local.nowMs() - 500;
-    return majority.every((at) => cluster.clusterOf(at).local.horizon.reachedMs > writtenMs);
+    return majority.every((at) => cluster.clusterOf(at).local.time.horizon.reachedMs > writtenMs);
   };
   cluster.waitFor("the horizon passes the write", hasPassed, 3 * GC_DELAY_MS);
   ensure(connected().includes('"late"'), "the connected watcher has missed the write");

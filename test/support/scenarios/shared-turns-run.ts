@@ -132,7 +132,8 @@ const DRAWS = Object.entries({
 
 /** Notes whether a node puts several records into a batch, and changes a key twice in one turn. */
 function watchSharing(cluster: HeldTurns, index: number) {
-  const { replica, deciding } = cluster.local(index);
+  const { replica } = cluster.local(index).data;
+  const { deciding } = cluster.local(index).work;
   const { writer } = replica;
   const seen = { isBatchShared: false, isKeyRepeated: false };
   const [apply, run] = [writer.apply.bind(writer), deciding.run.bind(deciding)];

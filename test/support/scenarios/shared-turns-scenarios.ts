@@ -51,7 +51,7 @@ function mergeOf(
 }
 
 const isStored = (local: LocalNode, key: string): boolean =>
-  local.replica.read(placeOf(local, key)) !== undefined;
+  local.data.replica.read(placeOf(local, key)) !== undefined;
 
 /** The first write fills the segment, and is rolled back inside `apply`. The other replicas acknowledge it. */
 function rollbackInsideApply(seed: number): void {
@@ -62,7 +62,7 @@ function rollbackInsideApply(seed: number): void {
     const answers = cluster.inOneTurn(1, calls, () => cluster.failNextRotation(0));
     expect(statusesOf(answers)).toEqual([204, 204]);
     expect(cluster.valuesOf(key), "both writes were acknowledged").toEqual(["one", "two"]);
-    expect(cluster.local(0).replica.writer.rollbackCount).toBe(1);
+    expect(cluster.local(0).data.replica.writer.rollbackCount).toBe(1);
     cluster.expectTreesMatch();
   }
 }
@@ -78,7 +78,7 @@ function rollbackAtCommit(seed: number): void {
     fill,
   );
   expect(statusesOf(answers)).toEqual([204, 204]);
-  expect(cluster.local(0).replica.writer.rollbackCount).toBe(1);
+  expect(cluster.local(0).data.replica.writer.rollbackCount).toBe(1);
   for (const key of keys) {
     expect(cluster.call(0, putOf(key, "two")).status).toBe(204);
     expect(cluster.valuesOf(key), "both writes were acknowledged").toEqual(["one", "two"]);
@@ -89,7 +89,8 @@ function rollbackAtCommit(seed: number): void {
 /** The refusal is certain, so the next replica coordinates the writes, and nothing else of them exists. */
 function applyThrows(seed: number): void {
   const cluster = new HeldTurns(`apply throws/${seed}`);
-  const { store, replica } = cluster.local(0);
+  const { store } = cluster.local(0);
+  const { replica } = cluster.local(0).data;
   const { actor } = replica.name;
   const keys = cluster.keysOf(0, 3);
   const apply = store.apply.bind(store);
@@ -169,7 +170,8 @@ function syncsOfOneTurn(seed: number): void {
   const count = SHARED_RECORDS_MAX + 1;
   for (const fsync of ["always", "group"]) {
     const cluster = new HeldTurns(`syncs/${seed}`, 1, { fsync });
-    const { store, replica } = cluster.local(0);
+    const { store } = cluster.local(0);
+    const { replica } = cluster.local(0).data;
     const { log } = store["writePath"];
     const before = log.syncCount;
     let batches = 0;
@@ -188,7 +190,7 @@ function syncsOfOneTurn(seed: number): void {
 function pauseAfterListing(seed: number): void {
   const cluster = new HeldTurns(`pause/${seed}`);
   const key = cluster.keysOf(0, 1)[0]!;
-  const { replica } = cluster.local(0);
+  const { replica } = cluster.local(0).data;
   const read = replica.read.bind(replica);
   const pauses = (): number => cluster.world.log.filter(({ event }) => event === "paused").length;
   for (const call of [putOf(key, "x"), { path: `/v1/kv/b/${key}` }]) {
@@ -227,11 +229,11 @@ function fenceAfterListing(seed: number): void {
   const local = cluster.local(0);
   const key = cluster.keysOf(0, 1)[0]!;
   const answers = cluster.inOneTurn(0, [putOf(key, "x"), putOf(key, "x", {}, "plain")], () =>
-    local.fences.raise({ bucket: "b", proposer: local.id, attempt: local.tick() }),
+    local.buckets.fences.raise({ bucket: "b", proposer: local.id, attempt: local.tick() }),
   );
   expect(statusesOf(answers)).toEqual([503, 204]);
   expect(cluster.valuesOf(key)).toEqual([]);
-  expect(local.foreground.inFlight, "writes that have not left the gate").toBe(0);
+  expect(local.work.foreground.inFlight, "writes that have not left the gate").toBe(0);
 }
 
 function stopAfterListing(seed: number): void {
@@ -241,10 +243,10 @@ function stopAfterListing(seed: number): void {
     0,
     keys.map((key) => putOf(key, key)),
   );
-  const stopped = cluster.clusterOf(0).coordinator.stop();
+  const stopped = cluster.clusterOf(0).clients.stop();
   cluster.release(0);
   cluster.world.runUntil(stopped);
-  expect(cluster.local(0).foreground.inFlight).toBe(0);
+  expect(cluster.local(0).work.foreground.inFlight).toBe(0);
   expect(statusesOf(cluster.answers(listed))).toEqual(keys.map(() => 204));
   expect(cluster.call(0, putOf("late", "x")).status).toBe(503);
 }
@@ -282,11 +284,11 @@ function replicaSetsFollowView(seed: number): void {
   const expectCurrent = (): void => {
     for (let at = 0; at < 64; at++) {
       const place = placeOf(local, `k${at}`, at % 2 === 0 ? "b" : "pair");
-      const set = local.replicaSets.of(place);
+      const set = local.cluster.replicaSets.of(place);
       expect(set.view === local.view, "the set is of the current view").toBe(true);
       expect(set.owners).toEqual(local.view.ownersOf(place));
       expect(set.holders).toEqual(local.view.holdersOf(place));
-      expect(local.replicaSets.of(place) === set, "the set is kept").toBe(true);
+      expect(local.cluster.replicaSets.of(place) === set, "the set is kept").toBe(true);
     }
   };
   expectCurrent();
@@ -323,7 +325,7 @@ function shortcutKeepsProvenance(seed: number): void {
   remove(cluster, 0, `dead${at}`, { ...ALL, "X-Causal-Context": context });
   cluster.waitFor("the tombstone is collected", () => !isStored(local, `dead${at}`), 3 * WAIT_MS);
   expectNothingDead(cluster);
-  const gate = local.replica.gate!;
+  const gate = local.data.replica.gate!;
   const consider = gate.consider.bind(gate);
   let considered = 0;
   gate.consider = (...merge) => (considered++, consider(...merge));
@@ -431,7 +433,7 @@ function ceilingAfterRollback(seed: number): void {
   const answers = cluster.inOneTurn(0, calls, () => cluster.failNextRotation(0));
   expect(statusesOf(answers)).toEqual([507, 204]);
   const local = cluster.local(0);
-  const [entry] = decodeRecord(local.replica.read(placeOf(local, "kept"))!.value);
+  const [entry] = decodeRecord(local.data.replica.read(placeOf(local, "kept"))!.value);
   const { stored } = new ClockCeiling(local.store, local.logger);
   expect(stored, "the stored ceiling covers an acknowledged dot").toBeGreaterThanOrEqual(
     entry!.counterMax,
@@ -451,7 +453,7 @@ function strongRollbackInsideApply(seed: number): void {
   };
   const calls = [putOf(key, "one".padEnd(5000), condition, "s"), putOf(key, "two", condition, "s")];
   const answers = cluster.inOneTurn(0, calls, () => cluster.failNextRotation(0));
-  expect(cluster.local(0).replica.writer.rollbackCount).toBe(1);
+  expect(cluster.local(0).data.replica.writer.rollbackCount).toBe(1);
   expect(statusesOf(answers), "only one of them succeeds").toEqual([204, 412]);
 }
 
@@ -460,7 +462,7 @@ function pauseBeforeMerge(seed: number): void {
   const cluster = new HeldTurns(`paused merge/${seed}`);
   const local = cluster.local(0);
   const place = placeOf(local, "first", "plain");
-  const record = local.readHere(place, false).value!;
+  const record = local.data.readHere(place, false).value!;
   const message = {
     kind: "merge",
     internalKey: place.internalKey,

@@ -29,7 +29,7 @@ export function horizonAdvances(seed: number): void {
     const eveningMs = cluster.clusterOf(0).local.nowMs();
     nextDay(cluster);
     for (const index of cluster.present)
-      if (cluster.clusterOf(index).local.horizon.reachedMs < eveningMs)
+      if (cluster.clusterOf(index).local.time.horizon.reachedMs < eveningMs)
         throw cluster.broken("the horizon has not passed the day before");
   }
 }
@@ -41,7 +41,7 @@ export function chunksAreFreed(seed: number): void {
   expectStatus(cluster, 0, "DELETE kv/large/k", 200);
   nextDay(cluster);
   nextDay(cluster);
-  if (!cluster.present.some((at) => cluster.clusterOf(at).coordinator.sweep.counters.freed > 0))
+  if (!cluster.present.some((at) => cluster.clusterOf(at).clients.sweep.counters.freed > 0))
     throw cluster.broken("the chunks are not freed");
 }
 

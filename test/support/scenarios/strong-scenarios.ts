@@ -48,7 +48,7 @@ class Scene {
 
   addressOf(key: string) {
     const { local } = this.cluster.clusterOf(0);
-    return local.placeOf(local.bucket("s"), new TextEncoder().encode(key));
+    return local.buckets.placeOf(local.buckets.served("s"), new TextEncoder().encode(key));
   }
 
   get internalKey(): Uint8Array {
@@ -278,7 +278,7 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const { cluster, leader } = scene;
     const [a, b] = scene.others;
     const later = termIn(scene.first) + 20;
-    cluster.clusterOf(leader).local.state.lost("clock-step");
+    cluster.clusterOf(leader).local.data.state.lost("clock-step");
     scene.promise(a, b, later);
     scene.promise(b, a, later);
     cluster.world.run(ROUND_MS_MAX);

@@ -36,10 +36,11 @@ const incrementOf = (key: string): Call => ({
 });
 
 const copyAt = (local: LocalNode, key: string): Dotted =>
-  decodeSingle(local.replica.read(placeOf(local, key, "s"))!.value.slice())!;
+  decodeSingle(local.data.replica.read(placeOf(local, key, "s"))!.value.slice())!;
 
 /** The number of records in each batch that the node applies from now on. */
-function batchSizesOf({ replica: { writer } }: LocalNode): number[] {
+function batchSizesOf({ data }: LocalNode): number[] {
+  const { writer } = data.replica;
   const sizes: number[] = [];
   const apply = writer.apply.bind(writer);
   writer.apply = (batch, changed, hasOwnDot) => {
@@ -63,7 +64,7 @@ function acceptInOneTurn(
   raised: readonly (readonly [key: string, by: number])[],
 ): (boolean | string)[] {
   const local = cluster.local(REPLICA);
-  const { strong } = cluster.clusterOf(REPLICA).coordinator;
+  const { strong } = cluster.clusterOf(REPLICA).clients;
   const votes = raised.map(([key, by]) => {
     const copy = copyAt(local, key);
     const record = encodedSingle({ ...copy, counter: copy.counter + by });
@@ -90,7 +91,7 @@ function strongWritesShareBatches(seed: number): void {
     expect(statusesOf(cluster.answers(listed))).toEqual(keys.map(() => 204));
     cluster.world.run(ARRIVAL_MS);
     for (const index of cluster.present) {
-      const { deadlines, foreground } = cluster.local(index);
+      const { deadlines, foreground } = cluster.local(index).work;
       expect(sizes[index], "one batch has all versions").toEqual([keys.length]);
       expect(deadlines["waiting"].size, "a finished write has no deadline").toBe(0);
       expect(foreground.inFlight).toBe(0);
@@ -151,8 +152,8 @@ function laterTermAmongVersions(seed: number): void {
   ] as const;
   expect(acceptInOneTurn(cluster, raised)).toEqual([true, true, false]);
   const group = groupOf(placeOf(local, key, "s").partition, 3);
-  local.terms.takenBack(group);
-  expect(local.terms.of(group).term, "the store has the promise").toBe(later);
+  local.data.terms.takenBack(group);
+  expect(local.data.terms.of(group).term, "the store has the promise").toBe(later);
 }
 
 export const STRONG_TURN_SCENARIOS = [

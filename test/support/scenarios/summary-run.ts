@@ -32,7 +32,12 @@ export async function linesOf(scan, isKept) {
 const scanAll = (node) => new PartitionScan(node.store, PARTITIONS, EVERYTHING, false);
 
 export const scanLeaves = (node, partition, leaves) =>
-  new TreeScan({ node, trees }, { partition, n: node.copies.copiesOf("demo") }, leaves, EVERYTHING);
+  new TreeScan(
+    { node, trees },
+    { partition, n: node.cluster.copies.copiesOf("demo") },
+    leaves,
+    EVERYTHING,
+  );
 
 export const scanChanges = (node, since) =>
   new ChangeScan(node.store, since, node.buckets.get("demo").prefix, EMPTY_BYTES);

@@ -31,13 +31,13 @@ function steadily(cluster: SimCluster, forMs: number, init: RequestInit = {}): n
 function noQuorum(seed: number): string {
   const cluster = clusterOf(seed);
   const locals = [0, 1].map((index) => cluster.clusterOf(index).local);
-  for (const { foreground } of locals) foreground.inFlight += 100;
-  const shares = () => locals.map(({ pace }) => pace.share);
+  for (const { work } of locals) work.foreground.inFlight += 100;
+  const shares = () => locals.map(({ work }) => work.pace.share);
   killLast(cluster);
   const withQuorum = shares();
   // A node that rebuilds needs both others, so it stays syncing.
   cluster.machines[0]!.clock.after(0, () =>
-    cluster.clusterOf(0).local.state.lost("reported-rollback"),
+    cluster.clusterOf(0).local.data.state.lost("reported-rollback"),
   );
   cluster.world.run(3000);
   const without = shares();
@@ -54,7 +54,7 @@ function overflowingBacklog(seed: number): string {
   for (let at = 0; at < 8; at++) cluster.request(0, `/v1/kv/b/f${at}`, PUT);
   cluster.world.run(1000);
   const heal = cluster.world.network.block("n1", "n3");
-  const placeOf = (key: string) => local.placeOf(local.bucket("b"), utf8(key));
+  const placeOf = (key: string) => local.buckets.placeOf(local.buckets.served("b"), utf8(key));
   for (let at = 0; at < UNACKNOWLEDGED_KEYS_MAX; at++)
     local.events.unacknowledged.tell({
       owner: slow.id,
@@ -62,12 +62,12 @@ function overflowingBacklog(seed: number): string {
     });
   steadily(cluster, 200, PUT);
   cluster.world.run(600);
-  const wasMarked = local.hints.needsRepair.has(slow.id);
+  const wasMarked = local.data.hints.needsRepair.has(slow.id);
   heal();
   cluster.world.run(15_000);
   const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
   const missing = keys.filter((key) => slow.store.get(placeOf(key).internalKey) === undefined);
-  const isMarked = local.hints.needsRepair.has(slow.id);
+  const isMarked = local.data.hints.needsRepair.has(slow.id);
   const facts = { wasMarked, isMarked, missing, hasLeftService };
   return unless(wasMarked && !isMarked && missing.length === 0 && !hasLeftService, facts);
 }

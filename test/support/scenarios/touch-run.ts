@@ -171,7 +171,7 @@ function outlastsWritesAtAStaleReplica(seed: number): void {
   ];
   run.put(0, kept, "old", { "X-TTL": "3", "X-Consistency": "ALL" });
   run.patch(0, cart, { add: ["tea"] }, ["tea"], { "X-TTL": "3", "X-Consistency": "ALL" });
-  const { replica } = run.cluster.clusterOf(2).local;
+  const { replica } = run.cluster.clusterOf(2).local.data;
   const { join } = replica;
   replica.join = (place) => ({ stored: replica.read(place), after: undefined });
   for (const place of [kept, cart]) expectStatus(run.touch(0, place, "1h"), 204, place);
@@ -210,10 +210,10 @@ function writesOnceForAPage(seed: number): void {
   for (const kind of KINDS) {
     const [place, node] = [run.place(kind), run.anyNode];
     run.store(place, "30");
-    const { coordinator } = run.cluster.clusterOf(node);
-    const write = coordinator.write.bind(coordinator);
+    const { clients } = run.cluster.clusterOf(node);
+    const write = clients.keys.write.bind(clients.keys);
     let count = 0;
-    coordinator.write = (...args) => (count++, write(...args));
+    clients.keys.write = (...args) => (count++, write(...args));
     const init = { method: "POST", headers: { "X-TTL": "1h", Prefer: "return=representation" } };
     const page = Array.from({ length: 30 }, () =>
       run.cluster.send(node, `/v1/touch/${place}`, init),

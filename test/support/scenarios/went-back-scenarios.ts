@@ -158,7 +158,7 @@ const SCENARIOS: Readonly<Record<string, (name: string) => void>> = {
     const { leader } = scene;
     sim.crash((leader + 1) % 3);
     sim.machines[leader]!.disk.faults.syncDelayMs = { min: 200, max: 200 };
-    sim.after(50, () => sim.clusterOf(leader).local.state.lost("clock-step"));
+    sim.after(50, () => sim.clusterOf(leader).local.data.state.lost("clock-step"));
     ensure(scene.put(leader).status >= 500, "the write is acknowledged");
   },
   "a restored single node repeats no fencing token, even after another restart": (name) => {
@@ -180,9 +180,12 @@ const SCENARIOS: Readonly<Record<string, (name: string) => void>> = {
     // Each change of the leader takes the next term, which brings the terms close to the clock.
     const { leader, sim } = scene;
     const { local } = sim.clusterOf(leader);
-    const { partition } = local.placeOf(local.bucket("b"), new TextEncoder().encode("key"));
+    const { partition } = local.buckets.placeOf(
+      local.buckets.served("b"),
+      new TextEncoder().encode("key"),
+    );
     const promised = { term: termOf(local.tick()) - 2, node: local.id };
-    sim.world.runUntil(local.terms.takeOver([{ group: groupOf(partition, 3), promised }]));
+    sim.world.runUntil(local.data.terms.takeOver([{ group: groupOf(partition, 3), promised }]));
     const before = scene.token(leader);
     scene.restore([0, 1, 2]);
     scene.run(8000);
@@ -191,7 +194,7 @@ const SCENARIOS: Readonly<Record<string, (name: string) => void>> = {
   "a cluster of one does not wait for a silence that it has stored": (name) => {
     const scene = new Scene(name, 1);
     const before = scene.token(0);
-    scene.sim.world.runUntil(scene.sim.clusterOf(0).local.terms.fallSilent(0));
+    scene.sim.world.runUntil(scene.sim.clusterOf(0).local.data.terms.fallSilent(0));
     scene.reboot(0);
     expectGrowing(before, scene.token(0));
   },

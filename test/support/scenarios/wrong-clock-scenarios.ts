@@ -154,7 +154,7 @@ function hintsOnWrongNode(): void {
   sim.crash(4);
   cluster.run(10_000);
   for (let i = 0; i < 40; i++) cluster.write(0, "plain", `k${i}`);
-  const oldest = sim.clusterOf(2).local.hints.oldest();
+  const oldest = sim.clusterOf(2).local.data.hints.oldest();
   ensure(oldest !== undefined, "the node with the wrong clock holds no hint");
   const aheadMs = oldest!.storedAtMs - sim.machines[0]!.clock.wallMs();
   ensure(aheadMs < 1000, `a hint is dated ${aheadMs} ms ahead`);
@@ -274,7 +274,7 @@ function allSetBack(isRestarted: boolean): void {
 /** Each state is within drift-max of the one before it, as two nodes would send them to push each other forward. */
 function noLadder(): void {
   const cluster = new ClockedCluster("ladder");
-  const [one, other] = [0, 1].map((index) => cluster.sim.clusterOf(index).local.replica);
+  const [one, other] = [0, 1].map((index) => cluster.sim.clusterOf(index).local.data.replica);
   const stepHlc = 4000 * HLC_STEPS_PER_MS;
   for (let step = 0; step < 100; step++) {
     one!.observe(other!.clock.last + stepHlc);

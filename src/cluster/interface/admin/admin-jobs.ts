@@ -9,7 +9,9 @@
  */
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import type { Job } from "../../../administration/reports.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"config" | "logger">;
 
 /** Running and finished jobs. The oldest finished one is evicted first. If all are running, no new job starts. */
 export const JOBS_MAX = 100;
@@ -24,11 +26,11 @@ export type Work = (onProgress: OnProgress) => Promise<string>;
 type LiveJob = { -readonly [Member in keyof Job]: Job[Member] };
 
 export class AdminJobs {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #jobs = new Map<string, LiveJob>();
   #count = 0;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
   }
 

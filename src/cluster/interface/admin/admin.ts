@@ -102,7 +102,7 @@ export class Admin {
   readiness() {
     const { failure, refusal } = this.#node.store;
     const phase = this.#cluster === undefined ? undefined : phaseOf(this.#node);
-    const { isOutvoted, offsetMs } = this.#node.trusted;
+    const { isOutvoted, offsetMs } = this.#node.time.trusted;
     const checks = {
       storage: failure === undefined ? "ok" : failure.message,
       ...(phase === undefined ? {} : { cluster: phase === "serving" ? "ok" : phase }),
@@ -120,7 +120,7 @@ export class Admin {
   }
 
   clockFacts(): Pick<SelfFacts, "skewedClocks" | "distantClock" | "clockStepMs"> {
-    const { isWrong, isOutvoted, offsetMs } = this.#node.trusted;
+    const { isWrong, isOutvoted, offsetMs } = this.#node.time.trusted;
     const isStepped = isWrong && !isOutvoted;
     const skewedClocks = this.#cluster?.clocks.skewed() ?? [];
     const distantClock = this.#cluster?.clocks.distant();
@@ -141,7 +141,9 @@ export class Admin {
   }
 
   fenceFacts(): Pick<SelfFacts, "bucketsInDoubt"> {
-    const bucketsInDoubt = this.#node.fences.all.filter(({ isInDoubt }) => isInDoubt).length;
+    const bucketsInDoubt = this.#node.buckets.fences.all.filter(
+      ({ isInDoubt }) => isInDoubt,
+    ).length;
     return bucketsInDoubt > 0 ? { bucketsInDoubt } : {};
   }
 

@@ -12,17 +12,19 @@ import type { Metrics } from "../../../base/metrics.ts";
 import { BACKUP_KINDS, type BackupKind } from "../../../administration/reports.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"store" | "nowMs">;
 
 const BACKUPS = new OwnTable("backup/", { afterDamage: "kept", afterRestore: "kept" });
 const FORMAT: Message<number> = message(u64, 1);
 
 export class BackupTimes {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   /** Unix ms by kind. Kinds that a later version has stored are read but not shown. */
   readonly #lastSuccessMs = new Map<string, number>();
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
     // An entry that disk damage has destroyed counts as no backup until the next report.
     BACKUPS.read(node.store, (kind, value) => {

@@ -143,8 +143,8 @@ export class ClusterReport {
   /** Preference list of a key. */
   route(bucketName: string, key: Uint8Array): KeyRoute {
     const { view } = this.#node;
-    const bucket = this.#node.bucket(bucketName);
-    const { partition } = this.#node.placeOf(bucket, key);
+    const bucket = this.#node.buckets.served(bucketName);
+    const { partition } = this.#node.buckets.placeOf(bucket, key);
     const names = view.walk(partition).map((id) => view.nameOf(id));
     const copies = view.effectiveN(view.copiesOf(bucket));
     return { partition, owners: names.slice(0, copies), fallbacks: names.slice(copies) };
@@ -193,7 +193,7 @@ export class ClusterReport {
     const up = [...known].filter((id) => view.isUp(id));
     const turns = new Semaphore(SURVEY_REQUESTS_MAX);
     const replies = await survey(up, (id) =>
-      id === view.self ? this.#node.status() : turns.run(() => this.#askOne(id)),
+      id === view.self ? this.#node.data.status() : turns.run(() => this.#askOne(id)),
     );
     for (const [id, reply] of replies) this.#lastReplies.set(id, reply);
     return replies;

@@ -23,11 +23,13 @@ import type { LayoutState } from "../../../ring/layout-state.ts";
 import { type LayoutChange, changedNode } from "../../../ring/staged-changes.ts";
 import type { AdminJobs, OnProgress } from "./admin-jobs.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 import { previewOf } from "./layout-plan.ts";
 import { describeLayout } from "./layout-report.ts";
 import { changeOf, objectionsTo } from "./layout-requests.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "view">;
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";
@@ -41,7 +43,7 @@ interface Plan {
 }
 
 export class LayoutOperations {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #report: ClusterReport;
   readonly #jobs: AdminJobs;
   readonly #layouts: LayoutManager | undefined;
@@ -49,7 +51,7 @@ export class LayoutOperations {
 
   /** @param layouts undefined on a single node, whose layout cannot change */
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     report: ClusterReport,
     jobs: AdminJobs,
     layouts: LayoutManager | undefined,

@@ -7,19 +7,21 @@
 import { HutchError } from "../../../base/errors.ts";
 import type { Job, SnapshotFiles, SnapshotSummary } from "../../../administration/reports.ts";
 import type { SelfFacts } from "../../../administration/findings.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { AdminJobs } from "./admin-jobs.ts";
+
+type NodeParts = NodeWith<"store" | "ports">;
 
 /** Less is not worth a finding, and neither is less than the store itself has. */
 const REPORTED_BYTES_MIN = 16 * 1024 * 1024;
 
 export class NodeSnapshots {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #jobs: AdminJobs;
   /** The most recently started snapshot. */
   #last: { readonly name: string; readonly job: Job } | undefined;
 
-  constructor(node: LocalNode, jobs: AdminJobs) {
+  constructor(node: NodeParts, jobs: AdminJobs) {
     this.#node = node;
     this.#jobs = jobs;
   }
@@ -44,7 +46,8 @@ export class NodeSnapshots {
    * `disk-full`.
    */
   take(name: string): Job {
-    const { directory, store } = this.#node;
+    const { store } = this.#node;
+    const { directory } = this.#node.ports;
     const { diskSnapshots } = store;
     const running = this.#last?.job.state === "running" ? this.#last : undefined;
     if (running?.name === name) return running.job;

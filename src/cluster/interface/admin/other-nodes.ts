@@ -14,12 +14,14 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { PassedAnswer, PassedHeader, PassedRequest } from "../../../administration/reports.ts";
 import type { SurveyedNode, UncallableNode } from "../../../administration/findings.ts";
 import type { GossipService } from "../../membership/gossip-service.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
 import { otherNodesOf } from "./cluster-report.ts";
 import { surveyNodes } from "./node-survey.ts";
 import { PacedSurvey } from "./paced-survey.ts";
+
+type NodeParts = NodeWith<"id" | "clock" | "peers" | "view">;
 
 /** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
@@ -43,7 +45,7 @@ export class OtherNodes {
   readonly topics: Topics = {
     pass: async (body) => PASSED_ANSWER.encode(await this.#answer(PASSED_REQUEST.decode(body))),
   };
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #gossip: GossipService;
   /** The running surveys by target, which concurrent callers share. */
   readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
@@ -53,7 +55,7 @@ export class OtherNodes {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
 
-  constructor(node: LocalNode, gossip: GossipService) {
+  constructor(node: NodeParts, gossip: GossipService) {
     this.#node = node;
     this.#gossip = gossip;
   }

@@ -1,7 +1,7 @@
 /** Scaling advice: every member is asked for its load, and `scale/adviser.ts` decides. */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../../administration/scaling.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { advise, type ClusterLoad, loadOf, SPAN_COUNT } from "../../membership/scale/adviser.ts";
@@ -15,6 +15,8 @@ import {
 import { weightsFor } from "../../membership/scale/weights.ts";
 import type { OwnLoad } from "../../membership/scale/own-load.ts";
 import { byName } from "./cluster-report.ts";
+
+type NodeParts = NodeWith<"peers" | "cluster" | "view">;
 
 /** Generous, because the response of a busy node matters most. */
 const ANSWER_TIMEOUT_MS = 2000;
@@ -38,13 +40,13 @@ const UNKNOWN: LoadAnswer = {
 };
 
 export class ScaleReport {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly own: OwnLoad | undefined;
   /** Concurrent callers with the same span length share one survey. */
   private readonly surveys = new Map<number, Promise<Answers>>();
 
   /** @param own undefined on a single node, which cannot scale */
-  constructor(node: LocalNode, own: OwnLoad | undefined) {
+  constructor(node: NodeParts, own: OwnLoad | undefined) {
     this.node = node;
     this.own = own;
   }
@@ -66,7 +68,8 @@ export class ScaleReport {
   }
 
   private clusterOf(members: readonly Measured[], spanSeconds: number): ClusterLoad {
-    const { view, copies } = this.node;
+    const { view } = this.node;
+    const { copies } = this.node.cluster;
     const nodes = members.map(({ load }) => load);
     // A node that has just started has not seen the last change, and the others have.
     const settledSeconds = Math.max(...nodes.map((load) => load.settledSeconds));

@@ -9,8 +9,10 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeStrain } from "../../../administration/reports.ts";
 import type { OwnDelay } from "../../membership/own-delay.ts";
 import { SLOW_MS } from "../../membership/slow-nodes.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"id" | "clock" | "peers" | "cluster">;
 
 /** Short, because an operator waits for the slowest response. */
 const ANSWER_TIMEOUT_MS = 300;
@@ -38,11 +40,11 @@ export class Strain {
   readonly topics: Topics = { strain: async () => STRAIN_ANSWER.encode(this.#own()) };
   /** Admission control counts its refusals here. */
   readonly refusals = new LastMinute();
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #delay: OwnDelay | undefined;
 
   /** @param delay omitted on a single node */
-  constructor(node: LocalNode, delay?: OwnDelay) {
+  constructor(node: NodeParts, delay?: OwnDelay) {
     this.#node = node;
     this.#delay = delay;
   }
@@ -66,7 +68,8 @@ export class Strain {
   }
 
   #own(): StrainAnswer {
-    const { aside, clock, id } = this.#node;
+    const { clock, id } = this.#node;
+    const { aside } = this.#node.cluster;
     return {
       delayMs: Math.round(this.#delay?.ms ?? 0),
       refusedLastMinute: this.refusals.count(clock.monoMs()),

@@ -10,20 +10,22 @@ import type { ScrubProgress, Store } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import type { RepairRound } from "../../repair/anti-entropy/repair-log.ts";
 import type { Healer } from "../../repair/healing/healer.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { OnProgress } from "./admin-jobs.ts";
+
+type NodeParts = NodeWith<"clock" | "view">;
 
 const PROGRESS_EVERY_MS = 200;
 
 /** Nodes appear under their configured names. */
-export function repairReport({ view }: LocalNode, antiEntropy: AntiEntropy) {
+export function repairReport({ view }: NodeParts, antiEntropy: AntiEntropy) {
   const { partitions, ...rest } = antiEntropy.report();
   const named = partitions.map((one) => ({ ...one, lastPeer: view.nameOf(one.lastPeer) }));
   return { ...rest, partitions: named };
 }
 
 export async function repairNow(
-  { clock }: LocalNode,
+  { clock }: NodeParts,
   antiEntropy: AntiEntropy,
   onProgress: OnProgress,
 ): Promise<string> {

@@ -15,26 +15,28 @@ import { SecondChanceCache } from "../../../base/second-chance.ts";
 import type { BoundedResult, ReadRequest, ReadResult, Sibling } from "../../../quorum/operation.ts";
 import { byteText } from "../../../redis/byte-text.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { cacheShareBytes } from "../../../ports/memory-shares.ts";
+
+type NodeParts = NodeWith<"clock" | "ports" | "time" | "data">;
 
 /** The approximate size of a sibling without its value and metadata. */
 const SIBLING_BYTES = 256;
 
 export class BoundedReads {
   #loadCount = 0;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #recent: RecentReads<ReadResult>;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
-    const bytesMax = cacheShareBytes(node.memory, "recentReads", RECENT_BYTES_MAX);
+    const bytesMax = cacheShareBytes(node.ports.memory, "recentReads", RECENT_BYTES_MAX);
     this.#recent = new RecentReads(
       node.clock,
       0,
       () => new SecondChanceCache(Math.max(bytesMax, RECENT_BYTES_MIN), RECENT_ENTRIES_MAX),
     );
-    node.memory?.onShortage?.(() => this.allWritten());
+    node.ports.memory?.onShortage?.(() => this.allWritten());
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -62,19 +64,19 @@ export class BoundedReads {
     );
     // The key may be written during a wait, so only a cached result is tied to the key's stamp.
     if (recent instanceof Promise) return recent.then((loaded) => boundedOf(loaded, -1));
-    return boundedOf(recent, this.#node.stamps.freshnessOf(place.fingerprint));
+    return boundedOf(recent, this.#node.data.stamps.freshnessOf(place.fingerprint));
   }
 
   /** Call this when a client's write has ended. Its replicas may all be other nodes. */
   written(place: KeyPlace): void {
     if (!this.#recent.isUsed) return;
     this.#recent.written(nameOf(place));
-    this.#node.stamps.written(place.fingerprint);
+    this.#node.data.stamps.written(place.fingerprint);
   }
 
   allWritten(): void {
     this.#recent.written();
-    this.#node.stamps.allWritten();
+    this.#node.data.stamps.allWritten();
   }
 
   async #load(read: () => ReadResult | Promise<ReadResult>): Promise<Loaded<ReadResult>> {
@@ -93,7 +95,9 @@ export class BoundedReads {
   #lifeMsOf({ large, isDeleted, expiresAtMs }: Sibling): number {
     if (large !== undefined) return 0;
     // The trusted time is rounded down.
-    return isDeleted || expiresAtMs === 0 ? Infinity : expiresAtMs - this.#node.trusted.nowMs() - 1;
+    return isDeleted || expiresAtMs === 0
+      ? Infinity
+      : expiresAtMs - this.#node.time.trusted.nowMs() - 1;
   }
 }
 

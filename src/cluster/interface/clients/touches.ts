@@ -44,15 +44,21 @@ export class Touches {
     ttlMs: number,
   ): Promise<ReadResult> {
     const node = this.#node;
-    const bucket = node.bucket(bucketName);
+    const bucket = node.buckets.served(bucketName);
     // A refusal must not depend on the time that is left, or it would first appear minutes after a successful trial.
     if (bucket.properties.links.length > 0)
       throw refusal("its bucket is linked to another cluster");
-    if (!node.versions.allSpeak(TOUCH_VERSION))
+    if (!node.cluster.versions.allSpeak(TOUCH_VERSION))
       await expectMembers(node, TOUCH_VERSION, "touch a key");
     const request = emptyWrite("touch", read.consistency, read.timeoutMs);
     request.expiry = { kind: "after", ttlMs };
-    const write = pendingWrite(node.clock, node.placeOf(bucket, key), key, request, read.timeoutMs);
+    const write = pendingWrite(
+      node.clock,
+      node.buckets.placeOf(bucket, key),
+      key,
+      request,
+      read.timeoutMs,
+    );
     const name = hex(write.place.internalKey);
     const readNow = (): ReadResult | Promise<ReadResult> =>
       this.#keys.read(bucketName, key, { ...read, timeoutMs: this.#leftMs(write.deadlineMonoMs) });

@@ -5,20 +5,22 @@
  * Invariant: a listed write has passed no check and holds nothing, as if it were still on the network. It enters the
  * gate together with the checks of pauses and fences, stays there through all detours, and leaves it once.
  */
+import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Stage } from "../../../base/stages.ts";
-import { type Waiter, detour, settle } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/waiter.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { Epoch } from "../../local/node/operation-epochs.ts";
 import type { CoordinateMessage } from "../../peers/peer-messages.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
 import { MINT_MARGIN_MS } from "../../keys/request/forward-write.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
 import type { CoordinatedWrite } from "../../keys/request/pending-write.ts";
-import { AdmittedWrite, type RequestGate } from "../../keys/request/request-gate.ts";
+import { AdmittedPeerRequest, type RequestGate } from "../../keys/request/request-gate.ts";
 import { expectSessions } from "../../keys/request/sessions.ts";
-import { writeAboveQuota } from "../../whole-buckets/sizes/above-quota.ts";
+import { type QuotaParts, writeAboveQuota } from "../../whole-buckets/sizes/above-quota.ts";
 import type { Quota } from "../../whole-buckets/sizes/quota.ts";
 import type { BoundedReads } from "./bounded-reads.ts";
 
@@ -28,7 +30,8 @@ export interface WriteParts {
   readonly gate: RequestGate;
   readonly quota: Quota;
   readonly bounded: BoundedReads;
-  readonly keys: Parameters<typeof writeAboveQuota>[0];
+  readonly keys: QuotaParts["keys"];
+  readonly buckets: QuotaParts["buckets"];
 }
 
 export class WriteEntry {
@@ -37,7 +40,7 @@ export class WriteEntry {
 
   constructor(parts: WriteParts) {
     this.#parts = parts;
-    this.#routing = parts.shared.node.stages.define("route", (writes) => {
+    this.#routing = parts.shared.node.work.stages.define("route", (writes) => {
       for (const write of writes) write.route();
     });
   }
@@ -67,7 +70,7 @@ export class WriteEntry {
     waiter: Waiter<CoordinatedWrite>,
   ): void {
     const { gate, protocols } = this.#parts;
-    const admitted = new AdmittedWrite(gate, waiter);
+    const admitted = new AdmittedPeerRequest(gate, waiter);
     try {
       const write = gate.pending(bucket, key, request, Math.max(0, budgetMs - MINT_MARGIN_MS));
       const protocol = protocols[write.place.bucket.kind.name];
@@ -81,12 +84,16 @@ export class WriteEntry {
   }
 }
 
+/** A client's write, from its arrival to its response. */
 class ClientWrite implements Waiter<CoordinatedWrite> {
   readonly #parts: WriteParts;
   readonly #bucketName: string;
   readonly #key: Uint8Array;
   readonly #request: WriteRequest;
-  #waiter: Waiter<WriteResult>;
+  readonly #waiter: Waiter<WriteResult>;
+  /** Set while the write is in the gate. */
+  #epoch: Epoch | undefined = undefined;
+  #hasEnded = false;
   #place: KeyPlace | undefined = undefined;
 
   constructor(
@@ -107,7 +114,7 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
     const { gate, quota, protocols, shared } = this.#parts;
     const request = this.#request;
     try {
-      this.#waiter = new AdmittedWrite(gate, this.#waiter);
+      this.#epoch = gate.enter();
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
       const allowed = quota.admitted(bucket, request);
@@ -125,23 +132,29 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
 
   resolve(written: CoordinatedWrite): void {
     this.#parts.bounded.written(this.#place!); // set before the protocol got the write
-    this.#waiter.resolve(written);
+    this.#end().resolve(written);
   }
 
   reject(thrown: unknown): void {
     if (this.#place !== undefined) this.#parts.bounded.written(this.#place);
     const isAboveQuota = thrown instanceof HutchError && thrown.code === "quota-exceeded";
-    if (isAboveQuota) settle(this.#waiter, this.#writeAboveQuota(thrown));
-    else this.#waiter.reject(thrown);
+    if (!isAboveQuota) return this.#end().reject(thrown);
+    this.#writeAboveQuota(thrown).then(
+      (result) => this.#end().resolve(result),
+      (refusal: unknown) => this.#end().reject(refusal),
+    );
+  }
+
+  /** Leaves the gate, and returns the waiter for the response. */
+  #end(): Waiter<WriteResult> {
+    assert(!this.#hasEnded, "a write ends once");
+    this.#hasEnded = true;
+    if (this.#epoch !== undefined) this.#parts.gate.leave(this.#epoch);
+    return this.#waiter;
   }
 
   async #writeAboveQuota(refusal: HutchError): Promise<WriteResult> {
-    const result = await writeAboveQuota(
-      this.#parts.keys,
-      this.#bucketName,
-      this.#key,
-      this.#request,
-    );
+    const result = await writeAboveQuota(this.#parts, this.#bucketName, this.#key, this.#request);
     if (result === undefined) throw refusal;
     return result;
   }

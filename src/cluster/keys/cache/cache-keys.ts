@@ -91,7 +91,7 @@ export class CacheKeys implements KeyProtocol {
 
   private answer(place: KeyPlace, single: Dotted | undefined): KeyAnswer {
     // The primary's clock decides on expiry, and the primary has already omitted an expired value.
-    const answer = this.node.answers.single(place, single, 0);
+    const answer = this.node.data.answers.single(place, single, 0);
     answer.replies = ONE_REPLY;
     return answer;
   }
@@ -184,7 +184,7 @@ export class CacheKeys implements KeyProtocol {
         const isSilent = thrown instanceof PeerError;
         if (isSilent && ++silences > patience) throw noAnswer(asked);
         // A change of kind waits for this request, so the request must not wait for that change.
-        const isFenced = this.node.fences.has(bucket.name);
+        const isFenced = this.node.buckets.fences.has(bucket.name);
         const isOutOfTurn =
           thrown instanceof HutchError && thrown.code === "unavailable" && !isFenced;
         const isLeaving =
@@ -225,11 +225,11 @@ export class CacheKeys implements KeyProtocol {
 
   /** Decides and applies the write in one turn. */
   private writeHere(write: PendingWrite): CoordinatedWrite | Promise<CoordinatedWrite> {
-    return this.node.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
+    return this.node.work.mustYield(write.request) ? this.writeLater(write) : this.writeNow(write);
   }
 
   private async writeLater(write: PendingWrite): Promise<CoordinatedWrite> {
-    while (this.node.mustYield(write.request)) await this.node.turnWork.next(write);
+    while (this.node.work.mustYield(write.request)) await this.node.work.turnWork.next(write);
     if (this.node.clock.monoMs() < write.mintByMonoMs) return this.writeNow(write);
     throw new HutchError(
       "unavailable",
@@ -252,7 +252,7 @@ export class CacheKeys implements KeyProtocol {
       return this.written(write, this.answer(place, undefined), EMPTY_BYTES, result);
     }
     const payload = exact.payloadOf(write, change, held);
-    const single = { actor: node.replica.name.actor, counter: payload.hlc, payload };
+    const single = { actor: node.data.replica.name.actor, counter: payload.hlc, payload };
     const record = caches.write(place, single);
     return this.written(write, this.answer(place, single), record, result);
   }
@@ -261,7 +261,7 @@ export class CacheKeys implements KeyProtocol {
   private touch(write: PendingWrite, held: Dotted | undefined): CoordinatedWrite {
     const { place, request } = write;
     if (held !== undefined) {
-      const nowMs = this.node.trusted.nowMsForWrite();
+      const nowMs = this.node.time.trusted.nowMsForWrite();
       const payload = touchedPayload(held.payload, ttlOfTouch(request), nowMs);
       if (payload !== held.payload) this.caches.write(place, { ...held, payload });
     }

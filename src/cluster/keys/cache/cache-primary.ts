@@ -17,7 +17,9 @@ import type { MemberChange } from "../../../gossip/effects.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { Layout } from "../../../ring/layout.ts";
 import { firstPreferred, replicaRank } from "../../../ring/preference-list.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "events" | "view" | "nowMs" | "tick">;
 
 /** An update reaches a few nodes at once, and all others within a few more gossip intervals. */
 const NEWS_INTERVALS = 2;
@@ -25,7 +27,7 @@ const NEWS_INTERVALS = 2;
 const WAIT_MS_MAX = 4000;
 
 export class CachePrimary {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   /** The HLC of the last break that each member caused, including this node. */
   private readonly breaks = new Map<NodeId, number>();
   /** The last break that affected all partitions. */
@@ -36,7 +38,7 @@ export class CachePrimary {
   /** The last break of any kind. */
   private newest: number;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
     this.layout = node.view.readLayout;
     this.lastBreak = this.newest = node.tick();

@@ -60,7 +60,7 @@ export class Caches {
   constructor(node: LocalNode) {
     this.node = node;
     this.line = new CachePrimary(node);
-    this.budget = new CacheBudget(node.memory, node.clock, () =>
+    this.budget = new CacheBudget(node.ports.memory, node.clock, () =>
       [...this.byBucket.values()].map(({ memory }) => memory),
     );
     node.events.bucketsChanged.on(() => this.letGo());
@@ -137,9 +137,11 @@ export class Caches {
         `the others of this node take all of cache-bytes, ${formatSizeBytes(cacheBytes)}`,
       );
     // The runtime allows garbage in proportion to its arrays, even to the parts that are never used.
-    const reachableBytes = Math.floor(REACHABLE_SHARE * (this.node.memory?.limitBytes ?? Infinity));
+    const reachableBytes = Math.floor(
+      REACHABLE_SHARE * (this.node.ports.memory?.limitBytes ?? Infinity),
+    );
     const bytesMax = Math.min(bytes, Math.max(CACHE_BYTES_MIN, reachableBytes));
-    const memory = new CacheMemory(bytesMax, wanted.policy, this.node.memory);
+    const memory = new CacheMemory(bytesMax, wanted.policy, this.node.ports.memory);
     memory.limitTo(CACHE_BYTES_MIN);
     const cache = { memory, properties: wanted };
     this.byBucket.set(name, cache);

@@ -47,7 +47,7 @@ export class ChunkReads {
     const place = chunkPlace(this.node, { bucketName, uploadId: large.uploadId }, index);
     const wantedBytes = Math.min(large.chunkBytes, large.sizeBytes - index * large.chunkBytes);
     for (let round = 1; ; round++) {
-      for (const owner of this.node.quickestFirst(this.node.view.holdersOf(place))) {
+      for (const owner of this.node.cluster.quickestFirst(this.node.view.holdersOf(place))) {
         const bytes = await this.readAt(owner, place);
         if (bytes?.length === wantedBytes) return bytes;
       }
@@ -77,8 +77,8 @@ export class ChunkReads {
     if (owner === id) {
       // Yields to the event loop, because a local value could otherwise be read in one turn.
       await (this.node.store.whenCached(place.internalKey) ?? clock.sleep(0));
-      const { value, durable } = this.node.readHere(place, false);
-      if (durable !== undefined) await this.node.inTime(durable, config.replicaTimeoutMs);
+      const { value, durable } = this.node.data.readHere(place, false);
+      if (durable !== undefined) await this.node.work.inTime(durable, config.replicaTimeoutMs);
       return value;
     }
     const { internalKey } = place;

@@ -44,7 +44,8 @@ export class ChunkSweep {
     const { node, rounds } = this;
     if (node.store.isNew) return rounds.start();
     rounds.startWhen(() => {
-      const { view, horizon, config } = node;
+      const { view, config } = node;
+      const { horizon } = node.time;
       const isRecent = horizon.reachedMs >= node.nowMs() - config.gcDelayMs / 2;
       return isRecent && view.isServing(node.id) && view.down.length === 0;
     });
@@ -52,7 +53,8 @@ export class ChunkSweep {
 
   /** Never rejects. */
   private async sweep(): Promise<void> {
-    const { clock, pace } = this.node;
+    const { clock } = this.node;
+    const { pace } = this.node.work;
     this.counters.sweeps++;
     for (const partition of this.node.view.held(1)) {
       if (this.rounds.isStopped) return;
@@ -79,10 +81,10 @@ export class ChunkSweep {
     const quietSinceMs = Math.max(freeSinceMs, wallMsOfHlc(hlc));
     const { gcDelayMs } = node.config;
     // The version that refers to the upload may have been written well after its last ticket.
-    const isDelivered = node.horizon.reachedMs >= wallMsOfHlc(hlc) + gcDelayMs / 2;
+    const isDelivered = node.time.horizon.reachedMs >= wallMsOfHlc(hlc) + gcDelayMs / 2;
     const isDue = freeSinceMs > 0 && nowMs - quietSinceMs >= gcDelayMs && isDelivered;
     try {
-      const place = node.placeOf(node.buckets.get(bucketName), key);
+      const place = node.buckets.placeOf(node.buckets.get(bucketName), key);
       // An absent member may have the only version that refers to the upload.
       if (node.view.state.isHeldByAbsent(place.partition)) return;
       const isFree = !names(await this.stateOf(place, "ALL"), uploadId);

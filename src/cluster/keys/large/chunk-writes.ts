@@ -37,7 +37,7 @@ export class ChunkWrites {
   constructor(shared: Coordination) {
     this.shared = shared;
     this.node = shared.node;
-    this.actor = chunkActor(shared.node.originId);
+    this.actor = chunkActor(shared.node.data.originId);
   }
 
   stop(): void {
@@ -126,7 +126,7 @@ export class ChunkWrites {
     purpose: WritePurpose,
     onReleased?: () => void,
   ): Promise<void> {
-    const { writes } = this.node;
+    const { writes } = this.node.work;
     if (this.isStopping)
       throw new HutchError("shutting-down", "Cannot go on: the node is shutting down");
     await this.untilAdmitted(purpose);

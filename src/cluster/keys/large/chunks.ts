@@ -23,7 +23,9 @@ import { UPLOAD_ID_BYTES } from "../../../causality/large-value.ts";
 import { clusterWideNode } from "../../../causality/timeline.ts";
 import { TICKET, chunkBucketOf } from "../../local/buckets/chunk-bucket.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"buckets">;
 
 const CHUNK = 1;
 const INDEX_AT = 1 + UPLOAD_ID_BYTES;
@@ -50,11 +52,11 @@ export interface Upload {
 export const chunkActor = (clusterId: Uint8Array): Actor =>
   joinActor(clusterWideNode("chunks", clusterId), 1);
 
-export function ticketPlace(node: LocalNode, { bucketName, uploadId }: Upload): KeyPlace {
+export function ticketPlace(node: NodeParts, { bucketName, uploadId }: Upload): KeyPlace {
   return placeOf(node, bucketName, Uint8Array.of(TICKET, ...uploadId));
 }
 
-export function chunkPlace(node: LocalNode, upload: Upload, index: number): KeyPlace {
+export function chunkPlace(node: NodeParts, upload: Upload, index: number): KeyPlace {
   const key = new Uint8Array(INDEX_AT + 4);
   key[0] = CHUNK;
   key.set(upload.uploadId, 1);
@@ -62,8 +64,8 @@ export function chunkPlace(node: LocalNode, upload: Upload, index: number): KeyP
   return placeOf(node, upload.bucketName, key);
 }
 
-function placeOf(node: LocalNode, bucketName: string, key: Uint8Array): KeyPlace {
-  return node.placeOf(node.buckets.get(chunkBucketOf(bucketName)), key);
+function placeOf(node: NodeParts, bucketName: string, key: Uint8Array): KeyPlace {
+  return node.buckets.placeOf(node.buckets.get(chunkBucketOf(bucketName)), key);
 }
 
 /** The upload id in a ticket's key. */

@@ -37,7 +37,7 @@ export class LargeUpload {
   private ticketMonoMs = 0;
 
   constructor(writes: ChunkWrites, bucketName: string, key: Uint8Array, chunkBytes: number) {
-    this.upload = { bucketName, uploadId: writes.node.random.bytes(UPLOAD_ID_BYTES) };
+    this.upload = { bucketName, uploadId: writes.node.ports.random.bytes(UPLOAD_ID_BYTES) };
     this.writes = writes;
     this.key = key;
     this.chunkBytes = chunkBytes;

@@ -67,17 +67,17 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
 
   constructor(here: WriteCoordination, write: PendingWrite, waiter: Waiter<CoordinatedWrite>) {
     this.#here = here;
-    this.#node = here.shared.node;
+    this.#node = here.node;
     this.#waiter = waiter;
     this.#write = withQuorumOfOwners(write);
-    this.#set = this.#node.replicaSets.of(write.place);
+    this.#set = this.#node.cluster.replicaSets.of(write.place);
   }
 
   begin(): void {
     const drained = whenDrained(this.#node, this.#write);
     if (drained === undefined) return this.#check();
     detour(drained, this.#waiter, () => {
-      this.#set = this.#node.replicaSets.of(this.#write.place);
+      this.#set = this.#node.cluster.replicaSets.of(this.#write.place);
       this.#check();
     });
   }
@@ -93,7 +93,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   }
 
   #choose(): void {
-    this.#minters = mintersOf(this.#set, this.#node.aside, this.#write.request);
+    this.#minters = mintersOf(this.#set, this.#node.cluster.aside, this.#write.request);
     this.#offer();
   }
 
@@ -170,9 +170,9 @@ export function coordinateForwarded(
   forwarded: PendingWrite,
   waiter: Waiter<CoordinatedWrite>,
 ): void {
-  const { node } = here.shared;
+  const { node } = here;
   const write = withQuorumOfOwners(forwarded);
-  const set = node.replicaSets.of(write.place);
+  const set = node.cluster.replicaSets.of(write.place);
   const isMinter = set.hasSelf
     ? set.view.isServing(set.view.self)
     : write.request.consistency.isSloppy && set.minters().length === 0;
@@ -182,8 +182,8 @@ export function coordinateForwarded(
   here.coordinate(write, set, waiter);
 }
 
-function isPassingOn({ aside, id }: LocalNode, set: ReplicaSet): boolean {
-  return aside.has(id) && (set.minters(aside)[0] ?? id) !== id;
+function isPassingOn({ id, cluster }: LocalNode, set: ReplicaSet): boolean {
+  return cluster.aside.has(id) && (set.minters(cluster.aside)[0] ?? id) !== id;
 }
 
 /** Sends the waiter to the next replica. */
@@ -195,7 +195,7 @@ function passOn(node: LocalNode, write: PendingWrite, waiter: Waiter<Coordinated
 
 /** The next replica must not decide on a stored value before the earlier writes of this node have ended. */
 function whenDrained(node: LocalNode, write: PendingWrite): Promise<void> | undefined {
-  const { draining } = node.aside;
+  const { draining } = node.cluster.aside;
   return draining !== undefined && dependsOnStored(write.request)
     ? inTime(node, draining, write)
     : undefined;

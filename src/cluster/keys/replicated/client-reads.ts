@@ -10,7 +10,7 @@ import type { Waiter } from "../../../base/waiter.ts";
 import type { ReadRequest } from "../../../quorum/operation.ts";
 import { ReadQuorum } from "../../../quorum/read-quorum.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { readTimeout } from "../../peers/pacing/deadlines.ts";
 import { unavailable } from "../request/errors.ts";
@@ -18,19 +18,21 @@ import { ReadOperation, type ReadOptions, type ReadOutcome } from "./coordinate-
 import type { Coordination } from "./coordination.ts";
 import { SharedReads, type Reader } from "./shared-reads.ts";
 
+type NodeParts = NodeWith<"clock" | "store" | "data" | "work" | "view">;
+
 /** The pause before a read is retried. */
 const AGAIN_MS = 100;
 
 export class ClientReads {
   private readonly shared: Coordination;
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly reading: Stage<ClientRead>;
 
   constructor(shared: Coordination) {
     this.shared = shared;
     this.node = shared.node;
     const hot = new SharedReads(shared.node.clock);
-    this.reading = shared.node.stages.define("read", (reads) => {
+    this.reading = shared.node.work.stages.define("read", (reads) => {
       for (const read of reads) hot.run(read);
     });
   }
@@ -50,7 +52,7 @@ export class ClientReads {
   ): Promise<KeyAnswer> {
     const { clock } = this.node;
     const deadlineMonoMs = clock.monoMs() + request.timeoutMs;
-    await this.node.inTime(fetching, request.timeoutMs);
+    await this.node.work.inTime(fetching, request.timeoutMs);
     const timeoutMs = Math.max(1, Math.ceil(deadlineMonoMs - clock.monoMs()));
     return this.readCached(place, { ...request, timeoutMs });
   }
@@ -89,7 +91,8 @@ export class ClientReads {
     request: ReadRequest,
     isOnly: boolean,
   ): KeyAnswer | Promise<KeyAnswer> {
-    const { replica, store, stamps } = this.node;
+    const { store } = this.node;
+    const { replica, stamps } = this.node.data;
     const stored = replica.read(place);
     if (stored === undefined) return this.answer(place, request, undefined);
     const durable = store.whenDurable(stored.sequence);
@@ -109,7 +112,8 @@ export class ClientReads {
     value: Uint8Array,
     isOnly: boolean,
   ): Promise<KeyAnswer> {
-    const { clock, deadlines } = this.node;
+    const { clock } = this.node;
+    const { deadlines } = this.node.work;
     const { timeoutMs, waits } = request;
     const startedMs = clock.monoMs();
     const deadline = startedMs + timeoutMs;
@@ -128,7 +132,7 @@ export class ClientReads {
     const quorum = new ReadQuorum(request.consistency, 1, 0);
     quorum.reply("primary");
     if (quorum.state !== "reached") throw unavailable("read", 1, request.consistency.r);
-    const answer = this.node.answers.stored(place, value);
+    const answer = this.node.data.answers.stored(place, value);
     answer.replies = quorum;
     answer.session = this.shared.sessions.afterRead(request.session, place, value);
     return answer;
@@ -173,7 +177,7 @@ class ClientRead implements Reader {
     const { node, sessions } = this.#shared;
     let answer: KeyAnswer;
     try {
-      answer = node.answers.stored(this.place, value);
+      answer = node.data.answers.stored(this.place, value);
       answer.session = sessions.afterRead(this.#session, this.place, value);
     } catch (thrown) {
       return this.reject(thrown);

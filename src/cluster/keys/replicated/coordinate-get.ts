@@ -128,7 +128,7 @@ export class ReadOperation implements Expiring {
     this.waiter = waiter;
     this.startedMs = shared.node.clock.monoMs();
     this.deadlineMonoMs = options.deadlineMonoMs;
-    this.set = shared.node.replicaSets.of(place);
+    this.set = shared.node.cluster.replicaSets.of(place);
     const consistency = neededOf(options.consistency, this.set.owners.length, true);
     this.options = consistency === options.consistency ? options : { ...options, consistency };
     this.candidates = this.inOrder(this.set.acting(consistency.isSloppy));
@@ -163,7 +163,7 @@ export class ReadOperation implements Expiring {
     if (!isServing) return 3_000_000;
     if (isSelf) return role === "primary" ? -1 : 1_000_000;
     if (!this.node.peers.isReachable(node)) return 2_000_000;
-    const rank = role === "fallback" ? 1_000_000 : this.node.aside.has(node) ? 500_000 : 0;
+    const rank = role === "fallback" ? 1_000_000 : this.node.cluster.aside.has(node) ? 500_000 : 0;
     return this.node.peers.latencyMeanMs(node, this.startedMs) + rank;
   }
 
@@ -195,7 +195,7 @@ export class ReadOperation implements Expiring {
   /** An uncached local read is awaited like a remote reply, so the read can hedge and time out. */
   private readHere(replica: ActingReplica): void {
     const { node, place } = this;
-    const fetching = node.whenCached(place.internalKey, replica.role === "fallback");
+    const fetching = node.data.whenCached(place.internalKey, replica.role === "fallback");
     if (fetching === undefined) this.readCached(replica, replica.isServing);
     else this.readFetched(replica, fetching);
   }
@@ -204,7 +204,7 @@ export class ReadOperation implements Expiring {
     const { node, place } = this;
     void fetching.then(() => {
       // The key may have moved to other replicas meanwhile, and been dropped here.
-      if (replica.role === "primary" && !node.isOwner(place))
+      if (replica.role === "primary" && !node.cluster.isOwner(place))
         this.failed(replica, notOwner(node.view, place));
       else this.readCached(replica, node.view.isServing(replica.node));
     });
@@ -214,7 +214,7 @@ export class ReadOperation implements Expiring {
     let durable: Promise<void> | undefined;
     let value: Uint8Array | undefined;
     try {
-      const local = this.node.readHere(this.place, replica.role === "fallback");
+      const local = this.node.data.readHere(this.place, replica.role === "fallback");
       value = local.value;
       durable = local.durable;
     } catch (thrown) {
@@ -251,7 +251,7 @@ export class ReadOperation implements Expiring {
 
   /** A replica that may be sending a large value keeps its time. It may also be dead, so the next one is asked too. */
   private askNextUnless(remote: RemoteRead, repliesByMs: number): void {
-    remote.cancelAlarm = this.node.deadlines.alarm(repliesByMs, () => {
+    remote.cancelAlarm = this.node.work.deadlines.alarm(repliesByMs, () => {
       if (!this.isDone) this.askNext();
     });
   }
@@ -427,7 +427,7 @@ export class ReadOperation implements Expiring {
       else if (this.options.consistency.level !== "") this.waiter.reject(incomplete());
       else this.resolve("incomplete", value);
     };
-    const cancel = this.node.deadlines.alarm(deadlineMonoMs, () => answer(false));
+    const cancel = this.node.work.deadlines.alarm(deadlineMonoMs, () => answer(false));
     const settle = (isWritten: boolean): void => {
       left--;
       if (isWritten) stillMissing--;
@@ -452,7 +452,7 @@ export class ReadOperation implements Expiring {
 
   private stopWaiting(): void {
     this.isDone = true;
-    this.node.deadlines.remove(this);
+    this.node.work.deadlines.remove(this);
     const { waits, timeoutMs, deadlineMonoMs } = this.options;
     const waitedMs = timeoutMs - (deadlineMonoMs - this.node.clock.monoMs());
     if (waits === undefined || waitedMs < waits.tellingMs) return;
@@ -469,7 +469,7 @@ export class ReadOperation implements Expiring {
   private arm(): void {
     if (this.nextCandidate < this.candidates.length && this.outstanding > 0)
       this.deadlineMonoMs = Math.min(this.deadlineMonoMs, this.startedMs + HEDGE_MS_MIN);
-    this.node.deadlines.add(this);
+    this.node.work.deadlines.add(this);
   }
 
   /** A hedge is due when the replicas that were asked have exceeded their p95 latency. */
@@ -490,7 +490,7 @@ export class ReadOperation implements Expiring {
     const hedgeMs = this.startedMs + this.hedgeAfterMs();
     const isDue = this.node.clock.monoMs() >= hedgeMs;
     this.deadlineMonoMs = isDue ? deadlineMonoMs : Math.min(hedgeMs, deadlineMonoMs);
-    this.node.deadlines.add(this);
+    this.node.work.deadlines.add(this);
     if (isDue && this.shared.hedges.take()) this.askNext();
   }
 }

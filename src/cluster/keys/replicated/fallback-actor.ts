@@ -13,8 +13,10 @@ import { HLC_EPOCH_MS } from "../../../causality/hlc.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Message, message, u64 } from "../../../base/message-table.ts";
+
+type NodeParts = NodeWith<"identity" | "store" | "data" | "nowMs">;
 
 export const LEASE = new OwnTable("fallback-incarnation", {
   afterDamage: "rewritten",
@@ -26,7 +28,7 @@ const FIRST = 0x80000000;
 const LAST = 0xffffffff;
 
 export class FallbackActor {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   /** Read at the start, so that the first lease does not block on a cold disk. `undefined` if it is damaged. */
   private readonly storedEnd: number | undefined;
   /** 0 before the first lease. */
@@ -36,7 +38,7 @@ export class FallbackActor {
   private removalsAtMint = -1;
   private renewal: Promise<void> | undefined;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
     this.storedEnd = attempt(
       CorruptionError,
@@ -46,7 +48,7 @@ export class FallbackActor {
 
   /** The number of hints that have been removed so far, for any reason. */
   private get removals(): number {
-    const { removed, dropped, takenBack } = this.node.hints.counters;
+    const { removed, dropped, takenBack } = this.node.data.hints.counters;
     return removed + dropped + takenBack;
   }
 

@@ -13,12 +13,15 @@ import type { Coordination } from "./coordination.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import { untilStorable } from "../../local/replica/merging-format.ts";
 import { admitted } from "../../local/node/take-state.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { LINK_VERSION } from "../../peers/peer-protocol.ts";
+import { ReplicationPlan } from "./replication-plan.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 import { isDeletion } from "../../local/node/disk-reserve.ts";
+
+type NodeParts = NodeWith<"clock" | "cluster" | "data" | "view">;
 
 /**
  * Above this size of its values, reading, encoding and storing a state each take long, so other work runs in between.
@@ -51,9 +54,9 @@ export interface ImportedState {
  * import waits instead of failing, because states from a cluster with slightly fast clocks are legitimate, and their
  * sender could only retry. Throws `clock-skew` beyond `drift-max`.
  */
-export async function untilReached({ clock, replica }: LocalNode, record: Record): Promise<void> {
+export async function untilReached({ clock, data }: NodeParts, record: Record): Promise<void> {
   for (;;) {
-    const ms = replica.msUntil(record);
+    const ms = data.replica.msUntil(record);
     if (ms === 0) return;
     await clock.sleep(ms);
   }
@@ -102,12 +105,14 @@ export async function spreadState(
 ): Promise<number> {
   const fetching = shared.node.store.whenCached(imported.place.internalKey);
   if (fetching !== undefined) await fetching;
-  const { clock, replica, trusted, view } = shared.node;
+  const { clock, view } = shared.node;
+  const { replica } = shared.node.data;
+  const { trusted } = shared.node.time;
   const { place, record, linkedUntilMs = Infinity } = imported;
   const { isVerified = linkedUntilMs < Infinity } = imported;
   // A hint whose version precedes the horizon cannot be told from a hint with a deleted value.
-  const { isStrict = isVerified || shared.node.horizon.mayHavePassed(record) } = imported;
-  const set = shared.node.replicaSets.of(place);
+  const { isStrict = isVerified || shared.node.time.horizon.mayHavePassed(record) } = imported;
+  const set = shared.node.cluster.replicaSets.of(place);
   const request = requestFor(set.owners.length, isStrict, imported.write?.request);
   // A local hint is not an acknowledgement here. Only hints on other nodes are.
   const standing = set.fallbacks(set.owners.length + 1).filter((node) => node !== view.self).length;
@@ -126,23 +131,21 @@ export async function spreadState(
   const merged = isOwner ? await replica.mergeAhead(place, record, options) : undefined;
   const replicated = Promise.withResolvers<void>();
   const write = { place, request, deadlineMonoMs: deadline };
-  const replication = new Replication(shared.node, set, write, replicated, isOwner);
-  if (merged !== undefined) replication.storing(merged.durable);
-  replication.record = encoded;
-  if (isVerified && knowLinks(shared.node, set.holders)) replication.purpose = "link";
-  replication.start(undefined);
-  void replication.keepOwnHints();
-  replication.arm();
+  const plan = new ReplicationPlan(shared.node.data.hints, write, set);
+  const kind = isVerified && knowLinks(shared.node, set.holders) ? "linked" : "imported";
+  const version = { kind, record, encoded, side: undefined, durable: merged?.durable } as const;
+  const replication = new Replication(shared.node, plan, version, replicated);
+  replication.start();
   await replicated.promise;
   if (imported.onReleased !== undefined) replication.whenAllReplied(imported.onReleased);
   return tally.conflictDropped;
 }
 
 /** An older version would close the connection, and such a node may have returned since the bucket was linked. */
-function knowLinks({ versions, view }: LocalNode, owners: readonly NodeId[]): boolean {
+function knowLinks({ view, cluster }: NodeParts, owners: readonly NodeId[]): boolean {
   return owners.every(
     (owner) =>
-      owner === view.self || !view.isUp(owner) || (versions.of(owner) ?? 0) >= LINK_VERSION,
+      owner === view.self || !view.isUp(owner) || (cluster.versions.of(owner) ?? 0) >= LINK_VERSION,
   );
 }
 

@@ -15,11 +15,13 @@ import { type PendingWrite, inTime } from "../request/pending-write.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isRefusal, isSuspectState } from "../../local/replica/replica-rules.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"store" | "data" | "work" | "nowMs">;
 
 export class ReadBeforeWrite {
   readonly #shared: Coordination;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
 
   constructor(shared: Coordination) {
     this.#shared = shared;
@@ -37,7 +39,8 @@ export class ReadBeforeWrite {
     if (request.context === "" && isTakingAway(request)) return true;
     if (this.#mayDependOnTouch(write)) return true;
     if (request.session === "" && request.context === "") return false;
-    const { store, tokens } = this.#node;
+    const { store } = this.#node;
+    const { tokens } = this.#node.data;
     const seen = this.#seenBefore(write);
     // A memo records the totals of the counters that a write removes (`causality/memos.ts`). If the key may have
     // counters, the local replica therefore has to hold everything that the context covers.
@@ -53,13 +56,13 @@ export class ReadBeforeWrite {
    */
   #mayDependOnTouch({ request, place }: PendingWrite): boolean {
     if (request.kind !== "patch") return request.expiry.kind === "keep";
-    const stored = this.#node.replica.read(place);
+    const stored = this.#node.data.replica.read(place);
     return stored !== undefined && deathOf(stored.value) <= this.#node.nowMs();
   }
 
   /** The local replica's state. Its values are views, valid until the next `await`. */
   #held(place: KeyPlace): Record {
-    const stored = this.#node.replica.read(place);
+    const stored = this.#node.data.replica.read(place);
     return stored === undefined ? [] : decodeStored(stored.value);
   }
 
@@ -70,7 +73,8 @@ export class ReadBeforeWrite {
   #seenBefore({ request: { session, context }, place }: PendingWrite): Dots {
     const { sessions } = this.#shared;
     const seen = session === "" ? [] : seenOf(sessions.decode(session), place)?.dots;
-    const named = context === "" ? [] : this.#node.tokens.decode(place.fingerprint, context).dots;
+    const named =
+      context === "" ? [] : this.#node.data.tokens.decode(place.fingerprint, context).dots;
     return [...(seen ?? []), ...named];
   }
 
@@ -113,7 +117,7 @@ export class ReadBeforeWrite {
     const isShort = request.condition.kind === "command" && !store.hasRoomFor("put");
     if (isShort && !knowsAll(this.#held(place), shown)) store.expectRoomFor("put");
     const options = { encoded: value, isFromPeer: true };
-    const merging = this.#node.replica.mergeAhead(place, shown, options);
+    const merging = this.#node.data.replica.mergeAhead(place, shown, options);
     try {
       const { durable } = await inTime(this.#node, merging, write);
       durable?.catch(() => undefined); // the write itself follows it in the log

@@ -73,14 +73,15 @@ export class ReadRepair {
     { owner }: ActingReplica,
     value: Uint8Array,
   ): Promise<boolean> {
-    const { id, replica, hints } = this.node;
+    const { id } = this.node;
+    const { replica, hints } = this.node.data;
     const options = { encoded: value, isFromPeer: true };
     const fetching = owner === id ? this.node.store.whenCached(place.internalKey) : undefined;
     if (fetching !== undefined) await fetching;
     this.node.store.expectRoomFor(purposeOfMissed(this.node, place.internalKey, value));
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
     // The read may have begun under an older layout, and this node may have dropped the partition since.
-    else if (!this.node.isOwner(place)) return false;
+    else if (!this.node.cluster.isOwner(place)) return false;
     else await replica.merge(place, decodeRecord(value), options);
     return true;
   }

@@ -33,8 +33,9 @@ export const FIRST_ATTEMPT_TIMEOUT_MS_MIN = 4 * PAUSE_MS_MAX;
  */
 export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
   if (request.isFirstAttempt !== true || !mayBeMintedTwice(request)) return false;
-  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.aside.has(node.id)) return false;
-  return node.steadiness.isSteady(node.view);
+  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.cluster.aside.has(node.id))
+    return false;
+  return node.cluster.steadiness.isSteady(node.view);
 }
 
 /** The write as a second coordinator gets it. */
@@ -63,7 +64,7 @@ export async function recallElsewhere(
   if (isRemembered(node, key)) return;
   const others = set.acting(true).filter((replica) => replica.node !== node.id);
   const spared = others.filter((replica) => {
-    const lease = node.aside.leaseOf(replica.node);
+    const lease = node.cluster.aside.leaseOf(replica.node);
     return lease !== undefined && (!lease.hasDoubts || mayBeMintedTwice(request));
   });
   const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };

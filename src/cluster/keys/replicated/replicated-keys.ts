@@ -34,8 +34,8 @@ export class ReplicatedKeys implements KeyProtocol {
     this.#shared = shared;
     this.reads = new ClientReads(shared);
     this.fallbackActor = new FallbackActor(shared.node);
-    shared.node.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
-    shared.node.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
+    shared.node.data.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
+    shared.node.data.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
     this.#here = new WriteCoordination(shared, this.fallbackActor);
   }
 

@@ -1,43 +1,56 @@
 /**
- * Replicates one write: it selects the recipients, collects their acknowledgements, and decides when they are enough.
- *
- *   plan     The recipients are the replicas of all active layouts that are up. For each one that is down, the next
- *            healthy fallback node gets a hint. If none is left, or the request is strict, the hint goes into the
- *            write's own local batch.
- *   start    All are sent at once, before the local sync has returned (unique dots).
- *   count    The waiter is told at W, when W is no longer reachable, or at the deadline. Requests in flight continue.
+ * Carries out the plan of one write (`replication-plan.ts`): it sends the version to all recipients at once, before the
+ * local sync has returned (unique dots), and counts their acknowledgements. The waiter is told at W, when W is no
+ * longer reachable, or at the deadline. Requests in flight continue.
  *
  * A replica that refuses the connection is down whatever gossip says, and a fallback node replaces it at once. A
  * replica that is only slow gets no hint. It is retried while its response is needed, and after that its key is noted
  * and resent later.
  */
 import { assert } from "../../../base/assert.ts";
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Waiter } from "../../../base/waiter.ts";
-import type { Actor } from "../../../causality/actor.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
-import { WriteQuorums } from "../../../quorum/write-quorum.ts";
-import type { WriteBatch } from "../../../storage/store.ts";
-import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import { isChunkKey } from "../../local/buckets/chunk-bucket.ts";
-import type { SharedBatch } from "../../local/replica/shared-batch.ts";
-import { unavailable, writeIndeterminate } from "../request/errors.ts";
-import type { PendingWrite } from "../request/pending-write.ts";
+import { dependsOnStored } from "../../../quorum/operation.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+import { encodeState } from "../../local/replica/join-states.ts";
+import type { ActingReplica } from "../../local/view/replica-set.ts";
+import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import {
-  type MergeMessage,
   PeerError,
   type PeerReply,
   type PeerRequest,
   type SideEntry,
 } from "../../peers/peer-messages.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
-import type { Expiring } from "../../peers/pacing/deadlines.ts";
-import type { MintPlan } from "../../local/replica/replica.ts";
-import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts";
+import { unavailable, writeIndeterminate } from "../request/errors.ts";
+import type { ReplicationPlan } from "./replication-plan.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "peers" | "events" | "data" | "work" | "view">;
+
+/** `overloaded` means that the local queue for the node is full, which is temporary. */
+const MAY_ANSWER_LATER: ReadonlySet<string> = new Set(["timeout", "unreachable", "overloaded"]);
+/** The pause before a replica that did not respond is asked again. */
+const AGAIN_MS = 100;
+/** The errors of a replica that cannot store the write now or soon. A hint keeps the write meanwhile. */
+const CANNOT_TAKE: ReadonlySet<string> = new Set(["disk-full", "shutting-down", "not-owner"]);
+
+/** The state that the recipients get. */
+export interface Version {
+  /**
+   *   minted     just assigned, in one batch with the local hints
+   *   replayed   assigned to an earlier attempt, whose condition has already held; `encoded` is empty
+   *   imported   assigned elsewhere, and merged here if this node is a replica
+   *   linked     the same from a linked cluster, which the replicas trust
+   */
+  readonly kind: "minted" | "replayed" | "imported" | "linked";
+  readonly record: Record;
+  readonly encoded: Uint8Array;
+  readonly side: SideEntry | undefined;
+  /** The local disk has the state when this settles, or already has it if this is `undefined`. */
+  readonly durable: Promise<void> | undefined;
+}
 
 /** One recipient of the write, which waits for its acknowledgement. The local disk is one too. */
 class Share implements Waiter<PeerReply> {
@@ -62,338 +75,260 @@ class Share implements Waiter<PeerReply> {
   }
 }
 
-export class Replication implements MintPlan, Expiring {
-  readonly quorums: WriteQuorums;
+export class Replication implements Expiring {
   readonly deadlineMonoMs: number;
   slot = -1;
-  /** For a fallback node as coordinator: its actor, and the state on which it writes. */
-  actor: Actor | undefined = undefined;
-  before: Record | undefined = undefined;
-  shared: SharedBatch | undefined = undefined;
-  /** The record that the other nodes get. This object owns it once it is set. */
-  record: Uint8Array = EMPTY_BYTES;
-  /** The purpose that the replicas are told. */
-  purpose: MergeMessage["purpose"] = "write";
-  /** The role in which this node's own copy counts. */
-  private own: ActingReplica | undefined = undefined;
-  /** The replicas for which this node stores hints itself. */
-  readonly ownHints: NodeId[] = [];
-  private readonly node: LocalNode;
-  private readonly set: ReplicaSet;
-  private readonly place: KeyPlace;
-  private readonly request: WriteRequest;
-  private readonly shares: Share[] = [];
-  private readonly waiter: Waiter<void>;
-  private side: SideEntry | undefined;
-  private isConditional = false;
+  /** The encoded record that the other nodes get. */
+  readonly record: Uint8Array;
+  readonly #node: NodeParts;
+  readonly #plan: ReplicationPlan;
+  readonly #version: Version;
+  readonly #waiter: Waiter<void>;
+  readonly #startedMonoMs: number;
   /** The message that all replicas are sent. */
-  private merging: PeerRequest | undefined;
-  private hintsInBatch = 0;
-  /** The write's own batch, if it contains hints. */
-  private batch: WriteBatch | undefined;
-  /**
-   * False for chunks, because one large value would use up the space for hints. A missing chunk proves nothing to a
-   * reader, so it can wait for anti-entropy.
-   */
-  private readonly keepsHints: boolean;
-  private isSettled = false;
+  #merging: PeerRequest | undefined = undefined;
+  #isSettled = false;
   /** Messages without a reply. One that has timed out counts for ever, as it may still be queued. */
-  private unrepliedCount = 0;
-  private onReplied: (() => void) | undefined;
-  private startedMonoMs = 0;
+  #unrepliedCount = 0;
+  #onReplied: (() => void) | undefined = undefined;
   /** The node whose acknowledgement came last, and for which the write waited. */
-  private lastHeard = "";
+  #lastHeard = "";
 
-  constructor(
-    node: LocalNode,
-    set: ReplicaSet,
-    { place, request, deadlineMonoMs }: Pick<PendingWrite, "place" | "request" | "deadlineMonoMs">,
-    waiter: Waiter<void>,
-    isStoredHere = true,
-  ) {
-    this.node = node;
-    this.set = set;
-    this.place = place;
-    this.request = request;
-    this.deadlineMonoMs = deadlineMonoMs;
-    this.keepsHints = !isChunkKey(place.internalKey);
-    this.quorums = new WriteQuorums(request.consistency, set.ownerSets);
-    this.waiter = waiter;
-    this.plan(isStoredHere);
-  }
-
-  private get self(): NodeId {
-    return this.set.view.self;
-  }
-
-  private plan(isStoredHere: boolean): void {
-    const { isSloppy } = this.request.consistency;
-    const { set } = this;
-    for (const replica of set.primaries) if (replica.isSelf && isStoredHere) this.actAs(replica);
-    for (const replica of set.primaries) {
-      const { owner } = replica;
-      if (replica.isSelf) continue;
-      if (!set.isReplicaDown(replica)) this.addShare(replica);
-      else if (!this.keepsHints) continue;
-      else if (isStoredHere && this.own === undefined) {
-        // A coordinating fallback node replaces the first replica that is down, and is not used as a fallback again.
-        this.actAs(set.actingFor(owner, this.self));
-        this.ownHints.push(owner);
-      } else if (!isSloppy || !this.addFallback(owner)) this.ownHints.push(owner);
-    }
-  }
-
-  private actAs(replica: ActingReplica): void {
-    this.own = replica;
-    this.quorums.send(replica.name, replica.role, replica.owner);
-  }
-
-  private addFallback(owner: NodeId): boolean {
-    const node = this.set.nextFallback(this.shares.map(({ replica }) => replica.node));
-    if (node === undefined) return false;
-    this.addShare(this.set.actingFor(owner, node));
-    return true;
-  }
-
-  private addShare(replica: ActingReplica): void {
-    this.shares.push(new Share(this, replica));
-    this.quorums.send(replica.name, replica.role, replica.owner);
-  }
-
-  /** Adds this node's own hints to the write's batch. */
-  addTo(batch: WriteBatch, encoded: Uint8Array, side: SideEntry | undefined): void {
-    const { hints } = this.node;
-    const { internalKey } = this.place;
-    if (this.ownHints.length > 0) this.batch = batch;
-    for (const owner of this.ownHints)
-      if (hints.addTo(batch, owner, internalKey, encoded, side) === "added") this.hintsInBatch++;
-    // A fallback node has no other copy, so without a hint its acknowledgement would be false.
-    if (!this.isOwner && this.hintsInBatch === 0)
-      throw unavailable("write", 0, this.request.consistency.w);
-  }
-
-  /**
-   * Stores the local hints after `start`, if this node makes no batch for the write. Settles with the number that are
-   * on disk.
-   */
-  async keepOwnHints(): Promise<number> {
-    const kept = await Promise.all(this.ownHints.map((owner) => this.keepHint(owner)));
-    return kept.filter((isKept) => isKept).length;
-  }
-
-  /** A fallback node's local hint is its acknowledgement. A replica's local hint is on a node that already counts. */
-  get isOwner(): boolean {
-    return this.set.hasSelf;
-  }
-
-  /**
-   * Sends `record` to all recipients of the plan. A replay is sent unconditionally, because its condition has already
-   * held once.
-   */
-  start(side: SideEntry | undefined, isReplay = false): void {
+  constructor(node: NodeParts, plan: ReplicationPlan, version: Version, waiter: Waiter<void>) {
+    this.deadlineMonoMs = plan.write.deadlineMonoMs;
+    this.record = version.kind === "replayed" ? encodeState(version.record) : version.encoded;
+    this.#node = node;
+    this.#plan = plan;
+    this.#version = version;
+    this.#waiter = waiter;
+    this.#startedMonoMs = node.clock.monoMs();
     assert(this.record.length > 0, "a write is sent only with its version");
-    this.side = side;
-    this.startedMonoMs = this.node.clock.monoMs();
-    this.isConditional = dependsOnStored(this.request) && !isReplay;
-    for (const share of this.shares) this.send(share, this.startedMonoMs);
   }
 
-  /** The local disk has the write when `durable` settles, or already has it if that is `undefined`. */
-  storing(durable: Promise<void> | undefined): void {
-    // A fallback node that replaces no replica has no acknowledgement to give, and `durable` rejects.
-    const own = this.own ?? this.set.actingFor(this.self, this.self);
-    if (durable === undefined) this.storedHere(own);
-    else this.node.storing.add(durable, new Share(this, own));
-  }
-
-  storedHere({ name, owner }: ActingReplica): void {
-    assert(this.isOwner || this.ownHints.length > 0, "a fallback node acknowledges only a hint");
-    if (this.isOwner) this.quorums.keepHints(this.hintsInBatch);
-    this.lastHeard = this.self;
-    this.quorums.acknowledge(name, owner, this.node.config.isDurable);
-    this.look();
-  }
-
-  /** The local disk has rejected the write, so this node does not acknowledge it. */
-  failedHere({ name, owner }: ActingReplica, thrown: unknown): void {
-    this.takenBack();
-    this.quorums.fail(name, owner, "failed");
-    this.look(thrown);
-  }
-
-  /** The batch is not in the local log, so the hints that `addTo` added are not held. */
-  takenBack(): void {
-    if (this.batch !== undefined) this.node.hints.takenBack(this.batch);
-  }
-
-  /** Starts to enforce the deadline. Call it after `start`. */
-  arm(): void {
-    if (!this.isSettled) this.node.deadlines.add(this);
+  /** The waiter may be told before this returns. */
+  start(): void {
+    const { kind, durable } = this.#version;
+    const isImport = kind === "imported" || kind === "linked";
+    if (isImport && this.#plan.set.hasSelf) this.#awaitDisk(durable);
+    for (const replica of this.#plan.recipients)
+      this.#send(new Share(this, replica), this.#startedMonoMs);
+    if (isImport) void this.#keepOwnHints();
+    else this.#awaitDisk(kind === "replayed" ? this.#keepAgain() : durable);
+    if (!this.#isSettled) this.#node.work.deadlines.add(this);
   }
 
   /** Calls `listener` when every message that was sent has its reply, which may be never. Call it after W. */
   whenAllReplied(listener: () => void): void {
-    if (this.unrepliedCount === 0) listener();
-    else this.onReplied = listener;
+    if (this.#unrepliedCount === 0) listener();
+    else this.#onReplied = listener;
   }
 
   expire(): void {
-    this.giveUp(undefined);
+    this.#giveUp(undefined);
   }
 
-  private send(share: Share, nowMs = this.node.clock.monoMs()): void {
+  // The local copy.
+
+  #awaitDisk(durable: Promise<void> | undefined): void {
+    const { own } = this.#plan;
+    if (durable === undefined) this.storedHere(own);
+    else this.#node.work.storing.add(durable, new Share(this, own));
+  }
+
+  /** A fallback node's local hint is its acknowledgement. A replica's local hint is on a node that already counts. */
+  storedHere({ name, owner }: ActingReplica): void {
+    const { set, ownHints, quorums, hintsInBatch } = this.#plan;
+    assert(set.hasSelf || ownHints.length > 0, "a fallback node acknowledges only a hint");
+    if (set.hasSelf) quorums.keepHints(hintsInBatch);
+    this.#lastHeard = set.view.self;
+    quorums.acknowledge(name, owner, this.#node.config.isDurable);
+    this.#look();
+  }
+
+  /** The local disk has rejected the write, so this node does not acknowledge it. */
+  failedHere({ name, owner }: ActingReplica, thrown: unknown): void {
+    this.#plan.takenBack();
+    this.#plan.quorums.fail(name, owner, "failed");
+    this.#look(thrown);
+  }
+
+  /**
+   * Stores a replayed write again. Its idempotency entry may have arrived without the write itself, and replicas that
+   * were up then may be down now, so a replay acknowledges only a state that is certainly stored here.
+   */
+  async #keepAgain(): Promise<void> {
+    const { set, write } = this.#plan;
+    const hints = this.#keepOwnHints();
+    if (set.hasSelf) await this.#node.data.replica.merge(write.place, this.#version.record);
+    else if ((await hints) === 0) throw unavailable("write", 0, write.request.consistency.w);
+    await this.#version.durable;
+  }
+
+  /** Stores the local hints of a version that has no batch for them. Settles with the number that are on disk. */
+  async #keepOwnHints(): Promise<number> {
+    const kept = await Promise.all(this.#plan.ownHints.map((owner) => this.#keepHint(owner)));
+    return kept.filter((isKept) => isKept).length;
+  }
+
+  async #keepHint(owner: NodeId): Promise<boolean> {
+    const { set, write, quorums } = this.#plan;
+    const { kind, side } = this.#version;
+    // A hint lives longer than a state from another cluster may be in flight.
+    if (kind === "linked") return false;
+    try {
+      await this.#node.data.hints.add(owner, write.place.internalKey, this.record, side);
+    } catch {
+      this.#noteLater(owner);
+      return false;
+    }
+    if (set.hasSelf) quorums.keepHints(1);
+    return true;
+  }
+
+  // The other recipients.
+
+  #send(share: Share, nowMs = this.#node.clock.monoMs()): void {
+    const { config, peers } = this.#node;
     const { replica, patience } = share;
     const leftMs = this.deadlineMonoMs - nowMs;
-    const attemptMs = timeoutForBytes(this.node.config.replicaTimeoutMs, this.record.length);
+    const attemptMs = timeoutForBytes(config.replicaTimeoutMs, this.record.length);
     const timeoutMs = Math.min(patience * attemptMs, Math.max(1, leftMs));
-    this.unrepliedCount++;
-    this.node.peers.send(replica.node, this.messageFor(replica), timeoutMs, "replica", share);
+    this.#unrepliedCount++;
+    peers.send(replica.node, this.#messageFor(replica), timeoutMs, "replica", share);
   }
 
-  private messageFor({ owner, role }: ActingReplica): PeerRequest {
-    const { internalKey } = this.place;
-    const { record, side, isConditional } = this;
-    const { trace } = this.request;
+  #messageFor({ owner, role }: ActingReplica): PeerRequest {
+    const { place, request } = this.#plan.write;
+    const { internalKey } = place;
+    const { kind, side } = this.#version;
+    const { record } = this;
+    const { trace } = request;
     if (role === "primary")
-      return (this.merging ??= {
+      return (this.#merging ??= {
         kind: "merge",
         internalKey,
         record,
-        purpose: this.purpose,
-        isConditional,
+        purpose: kind === "linked" ? "link" : "write",
+        isConditional: kind !== "replayed" && dependsOnStored(request),
         side,
         trace,
       });
-    const targetIncarnation = this.set.view.incarnationOf(owner);
+    const targetIncarnation = this.#plan.set.view.incarnationOf(owner);
     return { kind: "hint", target: owner, targetIncarnation, internalKey, record, side, trace };
   }
 
   answered(replica: ActingReplica, reply: PeerReply): void {
-    if (--this.unrepliedCount === 0) this.onReplied?.();
+    const { quorums } = this.#plan;
+    if (--this.#unrepliedCount === 0) this.#onReplied?.();
     if (reply.kind === "stored") {
-      this.lastHeard = replica.node;
-      this.quorums.acknowledge(replica.name, replica.owner, reply.isDurable);
-      this.look();
+      this.#lastHeard = replica.node;
+      quorums.acknowledge(replica.name, replica.owner, reply.isDurable);
+      this.#look();
       return;
     }
-    this.quorums.fail(replica.name, replica.owner, "failed");
+    quorums.fail(replica.name, replica.owner, "failed");
     const code = reply.kind === "failed" ? reply.code : "internal";
-    if (replica.role === "fallback" || CANNOT_TAKE.has(code)) this.fallBackFor(replica.owner);
-    else if (code !== "precondition-failed") this.noteLater(replica.owner);
-    this.look();
+    if (replica.role === "fallback" || CANNOT_TAKE.has(code)) this.#fallBackFor(replica.owner);
+    else if (code !== "precondition-failed") this.#noteLater(replica.owner);
+    this.#look();
   }
 
   unanswered(share: Share, thrown: unknown): void {
     const isTimeout = thrown instanceof PeerError && thrown.reason === "timeout";
     const isSilent = thrown instanceof PeerError && MAY_ANSWER_LATER.has(thrown.reason);
     if (isTimeout) share.patience *= 2;
-    if (share.replica.role === "primary" && isSilent && this.tryAgainLater(share)) return;
-    this.missed(share.replica, isTimeout ? "timeout" : "failed");
+    if (share.replica.role === "primary" && isSilent && this.#tryAgainLater(share)) return;
+    this.#missed(share.replica, isTimeout ? "timeout" : "failed");
   }
 
-  private missed({ name, owner, role }: ActingReplica, result: "timeout" | "failed"): void {
-    this.quorums.fail(name, owner, result);
-    if (role === "fallback" || this.isDownNow(owner)) this.fallBackFor(owner);
-    else this.noteLater(owner);
-    this.look();
+  #missed({ name, owner, role }: ActingReplica, result: "timeout" | "failed"): void {
+    this.#plan.quorums.fail(name, owner, result);
+    if (role === "fallback" || this.#isDownNow(owner)) this.#fallBackFor(owner);
+    else this.#noteLater(owner);
+    this.#look();
   }
 
   /**
    * Retries a silent replica that is not known to be down, for as long as its response is needed. By then it may
    * respond, or be declared down so that a fallback node can replace it. Returns false if it is no longer needed.
    */
-  private tryAgainLater(share: Share): boolean {
-    const { clock, deadlines } = this.node;
+  #tryAgainLater(share: Share): boolean {
+    const { clock, work } = this.#node;
     const nextMs = clock.monoMs() + AGAIN_MS;
-    if (this.isSettled || nextMs >= this.deadlineMonoMs || this.isDownNow(share.replica.owner))
+    if (this.#isSettled || nextMs >= this.deadlineMonoMs || this.#isDownNow(share.replica.owner))
       return false;
-    deadlines.alarm(nextMs, () => this.tryAgain(share));
+    work.deadlines.alarm(nextMs, () => this.#tryAgain(share));
     return true;
   }
 
-  private tryAgain(share: Share): void {
-    if (!this.isSettled && !this.isDownNow(share.replica.owner)) this.send(share);
-    else this.missed(share.replica, "timeout");
+  #tryAgain(share: Share): void {
+    if (!this.#isSettled && !this.#isDownNow(share.replica.owner)) this.#send(share);
+    else this.#missed(share.replica, "timeout");
   }
 
-  private isDownNow(owner: NodeId): boolean {
-    const { peers, view } = this.node;
+  #isDownNow(owner: NodeId): boolean {
+    const { peers, view } = this.#node;
     return !view.isUp(owner) || peers.isConnectionRefused(owner);
   }
 
   /** Uses a fallback node or a hint for a replica that turned out to be down after the plan was made. */
-  private fallBackFor(owner: NodeId): void {
-    if (!this.keepsHints) return;
-    if (this.request.consistency.isSloppy && this.addFallback(owner)) {
-      this.send(this.shares.at(-1)!);
-      return;
-    }
-    void this.keepHint(owner);
+  #fallBackFor(owner: NodeId): void {
+    const plan = this.#plan;
+    if (!plan.keepsHints) return;
+    const fallback = plan.write.request.consistency.isSloppy ? plan.addFallback(owner) : undefined;
+    if (fallback === undefined) void this.#keepHint(owner);
+    else this.#send(new Share(this, fallback));
   }
 
-  private async keepHint(owner: NodeId): Promise<boolean> {
-    // A hint lives longer than a state from another cluster may be in flight.
-    if (this.purpose === "link") return false;
-    try {
-      await this.node.hints.add(owner, this.place.internalKey, this.record, this.side);
-    } catch {
-      this.noteLater(owner);
-      return false;
-    }
-    if (this.isOwner) this.quorums.keepHints(1);
-    return true;
+  #noteLater(owner: NodeId): void {
+    const { write, keepsHints } = this.#plan;
+    const { internalKey } = write.place;
+    if (keepsHints) this.#node.events.unacknowledged.tell({ owner, internalKey });
   }
 
-  private noteLater(owner: NodeId): void {
-    const { internalKey } = this.place;
-    if (this.keepsHints) this.node.events.unacknowledged.tell({ owner, internalKey });
+  // The outcome.
+
+  #look(cause?: unknown): void {
+    if (this.#isSettled) return;
+    const { state } = this.#plan.quorums;
+    if (state === "reached") this.#settle();
+    else if (state === "unreachable") this.#giveUp(cause);
   }
 
-  private look(cause?: unknown): void {
-    if (this.isSettled) return;
-    const { state } = this.quorums;
-    if (state === "reached") this.settle();
-    else if (state === "unreachable") this.giveUp(cause);
+  #settle(): void {
+    this.#endWaiting(this.#lastHeard);
+    this.#waiter.resolve();
+  }
+
+  #giveUp(cause: unknown): void {
+    if (this.#isSettled) return;
+    const { recipients, set } = this.#plan;
+    const silent = recipients.find(({ node }) => node !== this.#lastHeard);
+    this.#endWaiting(silent?.node ?? set.view.self);
+    // If nothing was sent to other nodes, the result of the local disk is the certain outcome.
+    const isCertain = recipients.length === 0 && isDefinite(cause);
+    this.#waiter.reject(isCertain ? cause : this.#outcomeUnknown(cause));
   }
 
   /** @param node the node for which the write has waited until now */
-  private endWaiting(node: NodeId): void {
-    this.isSettled = true;
-    this.node.deadlines.remove(this);
-    const { waits } = this.request;
+  #endWaiting(node: NodeId): void {
+    this.#isSettled = true;
+    this.#node.work.deadlines.remove(this);
+    const { waits } = this.#plan.write.request;
     if (waits === undefined) return;
-    const waitedMs = this.node.clock.monoMs() - this.startedMonoMs;
+    const waitedMs = this.#node.clock.monoMs() - this.#startedMonoMs;
     if (waitedMs < waits.tellingMs) return;
-    waits.waited(node === this.self ? "sync" : "replicas", waitedMs, this.set.view.nameOf(node));
+    const { view } = this.#plan.set;
+    waits.waited(node === view.self ? "sync" : "replicas", waitedMs, view.nameOf(node));
   }
 
-  private settle(): void {
-    this.endWaiting(this.lastHeard);
-    this.waiter.resolve();
-  }
-
-  private giveUp(cause: unknown): void {
-    if (this.isSettled) return;
-    const silent = this.shares.find(({ replica }) => replica.node !== this.lastHeard);
-    this.endWaiting(silent?.replica.node ?? this.self);
-    // If nothing was sent to other nodes, the result of the local disk is the certain outcome.
-    const isCertain = this.shares.length === 0 && isDefinite(cause);
-    this.waiter.reject(isCertain ? cause : this.outcomeUnknown(cause));
-  }
-
-  private outcomeUnknown(cause: unknown): HutchError {
-    const quorum = this.quorums.reported;
-    return writeIndeterminate(quorum, quorum.needed.w, this.request.timeoutMs, cause);
+  #outcomeUnknown(cause: unknown): HutchError {
+    const { quorums, write } = this.#plan;
+    const quorum = quorums.reported;
+    return writeIndeterminate(quorum, quorum.needed.w, write.request.timeoutMs, cause);
   }
 }
 
 function isDefinite(cause: unknown): boolean {
   return cause instanceof HutchError && cause.code !== "write-indeterminate";
 }
-
-/** `overloaded` means that the local queue for the node is full, which is temporary. */
-const MAY_ANSWER_LATER: ReadonlySet<string> = new Set(["timeout", "unreachable", "overloaded"]);
-/** The pause before a replica that did not respond is asked again. */
-const AGAIN_MS = 100;
-/** The errors of a replica that cannot store the write now or soon. A hint keeps the write meanwhile. */
-const CANNOT_TAKE: ReadonlySet<string> = new Set(["disk-full", "shutting-down", "not-owner"]);

@@ -31,10 +31,10 @@ export async function touchState(
   const { consistency, timeoutMs } = request;
   const { value } = await gatherQuorum(shared, place, { consistency, deadlineMonoMs, timeoutMs });
   const before = value === undefined ? [] : decodeRecord(value.slice());
-  const nowMs = node.trusted.nowMsForWrite();
+  const nowMs = node.time.trusted.nowMsForWrite();
   const record = touchedRecord(before, ttlOfTouch(request), nowMs);
   if (record !== before) await spreadState(shared, { place, record, write }, encodeState(record));
-  const state = node.answers.record(place, record, nowMs);
+  const state = node.data.answers.record(place, record, nowMs);
   const crdt = state.siblings.find(({ isMerged, isDeleted }) => isMerged && !isDeleted);
   if (crdt !== undefined && isTouchDue(crdt.expiresAtMs, ttlOfTouch(request), nowMs))
     await update({ ...write, request: asUpdate(request, state.context) }).catch(unlessReplaced);

@@ -13,7 +13,7 @@ import { contextOf } from "../../../causality/siblings.ts";
 import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { decodeValue, kindOf } from "../../../redis/values/typed-value.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { extendedTo } from "../../local/replica/change-decision.ts";
 import { type CommandWrite, runCommand } from "../../local/replica/command-write.ts";
 import { holds } from "../../local/replica/conditions.ts";
@@ -23,10 +23,12 @@ import { refuseOversized } from "../../local/replica/replica-rules.ts";
 import { payloadOf } from "../../local/replica/write-decision.ts";
 import type { PendingWrite } from "./pending-write.ts";
 
-export class ExactWrites {
-  private readonly node: LocalNode;
+type NodeParts = NodeWith<"time" | "data" | "work" | "nowMs" | "tick">;
 
-  constructor(node: LocalNode) {
+export class ExactWrites {
+  private readonly node: NodeParts;
+
+  constructor(node: NodeParts) {
     this.node = node;
   }
 
@@ -37,7 +39,7 @@ export class ExactWrites {
     const { condition, context } = request;
     if ("etags" in condition && !holds(condition, current)) return false;
     if (context === "" || context === current.context) return true;
-    this.node.tokens.decode(place.fingerprint, context);
+    this.node.data.tokens.decode(place.fingerprint, context);
     return false;
   }
 
@@ -52,7 +54,7 @@ export class ExactWrites {
 
   #noteSize({ request, place }: PendingWrite, held: Sibling | WriteRequest, nowMs: number): void {
     const bytes = request.kind === "patch" ? held.value.length : collectionBytes(held);
-    this.node.replica.collections.note(place, bytes, nowMs);
+    this.node.data.replica.collections.note(place, bytes, nowMs);
   }
 
   #computed({ request, place }: PendingWrite, current: KeyAnswer, nowMs: number): CommandWrite {
@@ -61,7 +63,7 @@ export class ExactWrites {
       return { change: patched(request, current, properties, nowMs), result: EMPTY_BYTES };
     if (request.condition.kind !== "command") return { change: request, result: EMPTY_BYTES };
     const seed = `${nowMs}/${this.node.tick()}`;
-    return runCommand(request, current, properties, nowMs, seed, this.node.turnWork);
+    return runCommand(request, current, properties, nowMs, seed, this.node.work.turnWork);
   }
 
   payloadOf(
@@ -73,7 +75,7 @@ export class ExactWrites {
     const before = recordOf(held);
     const hlc = savedHlc ?? node.tick();
     const { properties } = place.bucket;
-    const nowMs = node.trusted.nowMsForWrite();
+    const nowMs = node.time.trusted.nowMsForWrite();
     refuseOversized(change.value.length, 0, 1);
     return payloadOf(before, contextOf(before), change, { properties, nowMs }, hlc);
   }

@@ -9,11 +9,13 @@ import { stateDigest } from "../../../kernels/kernels.ts";
 import type { ReplicaRole } from "../../../quorum/read-quorum.ts";
 import type { ExplainAnswer, ExplainedReplica } from "../../../administration/reports.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { ReplicaSet } from "../../local/view/replica-set.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
+
+type NodeParts = NodeWith<"id" | "clock" | "peers" | "data" | "work" | "view">;
 
 /** The timeout for the responses of the replicas. */
 const EXPLAIN_MS = 1000;
@@ -31,7 +33,7 @@ export interface Heard {
 /** The `stateHash` of an unreadable record. It equals no other, not even another unreadable one. */
 const UNREADABLE = "unreadable";
 
-export async function explainKey(node: LocalNode, place: KeyPlace): Promise<ExplainAnswer> {
+export async function explainKey(node: NodeParts, place: KeyPlace): Promise<ExplainAnswer> {
   const { view, peers } = node;
   const set = new ReplicaSet(view, peers, place);
   const [owners, fallbacks] = await Promise.all([
@@ -50,7 +52,7 @@ export async function explainKey(node: LocalNode, place: KeyPlace): Promise<Expl
 }
 
 function explainNode(
-  local: LocalNode,
+  local: NodeParts,
   place: KeyPlace,
   node: NodeId,
   role: ReplicaRole,
@@ -62,7 +64,7 @@ function explainNode(
 }
 
 export async function explainHeard(
-  { view, clock }: LocalNode,
+  { view, clock }: NodeParts,
   node: NodeId,
   role: ReplicaRole,
   hear: () => Promise<Heard>,
@@ -97,11 +99,11 @@ function contentOf({
   }
 }
 
-async function hearSelf(node: LocalNode, place: KeyPlace, role: ReplicaRole): Promise<Heard> {
+async function hearSelf(node: NodeParts, place: KeyPlace, role: ReplicaRole): Promise<Heard> {
   try {
-    await node.whenCached(place.internalKey, role === "fallback");
-    const { value, durable } = node.readHere(place, role === "fallback");
-    if (durable !== undefined) await node.inTime(durable, EXPLAIN_MS);
+    await node.data.whenCached(place.internalKey, role === "fallback");
+    const { value, durable } = node.data.readHere(place, role === "fallback");
+    if (durable !== undefined) await node.work.inTime(durable, EXPLAIN_MS);
     return { value };
   } catch (thrown) {
     if (thrown instanceof CorruptionError) return { trouble: "unreadable" };

@@ -13,12 +13,14 @@ import type { WriteRequest } from "../../../quorum/operation.ts";
 import { WriteQuorum } from "../../../quorum/write-quorum.ts";
 import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { COMMAND_VERSION, FIRST_ATTEMPT_VERSION } from "../../peers/peer-protocol.ts";
 import { type CoordinateMessage, PeerError, type PeerReply } from "../../peers/peer-messages.ts";
 import { writtenOf } from "./forwarded-reply.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "peers" | "cluster" | "data" | "view">;
 
 /** The coordinator's budget ends this long before the wait does, to allow for clock drift and message delay. */
 export const MINT_MARGIN_MS = 50;
@@ -30,7 +32,7 @@ const GONE_TIMEOUT_MS = 100;
  * assigns no version to the write from that moment on.
  */
 export class ForwardedWrite implements Waiter<PeerReply> {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #write: PendingWrite;
   readonly #target: NodeId;
   readonly #waiter: Waiter<CoordinatedWrite>;
@@ -39,7 +41,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   #untilMs = 0;
 
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     write: PendingWrite,
     target: NodeId,
     waiter: Waiter<CoordinatedWrite>,
@@ -58,12 +60,13 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   }
 
   #speaks(version: number): boolean {
-    return (this.#node.versions.of(this.#target) ?? 0) >= version;
+    return (this.#node.cluster.versions.of(this.#target) ?? 0) >= version;
   }
 
   /** An old release announces its versions in the handshake, before any response. */
   async #expectCommands(): Promise<void> {
-    const { peers, config, view, versions } = this.#node;
+    const { peers, config, view } = this.#node;
+    const { versions } = this.#node.cluster;
     const target = this.#target;
     if (versions.of(target) === undefined)
       await peers.call(target, { kind: "status" }, config.replicaTimeoutMs, "client");
@@ -108,7 +111,8 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   }
 
   resolve(reply: PeerReply): void {
-    const { clock, view, answers } = this.#node;
+    const { clock, view } = this.#node;
+    const { answers } = this.#node.data;
     const { waits } = this.#write.request;
     const waitedMs = clock.monoMs() - this.#startedMs;
     if (waits !== undefined && waitedMs >= waits.tellingMs)

@@ -2,7 +2,7 @@
 import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, type WriteResult, dependsOnStored } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { CoordinatedReply } from "../../peers/peer-messages.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { unavailable } from "./errors.ts";
@@ -40,11 +40,11 @@ export function pendingWrite(
 
 /** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */
 export function inTime<T>(
-  { deadlines }: LocalNode,
+  { work }: NodeWith<"work">,
   wait: Promise<T>,
   { request, deadlineMonoMs }: PendingWrite,
 ): Promise<T> {
-  return deadlines.within(wait, deadlineMonoMs, () =>
+  return work.deadlines.within(wait, deadlineMonoMs, () =>
     unavailable("write", 0, request.consistency.w),
   );
 }

@@ -6,10 +6,12 @@ import type { WriteRequest } from "../../../quorum/operation.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import { refuseImpossibleWrite } from "./impossible-write.ts";
 import { type PendingWrite, pendingWrite } from "./pending-write.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "time" | "buckets" | "work" | "view">;
 
 /** A node that has just been paused may have missed changes in the cluster. */
 export interface PauseCheck {
@@ -23,12 +25,12 @@ export interface WriteCheck {
 
 export class RequestGate {
   isClosed = false;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #guard: PauseCheck | undefined;
   readonly #lease: WriteCheck | undefined;
 
   /** @param guard omitted by a standalone node, as is `lease` */
-  constructor(node: LocalNode, guard?: PauseCheck, lease?: WriteCheck) {
+  constructor(node: NodeParts, guard?: PauseCheck, lease?: WriteCheck) {
     this.#node = node;
     this.#guard = guard;
     this.#lease = lease;
@@ -39,7 +41,7 @@ export class RequestGate {
     this.#guard?.check();
     if (this.isClosed)
       throw new HutchError("shutting-down", "Cannot take the request: the node is shutting down");
-    this.#node.trusted.expectNotOutvoted();
+    this.#node.time.trusted.expectNotOutvoted();
     // A layout change does not wait for the requests of a node that is no member.
     if (!this.#node.view.isMember)
       throw new HutchError("unavailable", "Cannot take the request: the node is not a member yet");
@@ -54,14 +56,14 @@ export class RequestGate {
   /** Admits a write, which is in flight until `leave` is called with the result. */
   enter(): Epoch {
     this.admit();
-    const { foreground, writes } = this.#node;
+    const { foreground, writes } = this.#node.work;
     foreground.operations++;
     foreground.inFlight++;
     return writes.enter();
   }
 
   leave(epoch: Epoch): void {
-    const { foreground, writes } = this.#node;
+    const { foreground, writes } = this.#node.work;
     foreground.inFlight--;
     writes.leave(epoch);
   }
@@ -83,11 +85,11 @@ export class RequestGate {
    */
   placeForWrite(bucketName: string, key: Uint8Array, kind: BucketKindName): KeyPlace {
     const node = this.#node;
-    node.fences.expectWritable(bucketName);
-    const bucket = node.bucket(bucketName);
+    node.buckets.fences.expectWritable(bucketName);
+    const bucket = node.buckets.served(bucketName);
     if (bucket.kind.name !== kind) throw kindIsChanging(bucketName);
     if (kind === "replicated") this.#lease?.expectWritable();
-    return node.placeOf(bucket, key);
+    return node.buckets.placeOf(bucket, key);
   }
 
   /** Throws for a write that can never succeed. */
@@ -98,22 +100,22 @@ export class RequestGate {
     mintWithinMs: number,
   ): PendingWrite {
     const node = this.#node;
-    node.fences.expectWritable(bucketName);
-    const bucket = node.bucket(bucketName);
+    node.buckets.fences.expectWritable(bucketName);
+    const bucket = node.buckets.served(bucketName);
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
     // A strong write needs a majority of the replicas in any case, and a cache may lose its entries.
     if (bucket.kind.name === "replicated") this.#lease?.expectWritable();
-    return pendingWrite(node.clock, node.placeOf(bucket, key), key, request, mintWithinMs);
+    return pendingWrite(node.clock, node.buckets.placeOf(bucket, key), key, request, mintWithinMs);
   }
 }
 
-/** A write between entering the gate and leaving it. */
-export class AdmittedWrite<Result> implements Waiter<Result> {
+/** A request of another node, between entering the gate and leaving it. */
+export class AdmittedPeerRequest<Result> implements Waiter<Result> {
   readonly #gate: RequestGate;
   readonly #waiter: Waiter<Result>;
   #epoch: Epoch | undefined;
 
-  /** Throws if the gate refuses the write. */
+  /** Throws if the gate refuses the request. */
   constructor(gate: RequestGate, waiter: Waiter<Result>) {
     this.#gate = gate;
     this.#waiter = waiter;
@@ -131,7 +133,7 @@ export class AdmittedWrite<Result> implements Waiter<Result> {
   }
 
   #leave(): void {
-    assert(this.#epoch !== undefined, "a write ends once");
+    assert(this.#epoch !== undefined, "a request ends once");
     this.#gate.leave(this.#epoch);
     this.#epoch = undefined;
   }

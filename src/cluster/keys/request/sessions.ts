@@ -14,14 +14,16 @@ import type { ReadRequest } from "../../../quorum/operation.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace, Bucket } from "../../local/buckets/bucket-properties.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { sessionUnsatisfied } from "./errors.ts";
 
+type NodeParts = NodeWith<"identity" | "time">;
+
 export class Sessions {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly tokens: SessionTokens;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     const { clusterId, clusterSecret } = node.identity;
     this.node = node;
     this.tokens = new SessionTokens(clusterId, clusterSecret);
@@ -37,7 +39,7 @@ export class Sessions {
    * not know that tombstone or the values that it deleted.
    */
   outlivedHlc(): number {
-    return hlcOfWallMs(this.node.horizon.collectedBeforeMs);
+    return hlcOfWallMs(this.node.time.horizon.collectedBeforeMs);
   }
 
   /**

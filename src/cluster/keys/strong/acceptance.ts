@@ -38,7 +38,7 @@ export class Acceptance implements Decision, Waiter<unknown> {
       const { word, durable } = this.#copies.accept(this.#place, this.#record, this.#from, batches);
       this.#word = word;
       if (durable === undefined) this.resolve();
-      else this.#copies.node.storing.add(durable, this);
+      else this.#copies.node.work.storing.add(durable, this);
     } catch (thrown) {
       this.reject(thrown);
     }
@@ -58,7 +58,7 @@ export class Acceptance implements Decision, Waiter<unknown> {
 
   #resumeAfter(wait: Promise<void>): void {
     this.#hasWaited = true;
-    detour(wait, this, () => this.#copies.node.deciding.runNow(this));
+    detour(wait, this, () => this.#copies.node.work.deciding.runNow(this));
   }
 
   resolve(): void {

@@ -20,9 +20,9 @@ export async function handOverTerms(
   target: NodeId,
 ): Promise<void> {
   const groups = strongCopies(node).map((n) => groupOf(partition, n));
-  await node.terms.whenCached(groups);
+  await node.data.terms.whenCached(groups);
   const given = groups
-    .map((group) => ({ group, promised: node.terms.of(group) }))
+    .map((group) => ({ group, promised: node.data.terms.of(group) }))
     .filter(({ promised }) => promised.term > 0);
   if (given.length > 0) await new StrongOwners(node).termsOf(target, { kind: "terms", given });
 }

@@ -8,7 +8,7 @@ import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import { isRefusal } from "../../local/replica/replica-rules.ts";
@@ -23,7 +23,7 @@ export const LAST_WORD_MS = 100;
 export type RequestSource = "client" | "node" | "owner";
 
 export class LeaderRoute {
-  private readonly node: LocalNode;
+  private readonly node: NodeWith<"clock">;
   private readonly deadlineMonoMs: number;
   private readonly request: WriteRequest | undefined;
   private readonly attemptMs: number;
@@ -49,7 +49,10 @@ export class LeaderRoute {
         ? timeoutForReading(replicaTimeoutMs, place.bucket.properties)
         : timeoutForBytes(replicaTimeoutMs, request.value.length);
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
-    const others = source === "client" ? node.replicaSets.of(place).minters(node.aside) : [node.id];
+    const others =
+      source === "client"
+        ? node.cluster.replicaSets.of(place).minters(node.cluster.aside)
+        : [node.id];
     const isFirst = promised === undefined || promised === others[0];
     const all = isFirst ? others : [promised, ...others.filter((other) => other !== promised)];
     this.candidates = all.slice(0, LEADERS_MAX);

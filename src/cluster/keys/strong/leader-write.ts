@@ -13,7 +13,7 @@
 import { assert } from "../../../base/assert.ts";
 import { type Waiter, detour } from "../../../base/waiter.ts";
 import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Decision, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { Basis, Stored } from "./leader.ts";
@@ -24,7 +24,7 @@ const UNLED = { kind: "unled" } as const;
 
 export class LeaderWrite implements Decision, Waiter<Stored> {
   readonly #writes: StrongWrites;
-  readonly #node: LocalNode;
+  readonly #node: NodeWith<"work">;
   readonly #pending: PendingWrite;
   readonly #waiter: Waiter<CoordinatedWrite>;
   #isPrepared = false;
@@ -60,7 +60,8 @@ export class LeaderWrite implements Decision, Waiter<Stored> {
       if (fetching !== undefined) return this.#resumeAfter(fetching);
       const write = (this.#write ??= { ...this.#pending, sets: owners.setsOf(place) });
       // A command that has to wait does so before it asks the other replicas for anything.
-      if (this.#node.mustYield(request)) return this.#resumeAfter(this.#node.turnWork.next(write));
+      if (this.#node.work.mustYield(request))
+        return this.#resumeAfter(this.#node.work.turnWork.next(write));
       const basis = leader.basisOf(write, copy, shared);
       this.#step = basis === undefined ? UNLED : this.#writes.decide(write, basis, this.#recalled);
     } catch (thrown) {
@@ -75,7 +76,7 @@ export class LeaderWrite implements Decision, Waiter<Stored> {
   }
 
   #resumeAfter(wait: Promise<unknown>): void {
-    detour(wait, this, () => this.#node.deciding.runNow(this));
+    detour(wait, this, () => this.#node.work.deciding.runNow(this));
   }
 
   /** No batch is open here, so the next step may read the store and write to it. */
@@ -98,7 +99,7 @@ export class LeaderWrite implements Decision, Waiter<Stored> {
           .lead(write, (basis) => this.#decideAlone(write, basis))
           .catch((thrown: unknown) => this.reject(thrown));
       case "busy":
-        return this.#resumeAfter(this.#node.turnWork.next(write));
+        return this.#resumeAfter(this.#node.work.turnWork.next(write));
       case "full":
         return this.#resumeAfter(writes.makeRoomForRetry(write));
       case "unknown":

@@ -149,7 +149,8 @@ export class Leader {
    * shared batch may be open. Throws `unavailable` if no majority accepts this node as leader.
    */
   async lead<T>(key: LedKey, decide: (basis: Basis) => T | Promise<T>): Promise<T> {
-    const { clock, random } = this.node;
+    const { clock } = this.node;
+    const { random } = this.node.ports;
     const { place, deadlineMonoMs } = key;
     const group = this.copies.groupOf(place);
     for (let attempt = 0; attempt < TRIES_MAX && clock.monoMs() < deadlineMonoMs; attempt++) {
@@ -189,7 +190,7 @@ export class Leader {
   private leadOf(group: number): Lead | undefined {
     const lead = this.leads.get(group);
     if (lead === undefined) return undefined;
-    const { term, node } = this.node.terms.of(group);
+    const { term, node } = this.node.data.terms.of(group);
     const { gcDelayMs } = this.node.config;
     const isSpent =
       lead.count >= TERM_STEPS - 1 || lead.term < this.termAgo(gcDelayMs / GC_SHARE_TERM);
@@ -201,7 +202,7 @@ export class Leader {
   }
 
   private isIntact(lead: Lead): boolean {
-    return lead.epoch === this.node.terms.epoch;
+    return lead.epoch === this.node.data.terms.epoch;
   }
 
   private termAgo(ms: number): number {
@@ -222,26 +223,26 @@ export class Leader {
   private async beginTerm(group: number, key: LedKey): Promise<Shown | undefined> {
     const { place } = key;
     const { silence } = this.copies;
-    if (silence !== undefined || !this.node.isOwner(place))
+    if (silence !== undefined || !this.node.cluster.isOwner(place))
       throw noMajority(this.node, key.sets, silence);
     const floor = await this.passedFloor();
     const lagMs = Math.min(LAG_MS_MAX, this.node.config.gcDelayMs / GC_SHARE_LAG);
     const known = Math.max(
-      this.node.terms.of(group).term,
+      this.node.data.terms.of(group).term,
       termOf(this.copies.read(place).single?.counter ?? 0),
       this.heard.get(group) ?? 0,
       floor,
     );
     const lead: Lead = {
       term: Math.max(known + 1, this.termAgo(lagMs)),
-      epoch: this.node.terms.epoch,
+      epoch: this.node.data.terms.epoch,
       count: 0,
       inheritedHlc: 0,
     };
     const shown = await this.askOwners(key, lead);
-    if (shown === undefined || this.node.terms.of(group).term >= lead.term) return undefined;
+    if (shown === undefined || this.node.data.terms.of(group).term >= lead.term) return undefined;
     const { isYes } = await this.copies.promise(place, lead.term, this.node.id);
-    if (!isYes || this.node.terms.of(group).term !== lead.term) return undefined;
+    if (!isYes || this.node.data.terms.of(group).term !== lead.term) return undefined;
     this.leads.set(group, lead);
     this.counters.terms++;
     this.node.logger.debug("strong_term_begun", {
@@ -254,7 +255,8 @@ export class Leader {
 
   /** The floor of new terms. No replica promises a term ahead of its clock, so this may wait for a second. */
   private async passedFloor(): Promise<number> {
-    const { terms, clock } = this.node;
+    const { clock } = this.node;
+    const { terms } = this.node.data;
     const { floor } = terms;
     const present = this.termAgo(0);
     // A floor in the future comes from a clock that has been corrected since.
@@ -320,7 +322,7 @@ export class Leader {
     const { edition, retries } = markOf(held);
     const kept = copyPayload(unmarked(held.payload));
     const payload =
-      ttlMs === 0 ? kept : touchedPayload(kept, ttlMs, this.node.trusted.nowMsForWrite());
+      ttlMs === 0 ? kept : touchedPayload(kept, ttlMs, this.node.time.trusted.nowMsForWrite());
     if (!hasExpired(payload, this.node.nowMs()))
       return this.propose(basis, payload, () => ({ edition, retries }));
     const end = tombstone(this.node.tick());

@@ -30,7 +30,8 @@ export class Recall {
   private isStopped = false;
 
   constructor(node: LocalNode, owners: StrongOwners) {
-    const { events, state } = node;
+    const { events } = node;
+    const { state } = node.data;
     this.node = node;
     this.owners = owners;
     state.afterRestore(TERMS, () => this.forgotten());
@@ -53,12 +54,12 @@ export class Recall {
     this.timer?.cancel();
     this.timer = undefined;
     const floor = termOf(hlcOfWallMs(this.node.nowMs()));
-    await this.node.terms.fallSilent(floor).finally(() => this.look());
+    await this.node.data.terms.fallSilent(floor).finally(() => this.look());
   }
 
   /** Starts the recovery if the node is silent and has strong buckets. */
   private look(): void {
-    if (!this.node.terms.isSilent || this.timer !== undefined || this.isStopped) return;
+    if (!this.node.data.terms.isSilent || this.timer !== undefined || this.isStopped) return;
     // A single node must not stay silent until it has a strong bucket, because other nodes may have joined by then.
     if (this.node.view.others.length === 0) this.askAfter(0);
     else if (strongCopies(this.node).length > 0) this.askAfter(2 * ROUND_MS_MAX);
@@ -86,8 +87,8 @@ export class Recall {
         for (const { group, promised } of promises)
           if (promised.term > (highest.get(group)?.term ?? 0)) highest.set(group, promised);
       }
-    await this.node.terms.whenCached([...highest.keys()]);
-    if (this.timer === timer) await this.node.terms.speakAgain(highest);
+    await this.node.data.terms.whenCached([...highest.keys()]);
+    if (this.timer === timer) await this.node.data.terms.speakAgain(highest);
     if (this.timer !== timer) return;
     this.timer = undefined;
     this.node.logger.info("promises_recalled", { groups: highest.size });
@@ -95,16 +96,20 @@ export class Recall {
 
   /** Adopts any higher promises in the request (`handover.ts`), and returns this node's promises. */
   async answer({ given }: Extract<StrongQuestion, { kind: "terms" }>): Promise<KeptTerms> {
-    await this.node.terms.whenCached(given.map(({ group }) => group));
-    await this.node.terms.takeOver(given);
-    const promises = given.map(({ group }) => ({ group, promised: this.node.terms.of(group) }));
-    return { isSilent: this.node.terms.isSilent, promises };
+    await this.node.data.terms.whenCached(given.map(({ group }) => group));
+    await this.node.data.terms.takeOver(given);
+    const promises = given.map(({ group }) => ({
+      group,
+      promised: this.node.data.terms.of(group),
+    }));
+    return { isSilent: this.node.data.terms.isSilent, promises };
   }
 }
 
 /** The names of the nodes that are down, and without which this node cannot end its silence. */
 export function recallWaitsFor(node: LocalNode): string[] {
-  const { terms, view } = node;
+  const { view } = node;
+  const { terms } = node.data;
   if (!terms.isSilent) return [];
   const down = [...groupsByOwner(node).keys()].filter((other) => !view.isUp(other));
   return down.map((other) => view.nameOf(other));

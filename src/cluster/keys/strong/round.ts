@@ -9,7 +9,7 @@ import { attempt } from "../../../base/errors.ts";
 import { DecodeError } from "../../../base/byte-reader.ts";
 import type { Waiter } from "../../../base/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
 import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts";
@@ -20,6 +20,8 @@ import {
   REPLICA_REPLY,
   STRONG_QUESTION,
 } from "./strong-messages.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "events" | "buckets" | "work">;
 
 /**
  * A replica's response is valid for this long. A replica that has lost its promises waits longer than this before it
@@ -42,7 +44,7 @@ export class Round implements Expiring {
   slot = -1;
   /** The end of the wait for the local disk. Requests to other nodes have their own timeouts. */
   deadlineMonoMs: number;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #startedMs: number;
   readonly #heard = new Map<NodeId, ReplicaReply>();
   #tally: Tally | undefined;
@@ -50,7 +52,7 @@ export class Round implements Expiring {
   /** The key of an `accept`, which is repaired later at each replica that does not respond. */
   #writtenKey: Uint8Array | undefined = undefined;
 
-  constructor(node: LocalNode, deadlineMonoMs: number, tally: Tally) {
+  constructor(node: NodeParts, deadlineMonoMs: number, tally: Tally) {
     this.#node = node;
     this.#startedMs = node.clock.monoMs();
     this.deadlineMonoMs = Math.min(this.#startedMs + ROUND_MS_MAX, deadlineMonoMs);
@@ -63,7 +65,8 @@ export class Round implements Expiring {
    * @param own this node's response, which counts if it is among the `owners`
    */
   begin(question: StrongQuestion, owners: readonly NodeId[], own: DurableReply | undefined): void {
-    const { id, peers, deadlines, storing } = this.#node;
+    const { id, peers } = this.#node;
+    const { deadlines, storing } = this.#node.work;
     const timeoutMs = Math.min(this.#attemptMsOf(question), this.deadlineMonoMs - this.#startedMs);
     const isOwnAsked = own !== undefined && timeoutMs > 0 && owners.includes(id);
     if (!isOwnAsked) own?.durable?.catch(() => undefined);
@@ -92,7 +95,7 @@ export class Round implements Expiring {
     if (question.kind === "accept")
       return timeoutForBytes(replicaTimeoutMs, question.record.length);
     if (question.kind !== "look" && question.kind !== "promise") return replicaTimeoutMs;
-    const { bucket } = this.#node.locate(question.internalKey);
+    const { bucket } = this.#node.buckets.locate(question.internalKey);
     return timeoutForReading(replicaTimeoutMs, bucket.properties);
   }
 
@@ -111,7 +114,8 @@ export class Round implements Expiring {
   }
 
   #end(): void {
-    const { clock, deadlines } = this.#node;
+    const { clock } = this.#node;
+    const { deadlines } = this.#node.work;
     const tally = this.#tally;
     this.#tally = undefined;
     deadlines.remove(this);

@@ -41,7 +41,7 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
   /** Does not throw. */
   begin(): void {
     const { copies } = this.#writes;
-    copies.node.deadlines.add(this);
+    copies.node.work.deadlines.add(this);
     try {
       const fetching = copies.whenCached(this.#write.place);
       if (fetching === undefined) this.#follow();
@@ -66,7 +66,8 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
 
   #offer(route: LeaderRoute): void {
     const { copies } = this.#writes;
-    const { id, deciding, peers } = copies.node;
+    const { id, peers } = copies.node;
+    const { deciding } = copies.node.work;
     const write = this.#write;
     const leader = route.next();
     if (leader === undefined) return this.#end()?.reject(route.failure);
@@ -115,7 +116,7 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
   #end(): Waiter<CoordinatedWrite> | undefined {
     const waiter = this.#waiter;
     this.#waiter = undefined;
-    this.#writes.copies.node.deadlines.remove(this);
+    this.#writes.copies.node.work.deadlines.remove(this);
     return waiter;
   }
 }
@@ -147,7 +148,7 @@ class LeaderReply implements Waiter<PeerReply> {
     const coordinated = COORDINATED.decode(bodyOf(reply, "strong"));
     const { context, acks, session, isReplay, result, record, nowMs } = coordinated;
     const single = this.#copies.versionIn(place, record);
-    const state = this.#copies.node.answers.strong(place, single, nowMs);
+    const state = this.#copies.node.data.answers.strong(place, single, nowMs);
     return { context, state, acks, session, isReplay, result, record, nowMs };
   }
 

@@ -48,7 +48,7 @@ export class StrongCopy {
 
   constructor(node: LocalNode) {
     this.node = node;
-    this.timeline = clusterWideNode("timeline", node.originId);
+    this.timeline = clusterWideNode("timeline", node.data.originId);
   }
 
   groupOf({ bucket, partition }: KeyPlace): number {
@@ -65,7 +65,11 @@ export class StrongCopy {
   /** Waits for the key and for the promise of its group; see `Store.whenCached`. */
   whenCached(place: KeyPlace): Promise<void> | undefined {
     const { node } = this;
-    return node.whenCached(place.internalKey, false, node.terms.keysOf(this.groupOf(place)));
+    return node.data.whenCached(
+      place.internalKey,
+      false,
+      node.data.terms.keysOf(this.groupOf(place)),
+    );
   }
 
   /**
@@ -83,7 +87,7 @@ export class StrongCopy {
 
   /** Throws `CorruptionError` if the key is lost. A record without a version of the key's timeline counts as absent. */
   read(place: KeyPlace): Copy {
-    const stored = this.node.replica.read(place);
+    const stored = this.node.data.replica.read(place);
     const single = stored && this.versionIn(place, stored.value);
     return { counter: single?.counter ?? 0, single, stored };
   }
@@ -99,9 +103,10 @@ export class StrongCopy {
 
   /** The other node to which this replica has promised the term, if it is reachable and does not stand aside. */
   leaderElsewhere(place: KeyPlace): NodeId | undefined {
-    const { view, peers, id, aside } = this.node;
-    if (!this.node.isOwner(place)) return undefined;
-    const { node } = this.node.terms.of(this.groupOf(place));
+    const { view, peers, id } = this.node;
+    const { aside } = this.node.cluster;
+    if (!this.node.cluster.isOwner(place)) return undefined;
+    const { node } = this.node.data.terms.of(this.groupOf(place));
     const isFit = view.isServing(node) && peers.isReachable(node) && !aside.has(node);
     return node !== id && isFit ? node : undefined;
   }
@@ -110,13 +115,13 @@ export class StrongCopy {
   get silence(): string | undefined {
     const { view, config } = this.node;
     if (!config.isDurable) return "it does not sync what it stores";
-    if (this.node.terms.isSilent && view.others.length > 0)
+    if (this.node.data.terms.isSilent && view.others.length > 0)
       return "it may have lost its record of promises to leaders";
     return view.isServing(view.self) ? undefined : "it is catching up";
   }
 
   private expectWord(place: KeyPlace): void {
-    if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
+    if (!this.node.cluster.isOwner(place)) throw notOwner(this.node.view, place);
     const { silence } = this;
     if (silence === undefined) return;
     throw new HutchError("unavailable", `Cannot serve a strong key: ${silence}`);
@@ -126,7 +131,7 @@ export class StrongCopy {
   async promise(place: KeyPlace, term: number, from: NodeId): Promise<ReplicaReply> {
     this.expectWord(place);
     const group = this.groupOf(place);
-    const before = this.node.terms.of(group);
+    const before = this.node.data.terms.of(group);
     const isRenewed = term === before.term && from === before.node;
     const isRaised = term > before.term && !this.isAhead(term);
     const durable = isRaised ? this.keep(group, { term, node: from }) : undefined;
@@ -143,7 +148,7 @@ export class StrongCopy {
 
   private keep(group: number, promised: Promised): Promise<void> {
     const batch = new WriteBatch();
-    this.node.terms.promise(batch, group, promised);
+    this.node.data.terms.promise(batch, group, promised);
     return this.orTakenBack(group, () => this.node.store.apply(batch));
   }
 
@@ -151,10 +156,10 @@ export class StrongCopy {
   private orTakenBack(group: number, apply: () => Promise<void>): Promise<void> {
     try {
       const durable = apply();
-      durable.catch(() => this.node.terms.takenBack(group));
+      durable.catch(() => this.node.data.terms.takenBack(group));
       return durable;
     } catch (thrown) {
-      this.node.terms.takenBack(group);
+      this.node.data.terms.takenBack(group);
       throw thrown;
     }
   }
@@ -167,7 +172,7 @@ export class StrongCopy {
       throw new HutchError("bad-request", "Cannot accept the version: it is of another timeline");
     const group = this.groupOf(place);
     const term = termOf(version.counterMax);
-    const promised = this.node.terms.of(group);
+    const promised = this.node.data.terms.of(group);
     const isLater = term > promised.term;
     const shared = batches.before(place, isLater ? Infinity : record.length);
     const held = this.read(place);
@@ -175,7 +180,8 @@ export class StrongCopy {
     if (isStale || (term === promised.term && from !== promised.node))
       return { word: this.word(place, held, false), durable: undefined };
     const word = { isYes: true, promised, vouches: true, isSame: true, record: undefined };
-    const { store, replica } = this.node;
+    const { store } = this.node;
+    const { replica } = this.node.data;
     if (held.counter >= version.counterMax)
       return { word, durable: store.whenDurable(store.lastSequence) };
     replica.witness([version], true);
@@ -198,10 +204,10 @@ export class StrongCopy {
   ): Promise<void> {
     assert(shared === undefined || raised === undefined, "a promise has a batch of its own");
     if (shared !== undefined) return shared.add(place, held.stored?.value, record, undefined, true);
-    const { writer } = this.node.replica;
+    const { writer } = this.node.data.replica;
     const group = this.groupOf(place);
     const addTo = (batch: WriteBatch): void => {
-      if (raised !== undefined) this.node.terms.promise(batch, group, raised);
+      if (raised !== undefined) this.node.data.terms.promise(batch, group, raised);
     };
     return this.orTakenBack(group, () =>
       writer.write(place, held.stored?.value, record, undefined, {
@@ -232,7 +238,7 @@ export class StrongCopy {
   }
 
   private word(place: KeyPlace, { counter, single }: Copy, isYes: boolean): ReplicaReply {
-    const promised = this.node.terms.of(this.groupOf(place));
+    const promised = this.node.data.terms.of(this.groupOf(place));
     const vouches = counter === 0 || promised.term <= termOf(counter);
     return { isYes, promised, vouches, isSame: false, record: single && encodedSingle(single) };
   }

@@ -29,7 +29,7 @@ import {
   coordinatedReply,
   pendingWrite,
 } from "../request/pending-write.ts";
-import { AdmittedWrite, type RequestGate } from "../request/request-gate.ts";
+import { AdmittedPeerRequest, type RequestGate } from "../request/request-gate.ts";
 import type { Sessions } from "../request/sessions.ts";
 import { Acceptance } from "./acceptance.ts";
 import { Leader } from "./leader.ts";
@@ -108,7 +108,9 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async readLinearizable(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
-    const { clock, answers, deadlines } = this.node;
+    const { clock } = this.node;
+    const { answers } = this.node.data;
+    const { deadlines } = this.node.work;
     const { timeoutMs } = request;
     const deadlineMonoMs = clock.monoMs() + timeoutMs;
     const read = (): Promise<Dotted | undefined> => this.reads.certain(place, deadlineMonoMs);
@@ -166,7 +168,7 @@ export class StrongKeys implements KeyProtocol {
     let served = waiter;
     try {
       const question = STRONG_QUESTION.decode(body);
-      served = new AdmittedWrite(this.gate, waiter);
+      served = new AdmittedPeerRequest(this.gate, waiter);
       this.serve(question, from, budgetMs, served);
     } catch (thrown) {
       served.reject(refusalOf(thrown));
@@ -181,9 +183,9 @@ export class StrongKeys implements KeyProtocol {
   ): void {
     switch (question.kind) {
       case "accept": {
-        const place = this.node.locate(question.internalKey);
+        const place = this.node.buckets.locate(question.internalKey);
         const reply = new EncodedReply(REPLICA_REPLY, waiter);
-        return this.node.deciding.add(
+        return this.node.work.deciding.add(
           new Acceptance(this.copies, place, question.record, from, reply),
         );
       }
@@ -228,7 +230,7 @@ export class StrongKeys implements KeyProtocol {
     from: NodeId,
     budgetMs: number,
   ): Promise<ReplicaReply> {
-    const place = this.node.locate(question.internalKey);
+    const place = this.node.buckets.locate(question.internalKey);
     const fetching = this.copies.whenCached(place);
     if (fetching !== undefined) await fetching;
     if (question.kind === "look") return this.copies.look(place, question.knownDigest);

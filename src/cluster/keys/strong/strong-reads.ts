@@ -10,7 +10,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import { type OwnerSets, type Told, agreedOn } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { StrongOwners } from "./owners.ts";
 import { type Heard, ROUND_MS_MAX } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
@@ -24,12 +24,14 @@ import {
   STRONG_QUESTION,
 } from "./strong-messages.ts";
 
+type NodeParts = NodeWith<"id" | "clock" | "cluster" | "nowMs">;
+
 interface Shown extends Told {
   readonly single: Dotted | undefined;
 }
 
 export class StrongReads {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
   private readonly leader: Leader;
@@ -103,9 +105,10 @@ export class StrongReads {
     sets: OwnerSets,
     deadlineMonoMs: number,
   ): Promise<Shown | undefined> {
-    const { clock, aside } = this.node;
+    const { clock } = this.node;
+    const { aside } = this.node.cluster;
     const startedMs = clock.monoMs();
-    const candidates = this.node.quickestFirst(holdersOf(sets));
+    const candidates = this.node.cluster.quickestFirst(holdersOf(sets));
     const firstCount = sets.length > 1 ? candidates.length : (candidates.length >> 1) + 1;
     const answers: Shown[] = [];
     for (const asked of [candidates.slice(0, firstCount), candidates.slice(firstCount)]) {

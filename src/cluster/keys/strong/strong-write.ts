@@ -36,13 +36,15 @@ import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { payloadOf } from "../../local/replica/write-decision.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
 import type { Sessions } from "../request/sessions.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { ExactWrites, madeBy } from "../request/exact-write.ts";
 import type { Basis, Lead, Leader, LedKey, Proposal, Stored } from "./leader.ts";
 import type { StrongOwners } from "./owners.ts";
 import type { StrongReads } from "./strong-reads.ts";
 import { type StrongCopy, encodedSingle } from "./strong-copy.ts";
 import type { RetryArchive } from "./retry-archive.ts";
+
+type NodeParts = NodeWith<"logger" | "store" | "data" | "work" | "nowMs">;
 
 /** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
 const ROUNDS_MAX = 5;
@@ -87,7 +89,7 @@ export class StrongWrites {
   readonly copies: StrongCopy;
   readonly owners: StrongOwners;
   readonly leader: Leader;
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly sessions: Sessions;
   private readonly reads: StrongReads;
   private readonly archive: RetryArchive;
@@ -126,7 +128,7 @@ export class StrongWrites {
   decide(write: StrongWrite, basis: Basis, recalled: Recalled | undefined): Decided | Obstacle {
     const { archive, leader } = this;
     const { lead, held } = basis;
-    if (this.node.mustYield(write.request)) return { kind: "busy" };
+    if (this.node.work.mustYield(write.request)) return { kind: "busy" };
     if (write.request.kind === "touch")
       return {
         kind: "unchanged",
@@ -257,7 +259,7 @@ export class StrongWrites {
 
   /** The key as a client sees it, by this node's clock unless `nowMs` says otherwise. */
   private stateOf(place: KeyPlace, held: Dotted | undefined, nowMs = this.node.nowMs()): KeyAnswer {
-    return this.node.answers.strong(place, held, nowMs);
+    return this.node.data.answers.strong(place, held, nowMs);
   }
 
   private answer(

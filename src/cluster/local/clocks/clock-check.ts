@@ -86,7 +86,8 @@ export class ClockCheck implements Mechanism {
   #floor: { readonly hlc: number; readonly atMs: number };
 
   constructor(node: LocalNode, peers: PeerClient) {
-    const { clock, events, logger, replica } = node;
+    const { clock, events, logger } = node;
+    const { replica } = node.data;
     this.#node = node;
     this.#peers = peers;
     this.#comparedBaseMs = this.#ownBaseMs;
@@ -117,7 +118,7 @@ export class ClockCheck implements Mechanism {
     metrics.gauge(
       "hutch_clock_wrong",
       "1 while this node is out of service because a majority contradicts its clock",
-      () => Number(this.#node.trusted.isOutvoted),
+      () => Number(this.#node.time.trusted.isOutvoted),
     );
     metrics.gauge(
       "hutch_clock_skew_seconds",
@@ -128,7 +129,7 @@ export class ClockCheck implements Mechanism {
   }
 
   get #skewMs(): number {
-    const { trusted } = this.#node;
+    const { trusted } = this.#node.time;
     if (trusted.isWrong) return trusted.offsetMs;
     const [other] = this.#majorityBaseMs === undefined ? this.skewed() : [];
     return other === undefined ? 0 : -other.offsetMs;
@@ -136,7 +137,8 @@ export class ClockCheck implements Mechanism {
 
   /** The clocks that this node knows to be off by more than drift-max, including its own. */
   skewed(): SkewedClock[] {
-    const { clock, config, trusted, view } = this.#node;
+    const { clock, config, view } = this.#node;
+    const { trusted } = this.#node.time;
     if (trusted.isOutvoted)
       return [{ name: config.self.name, offsetMs: trusted.offsetMs, isOutvoted: true }];
     const majorityMs = this.#majorityBaseMs;
@@ -153,7 +155,8 @@ export class ClockCheck implements Mechanism {
 
   /** The serving member whose clock is furthest from this one, if that deserves a warning and is no problem yet. */
   distant(): DistantClock | undefined {
-    const { clock, config, trusted, view } = this.#node;
+    const { clock, config, view } = this.#node;
+    const { trusted } = this.#node.time;
     if (trusted.isWrong || this.#skewMs !== 0) return undefined;
     let furthest: DistantClock | undefined;
     let limitMs = WARNED_SHARE * config.driftMaxMs;
@@ -169,7 +172,8 @@ export class ClockCheck implements Mechanism {
 
   /** Compares the clocks now. It takes one round trip if a majority agrees, and at most `ROUND_TRIP_MS_MAX`. */
   async compare(): Promise<void> {
-    const { clock, trusted } = this.#node;
+    const { clock } = this.#node;
+    const { trusted } = this.#node.time;
     this.#isRequested = false;
     this.#comparedBaseMs = this.#ownBaseMs;
     const sample = new ClockSample(this.#node.view);
@@ -205,7 +209,8 @@ export class ClockCheck implements Mechanism {
 
   /** Members that seem down are read too: with a cluster key, a wrong clock cuts a node off. */
   async #spotCheck(): Promise<void> {
-    const { clock, replica, view } = this.#node;
+    const { clock, view } = this.#node;
+    const { replica } = this.#node.data;
     this.#dueMs = clock.monoMs() + SPOT_CHECK_MS;
     const sample = new ClockSample(view).members;
     const turn = this.#spotCheckCount++ % sample.length;
@@ -237,7 +242,9 @@ export class ClockCheck implements Mechanism {
   }
 
   #judge(readings: readonly ClockReading[], memberCount: number): Verdict {
-    const { clock, config, replica, trusted } = this.#node;
+    const { clock, config } = this.#node;
+    const { replica } = this.#node.data;
+    const { trusted } = this.#node.time;
     const own = { baseMs: this.#ownBaseMs, errorMs: 0, hlc: replica.clock.last };
     const majority = majorityReading(own, readings, memberCount, config.driftMaxMs);
     if (majority === undefined) {
@@ -256,7 +263,9 @@ export class ClockCheck implements Mechanism {
     { majority, hybrid, isRight, isTie }: Verdict,
     readings: readonly ClockReading[],
   ): void {
-    const { clock, config, events, logger, replica, trusted } = this.#node;
+    const { clock, config, events, logger } = this.#node;
+    const { replica } = this.#node.data;
+    const { trusted } = this.#node.time;
     const wasOutvoted = trusted.isOutvoted;
     this.#majorityBaseMs = majority?.baseMs;
     if (isRight) trusted.confirm();
@@ -278,7 +287,8 @@ export class ClockCheck implements Mechanism {
 
   #correctHybridClock({ floorHlc, limitHlc }: HybridVerdict): void {
     const node = this.#node;
-    const { clock, events, logger, replica } = node;
+    const { clock, events, logger } = node;
+    const { replica } = node.data;
     const atMs = clock.monoMs();
     if (replica.clock.last > limitHlc) {
       const hlc = Math.max(floorHlc, hlcOfWallMs(node.nowMs()));
@@ -293,7 +303,9 @@ export class ClockCheck implements Mechanism {
 
   /** The floor follows the local monotonic clock, and not the timestamps of other nodes, which would compound. */
   #advanceFloor(): void {
-    const { clock, config, replica, trusted } = this.#node;
+    const { clock, config } = this.#node;
+    const { replica } = this.#node.data;
+    const { trusted } = this.#node.time;
     const { hlc, atMs } = this.#floor;
     const floorHlc = hlc + Math.floor((clock.monoMs() - atMs) * FLOOR_SPEED) * HLC_STEPS_PER_MS;
     if (floorHlc > hlcOfWallMs(trusted.nowMs() + config.driftMaxMs))
@@ -302,7 +314,8 @@ export class ClockCheck implements Mechanism {
 
   /** Responds to a request of `clock-messages.ts`. */
   async answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
-    const { clock, config, replica, view } = this.#node;
+    const { clock, config, view } = this.#node;
+    const { replica } = this.#node.data;
     const { wallMs, adoptedHlc } = CLOCK_QUESTION.decode(body);
     // The delay of the request is unknown, so it can only prompt a comparison.
     const toldMs = wallMs - clock.monoMs();

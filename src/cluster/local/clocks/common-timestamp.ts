@@ -8,26 +8,32 @@
  * A member that is down adopts the clocks of the others when it compares its own with them (`clock-check.ts`).
  */
 import { DRIFT_WARN_MS } from "../../../causality/hlc.ts";
-import type { LocalNode } from "../node/local-node.ts";
+import type { NodeWith } from "../node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import { readClock } from "./clock-messages.ts";
+
+type NodeParts = NodeWith<"clock" | "peers" | "data" | "view" | "tick">;
 
 /** Further members wait their turn, so that a large cluster does not open all links at once. */
 const ASKED_AT_ONCE_MAX = 64;
 
 /** No write that was acknowledged before the call is above the result, and every write after the call is. */
-export async function commonTimestamp(node: LocalNode): Promise<number> {
+export async function commonTimestamp(node: NodeParts): Promise<number> {
   await exchange(node, node.tick());
   const hlc = node.tick();
-  const [isAdopted] = await Promise.all([exchange(node, hlc), node.replica.writer.saveClock()]);
+  const [isAdopted] = await Promise.all([
+    exchange(node, hlc),
+    node.data.replica.writer.saveClock(),
+  ]);
   // A member of an earlier release knows no exchange. Waiting covers the skew of clocks that are synchronized.
   if (!isAdopted) await node.clock.sleep(DRIFT_WARN_MS + 1);
   return hlc;
 }
 
 /** Returns true if every member that is up has adopted `hlc`. */
-async function exchange(node: LocalNode, hlc: number): Promise<boolean> {
-  const { view, replica } = node;
+async function exchange(node: NodeParts, hlc: number): Promise<boolean> {
+  const { view } = node;
+  const { replica } = node.data;
   let isAdopted = true;
   const up = view.others.filter((member) => view.isUp(member));
   await forEachConcurrently(ASKED_AT_ONCE_MAX, up, async (member) => {

@@ -28,7 +28,9 @@ import {
   TABLE_QUESTION,
   type TableQuestion,
 } from "../buckets/table-messages.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"logger" | "peers" | "buckets" | "view">;
 
 const EXCHANGE_TIMEOUT_MS = 2000;
 /** How long a change of properties waits for the others; slower nodes learn of it from gossip. */
@@ -39,11 +41,11 @@ export class BucketExchange implements Mechanism {
     buckets: (body) => this.answer(body),
     table: async (body) => this.answerTable(TABLE_QUESTION.decode(body)),
   };
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   /** The nodes with which an exchange is in progress. */
   private readonly inProgress = new Set<NodeId>();
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
   }
 

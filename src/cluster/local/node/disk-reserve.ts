@@ -18,7 +18,9 @@ import type { WriteRequest } from "../../../quorum/operation.ts";
 import type { WritePurpose } from "../../../storage/store.ts";
 import { isChunkKey, isTicketKey } from "../buckets/chunk-bucket.ts";
 import { decodeStored } from "../keyspace/replica-store.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"config" | "store" | "time" | "buckets" | "data" | "view" | "nowMs">;
 
 /** A Redis command may turn out to be a delete, so the code that runs it checks the room for any other effect. */
 export function purposeOfRequest({ kind, condition }: WriteRequest): WritePurpose {
@@ -32,7 +34,7 @@ export function isDeletion(record: Record): boolean {
 
 /** For a state that a coordinator has just made. The chunks of a large value are freed by way of its ticket. */
 export function purposeOfWrite(
-  { store }: LocalNode,
+  { store }: NodeParts,
   internalKey: Uint8Array,
   encoded: Uint8Array,
 ): WritePurpose {
@@ -42,7 +44,7 @@ export function purposeOfWrite(
 
 /** For a version of a strong key. After a delete has begun a new term, reads of other keys need confirmations. */
 export function purposeOfVersion(
-  node: LocalNode,
+  node: NodeParts,
   internalKey: Uint8Array,
   encoded: Uint8Array,
 ): WritePurpose {
@@ -62,11 +64,12 @@ export function purposeOfVersion(
  * once collection waits too, and would take the room of the others until then.
  */
 export function purposeOfMissed(
-  node: LocalNode,
+  node: NodeParts,
   internalKey: Uint8Array,
   encoded: Uint8Array,
 ): WritePurpose {
-  const { store, horizon, config } = node;
+  const { store, config } = node;
+  const { horizon } = node.time;
   if (store.hasRoomFor("put")) return "put";
   if (purposeOfWrite(node, internalKey, encoded) === "delete") return "delete";
   const record = decoded(encoded);
@@ -85,15 +88,17 @@ export function purposeOfMissed(
  * this node must not be recovering data that it may have acknowledged.
  */
 export function mayGoWithout(
-  node: LocalNode,
+  node: NodeParts,
   from: NodeId,
   internalKey: Uint8Array,
   encoded: Uint8Array,
 ): boolean {
-  const { view, state, trusted } = node;
+  const { view } = node;
+  const { state } = node.data;
+  const { trusted } = node.time;
   if (view.isChanging || view.state.absences.size > 0) return false;
   if (state.phase === "rebuilding" || trusted.isWrong) return false;
-  const isKept = view.ownersOf(node.locate(internalKey)).includes(from);
+  const isKept = view.ownersOf(node.buckets.locate(internalKey)).includes(from);
   return isKept && isDispensable(node, internalKey, encoded);
 }
 
@@ -101,7 +106,7 @@ export function mayGoWithout(
  * The state would replace nothing here, and no read needs it: it is dead by every clock, or it is a chunk, which a
  * reader fetches from another replica. A memo is forgotten behind the horizon, so it has to arrive.
  */
-function isDispensable(node: LocalNode, internalKey: Uint8Array, encoded: Uint8Array): boolean {
+function isDispensable(node: NodeParts, internalKey: Uint8Array, encoded: Uint8Array): boolean {
   if (storedAt(node, internalKey)?.length !== 0) return false;
   if (isChunkKey(internalKey)) return !isTicketKey(internalKey);
   if (deathOf(encoded) >= node.nowMs() - node.config.driftMaxMs) return false;
@@ -109,9 +114,9 @@ function isDispensable(node: LocalNode, internalKey: Uint8Array, encoded: Uint8A
 }
 
 /** Empty for an absent key, and `undefined` for a damaged one. */
-function storedAt(node: LocalNode, internalKey: Uint8Array): Record | undefined {
+function storedAt(node: NodeParts, internalKey: Uint8Array): Record | undefined {
   return attempt(CorruptionError, () => {
-    const stored = node.replica.read(node.locate(internalKey));
+    const stored = node.data.replica.read(node.buckets.locate(internalKey));
     return stored === undefined ? [] : decodeStored(stored.value);
   });
 }

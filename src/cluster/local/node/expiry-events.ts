@@ -10,7 +10,9 @@ import type { WriteBatch } from "../../../storage/store.ts";
 import type { Bucket, KeyPlace } from "../buckets/bucket-properties.ts";
 import { hintedKeyIn } from "../hints/hint-format.ts";
 import type { Reminder } from "../keyspace/expiry-index.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"config" | "buckets" | "cluster" | "data" | "nowMs">;
 
 /** The first digits of an ETag are replaced by these. One live state in 2^32 has them too, which may cost a read. */
 const EXPIRED_MARK = "ffffffff";
@@ -21,23 +23,23 @@ export function eventAtMs({ properties }: Bucket, record: Uint8Array | undefined
 }
 
 /** An expiry up to this time has passed by the clocks of the other nodes too. */
-export function dueByMs(node: LocalNode): number {
+export function dueByMs(node: NodeParts): number {
   return node.nowMs() - node.config.driftMaxMs;
 }
 
 /** Stores the record again if the reminder is that of its event. Returns the bytes that it has written. */
 export function announceExpiry(
-  node: LocalNode,
+  node: NodeParts,
   batch: WriteBatch,
   { atMs, key }: Reminder,
   changed: KeyPlace[],
 ): number {
   if (hintedKeyIn(key) !== undefined) return 0;
-  const place = node.locate(key);
-  if (place.bucket.properties.expiryEvents !== true || !node.isOwner(place)) return 0;
-  const record = node.replica.read(place)?.value;
+  const place = node.buckets.locate(key);
+  if (place.bucket.properties.expiryEvents !== true || !node.cluster.isOwner(place)) return 0;
+  const record = node.data.replica.read(place)?.value;
   if (record === undefined || eventAtMs(place.bucket, record) !== atMs) return 0;
-  node.replica.writer.put(batch, place, record, record);
+  node.data.replica.writer.put(batch, place, record, record);
   changed.push(place);
   return record.length;
 }

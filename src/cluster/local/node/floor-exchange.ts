@@ -27,7 +27,9 @@ import {
 } from "../buckets/bucket-floors.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { ask, hear, isExpected, survey } from "../../peers/topics.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"id" | "logger" | "peers" | "events" | "buckets" | "view">;
 
 const CALL_TIMEOUT_MS = 5000;
 const BUCKET = text(63);
@@ -50,12 +52,12 @@ export const ALL_FLOORS = message(
 );
 
 export class FloorExchange {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   /** The floors of partitions that this node has heard of and cannot attribute to a bucket yet. */
   readonly #unexplained = new Map<number, number>();
   #fetching: Promise<void> | undefined;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
     node.events.floorLearned.on(({ partition, gcFloor }) => {
       this.#unexplained.set(partition, gcFloor);
@@ -65,7 +67,7 @@ export class FloorExchange {
 
   /** Handles the topic `floors`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
-    const { floors } = this.#node;
+    const { floors } = this.#node.buckets;
     const question = FLOOR_QUESTION.decode(body);
     if (question.kind === "all")
       return ALL_FLOORS.encode([...floors.all()].map(([bucket, own]) => ({ bucket, floors: own })));
@@ -78,7 +80,7 @@ export class FloorExchange {
   async #here(bucket: string, partition: number): Promise<Floors> {
     if (this.#unexplained.has(partition)) await this.#explain();
     const ownHlc = this.#unexplained.get(partition) ?? 0;
-    return joinFloors(this.#node.floors.of(bucket), { ...NO_FLOORS, ownHlc });
+    return joinFloors(this.#node.buckets.floors.of(bucket), { ...NO_FLOORS, ownHlc });
   }
 
   /** One fetch runs at a time. A partition that it cannot explain is tried again with the next one. */
@@ -90,7 +92,8 @@ export class FloorExchange {
   }
 
   async #pull(): Promise<void> {
-    const { id, peers, floors } = this.#node;
+    const { id, peers } = this.#node;
+    const { floors } = this.#node.buckets;
     const question = { topic: "floors", body: FLOOR_QUESTION.encode({ kind: "all" }) } as const;
     const tried = new Map<number, number>();
     // Partitions that are heard of during a round get the next one; each is tried once for each of its floors.
@@ -142,7 +145,7 @@ export class FloorExchange {
   /** Tells all nodes that are up. One replica of a key that has heard it is enough. */
   async raise(bucket: string, given: Partial<Floors>): Promise<void> {
     const floors = { ...NO_FLOORS, ...given };
-    await this.#node.floors.merge([[bucket, floors]]);
+    await this.#node.buckets.floors.merge([[bucket, floors]]);
     await this.#askEach(this.#members, FLOOR_QUESTION.encode({ kind: "raise", bucket, floors }));
   }
 

@@ -4,8 +4,10 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
 import { askForRemembered } from "./remembered-versions.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "peers" | "ports" | "cluster" | "view">;
 
 /**
  * Throws `not-implemented` if a member does not support `version`, and `unavailable` if one has not announced its
@@ -13,17 +15,17 @@ import { askForRemembered } from "./remembered-versions.ts";
  *
  * @param what the requested action, for the message: "make the bucket strong"
  */
-export async function expectMembers(node: LocalNode, version: number, what: string): Promise<void> {
-  if (node.versions.allSpeak(version)) return;
+export async function expectMembers(node: NodeParts, version: number, what: string): Promise<void> {
+  if (node.cluster.versions.allSpeak(version)) return;
   await askForRemembered(node);
-  if (node.versions.allSpeak(version)) return;
+  if (node.cluster.versions.allSpeak(version)) return;
   const { peers, view } = node;
   const others = [...view.state.members.keys()].filter((other) => other !== node.id);
   await Promise.all(others.map((other) => meet(node, other, version)));
   const versions = others.map((other) => ({
     name: view.nameOf(other),
     min: peers.versionsOf(other)?.min,
-    max: node.versions.of(other),
+    max: node.cluster.versions.of(other),
   }));
   // A member whose minimum is this version already holds such values, and admits no older node.
   if (versions.some(({ min = 0 }) => min >= version)) return;
@@ -43,8 +45,9 @@ export async function expectMembers(node: LocalNode, version: number, what: stri
 }
 
 /** An old release announces its versions only in the handshake. The node may have been upgraded since. */
-async function meet(node: LocalNode, other: NodeId, version: number): Promise<void> {
-  const { peers, config, versions } = node;
+async function meet(node: NodeParts, other: NodeId, version: number): Promise<void> {
+  const { peers, config } = node;
+  const { versions } = node.cluster;
   if ((versions.of(other) ?? 0) >= version) return;
   const { replicaTimeoutMs } = config;
   await peers.call(other, { kind: "status" }, replicaTimeoutMs, "client").catch(() => undefined);

@@ -1,19 +1,21 @@
 /** Distinguishes the versions that this cluster has assigned from those that came with a backup or an import. */
 import { type Actor, joinActor, nodeOf } from "../../../causality/actor.ts";
 import { clusterWideNode } from "../../../causality/timeline.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"ports" | "data" | "view">;
 
 export class NativeActors {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #timeline: string;
   readonly #rewriter: string;
   readonly #copier: string;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
-    this.#timeline = clusterWideNode("timeline", node.originId);
-    this.#rewriter = clusterWideNode("rewriter", node.originId);
-    this.#copier = clusterWideNode("copier", node.originId);
+    this.#timeline = clusterWideNode("timeline", node.data.originId);
+    this.#rewriter = clusterWideNode("rewriter", node.data.originId);
+    this.#copier = clusterWideNode("copier", node.data.originId);
   }
 
   has(actor: Actor): boolean {
@@ -24,11 +26,11 @@ export class NativeActors {
 
   /** An unused actor for saved values that become new writes of this cluster. */
   newRewriter(): Actor {
-    return joinActor(this.#rewriter, this.#node.random.u32());
+    return joinActor(this.#rewriter, this.#node.ports.random.u32());
   }
 
   /** An unused actor for a restored large value, which still counts as a value of its backup. */
   newCopier(): Actor {
-    return joinActor(this.#copier, this.#node.random.u32());
+    return joinActor(this.#copier, this.#node.ports.random.u32());
   }
 }

@@ -17,7 +17,9 @@ import {
 import { PROGRESS_MAX } from "../../../ring/layout-state-codec.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import type { Remembered } from "./announced-versions.ts";
-import type { LocalNode } from "./local-node.ts";
+import type { NodeWith } from "./local-node.ts";
+
+type NodeParts = NodeWith<"config" | "peers" | "ports" | "cluster" | "view">;
 
 /** The members that one request asks. In a larger cluster, each request asks other ones. */
 const ASKED_MAX = 16;
@@ -27,13 +29,15 @@ export const REMEMBERED: Message<readonly Remembered[]> = message(
   1,
 );
 
-export function rememberedTopics({ versions }: LocalNode): Topics {
-  return { versions: async () => REMEMBERED.encode(versions.remembered()) };
+export function rememberedTopics({ cluster }: NodeParts): Topics {
+  return { versions: async () => REMEMBERED.encode(cluster.versions.remembered()) };
 }
 
 /** Sends nothing unless the version of a member that is down is unknown. */
-export async function askForRemembered(node: LocalNode): Promise<void> {
-  const { view, versions, peers, config, random } = node;
+export async function askForRemembered(node: NodeParts): Promise<void> {
+  const { view, peers, config } = node;
+  const { versions } = node.cluster;
+  const { random } = node.ports;
   if (view.down.every((id) => versions.of(id) !== undefined)) return;
   const up = view.others.filter((id) => view.isUp(id));
   const start = random.u32() % Math.max(1, up.length);

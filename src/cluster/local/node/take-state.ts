@@ -25,8 +25,8 @@ export function takeState(
   from: NodeId,
   waiter: Waiter<PeerReply>,
 ): void {
-  if (message.purpose === "write") node.foreground.operations++;
-  node.deciding.add(new Merge(node, message, from, waiter));
+  if (message.purpose === "write") node.work.foreground.operations++;
+  node.work.deciding.add(new Merge(node, message, from, waiter));
 }
 
 class Merge implements Decision {
@@ -41,7 +41,7 @@ class Merge implements Decision {
     this.#node = node;
     this.#message = message;
     this.#from = from;
-    this.#pausesBefore = node.pauseCount;
+    this.#pausesBefore = node.time.pauseCount;
     this.#waiter = waiter;
   }
 
@@ -54,8 +54,8 @@ class Merge implements Decision {
     } catch (thrown) {
       return this.#waiter.reject(thrown);
     }
-    if (durable === undefined) this.#waiter.resolve(this.#node.storedReply);
-    else this.#node.storing.add(durable, this.#waiter);
+    if (durable === undefined) this.#waiter.resolve(this.#node.work.storedReply);
+    else this.#node.work.storing.add(durable, this.#waiter);
   }
 
   #whenReady(): Promise<void> | undefined {
@@ -72,7 +72,7 @@ class Merge implements Decision {
 
   #resumeAfter(wait: Promise<void>): void {
     this.#hasWaited = true;
-    detour(wait, this.#waiter, () => this.#node.deciding.runNow(this));
+    detour(wait, this.#waiter, () => this.#node.work.deciding.runNow(this));
   }
 
   /** A merge holds no epoch, so the bucket's properties and the key's replicas are looked up only now. */
@@ -80,19 +80,19 @@ class Merge implements Decision {
     const node = this.#node;
     const { internalKey, record, purpose, isConditional, side } = this.#message;
     // The state is as stale as the messages that are dropped with their links.
-    if (node.pauseCount !== this.#pausesBefore)
+    if (node.time.pauseCount !== this.#pausesBefore)
       throw new HutchError(
         "unavailable",
         "Cannot merge the state: the node was paused since it arrived",
       );
-    const place = node.locate(internalKey);
-    if (!node.isOwner(place)) throw notOwner(node.view, place);
+    const place = node.buckets.locate(internalKey);
+    if (!node.cluster.isOwner(place)) throw notOwner(node.view, place);
     const incoming = recordIn(record);
     const source = { node: this.#from, purpose, ownedSince: 0 };
     // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
     const isVerified = purpose === "link";
     const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
-    return node.replica.merge(place, incoming, options, batches.before(place, record.length));
+    return node.data.replica.merge(place, incoming, options, batches.before(place, record.length));
   }
 }
 

@@ -48,14 +48,14 @@ export class LargeCollections {
 
   /** Judges by the present limits, so that raising one ends the warning. */
   nearlyFull(
-    buckets: { bucket(name: string): BucketProperties },
+    buckets: { properties(name: string): BucketProperties },
     nowMs: number,
   ): NearlyFullCollection[] {
     return [...this.#notes.values()]
       .filter(({ atMs }) => nowMs - atMs < NOTED_MS)
       .map(({ bucket, bytes, isMemos }) => ({
         bucket,
-        share: bytes / wholeBytesMax(buckets.bucket(bucket)),
+        share: bytes / wholeBytesMax(buckets.properties(bucket)),
         ...(isMemos && { isMemos }),
       }))
       .filter(({ share }) => share >= NEARLY_FULL_SHARE);

@@ -130,7 +130,8 @@ export class AutomaticRemoval implements Mechanism {
   }
 
   #report(): OutageReport {
-    const { view, clock, copies, store } = this.#node;
+    const { view, clock, store } = this.#node;
+    const { copies } = this.#node.cluster;
     const { down } = this.#outage;
     const { tableBytes, walBytes } = store.stats();
     const leftMs = Math.max(0, this.#outage.dueMs(this.#afterMs) - clock.monoMs());

@@ -83,7 +83,7 @@ export class Handover {
 
   /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
-    if (this.node.state.phase !== "serving" || !(await this.areHintsDelivered(version)))
+    if (this.node.data.state.phase !== "serving" || !(await this.areHintsDelivered(version)))
       return false;
     const mayContinue = (): boolean => isWanted() && !this.isStopped;
     if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
@@ -104,13 +104,15 @@ export class Handover {
    * replicas, because all nodes had acknowledged the layout.
    */
   private async areHintsDelivered(version: number): Promise<boolean> {
-    const { hints, view } = this.node;
+    const { view } = this.node;
+    const { hints } = this.node.data;
     if (this.awaited.version !== version) this.awaited = { version, hintsUpToMs: hints.newestMs };
     return !(await hints.holdsUpTo(this.awaited.hintsUpToMs, view.state.absences));
   }
 
   private plan(): Push[] {
-    const { view, id, copies } = this.node;
+    const { view, id } = this.node;
+    const { copies } = this.node.cluster;
     const pushes = new Map<string, Push>();
     const { absences } = view.state;
     const isPassedOver = (node: NodeId): boolean =>
@@ -162,7 +164,8 @@ export class Handover {
     target: NodeId,
     mayContinue: () => boolean,
   ): Promise<boolean> {
-    const { view, copies } = this.node;
+    const { view } = this.node;
+    const { copies } = this.node.cluster;
     for (const n of copies.all()) {
       const tree = { partition, n };
       if (!isSharedWith(this.node, target, tree) || view.owners(partition, n).includes(target))
@@ -203,7 +206,9 @@ export class Handover {
   }
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
-    const { clock, copies, identity, replica, store } = this.node;
+    const { clock, identity, store } = this.node;
+    const { copies } = this.node.cluster;
+    const { replica } = this.node.data;
     // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
     if (installing !== undefined) await installing;
@@ -222,7 +227,7 @@ export class Handover {
   }
 
   private async dropPartition(partition: number): Promise<void> {
-    if (partition < this.emptyBelow) return this.node.leftOver.end(partition);
+    if (partition < this.emptyBelow) return this.node.cluster.leftOver.end(partition);
     let isForgotten = false;
     await this.dropAs(undefined, partition, EVERYTHING, (records) => {
       if (!isForgotten) this.antiEntropy.trees.forget(partition);
@@ -238,7 +243,8 @@ export class Handover {
     partition: number,
     isForeign: (bucket: string) => boolean,
   ): Promise<void> {
-    const { clock, pace } = this.node;
+    const { clock } = this.node;
+    const { pace } = this.node.work;
     let lower = EVERYTHING.lower;
     for (;;) {
       const startMs = clock.monoMs();
@@ -268,7 +274,9 @@ export class Handover {
     range: KeyRange,
     drop: (records: readonly ScannedEntry[]) => Promise<void>,
   ): Promise<void> {
-    const { store, clock, pace, leftOver } = this.node;
+    const { store, clock } = this.node;
+    const { pace } = this.node.work;
+    const { leftOver } = this.node.cluster;
     leftOver.begin(partition, bucket);
     // Each page resumes where the last one ended, so that it does not rescan the entries deleted so far.
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
@@ -310,10 +318,10 @@ export class Handover {
 
 /** Deletes records that this node no longer replicates. Call it in the turn in which they were read. */
 export function dropRecords(node: LocalNode, records: readonly ScannedEntry[]): Promise<void> {
-  const { writer } = node.replica;
+  const { writer } = node.data.replica;
   const batch = new WriteBatch();
   const places = records.map(({ key, record }) => {
-    const place = node.locate(key);
+    const place = node.buckets.locate(key);
     writer.drop(batch, place, record);
     return place;
   });

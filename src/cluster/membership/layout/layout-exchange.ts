@@ -15,10 +15,12 @@ import {
 } from "../../../base/message-table.ts";
 import { type NodeId, SMALL_CLUSTER_MAX } from "../../../gossip/member.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { SUMMARY_VERSION } from "../../peers/peer-protocol.ts";
 import { ask } from "../../peers/topics.ts";
 import { type Assumed, LayoutSummaries, milestoneOf, SUMMARY } from "./layout-summary.ts";
+
+type NodeParts = NodeWith<"peers" | "view">;
 
 const TIMEOUT_MS = 2000;
 /** The first byte, which no whole state begins with. */
@@ -48,11 +50,11 @@ export function isLarge({ members }: LayoutState): boolean {
 }
 
 export class LayoutExchange {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly learn: LearnLayouts;
   private readonly summaries = new LayoutSummaries();
 
-  constructor(node: LocalNode, learn: LearnLayouts) {
+  constructor(node: NodeParts, learn: LearnLayouts) {
     this.node = node;
     this.learn = learn;
   }

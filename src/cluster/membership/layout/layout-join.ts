@@ -72,7 +72,8 @@ export class LayoutJoin {
   }
 
   private async ask(attempt = 0): Promise<void> {
-    const { clock, logger, random, view, events, id } = this.node;
+    const { clock, logger, view, events, id } = this.node;
+    const { random } = this.node.ports;
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
     const up = view.others.filter((other) => view.isUp(other));
@@ -137,7 +138,8 @@ export class LayoutJoin {
   }
 
   private applyLater(): void {
-    const { clock, random, config } = this.node;
+    const { clock, config } = this.node;
+    const { random } = this.node.ports;
     if (this.applying !== undefined || this.isStopped) return;
     const settleMs = SETTLE_INTERVALS * config.gossipIntervalMs;
     const delayMs = settleMs * (1 + (random.u32() % 1000) / 2000);

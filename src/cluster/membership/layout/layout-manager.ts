@@ -71,8 +71,8 @@ export class LayoutManager {
     this.saved = node.view.state;
     this.spreading = new LayoutSpread(node, (theirs, from) => this.learn(theirs, from));
     this.votes = new LayoutVotes(node);
-    node.state.afterDamage(PROMISE, () => this.votes.abstain());
-    node.state.afterRestore(PROMISE, () => this.votes.abstainUntilCurrent());
+    node.data.state.afterDamage(PROMISE, () => this.votes.abstain());
+    node.data.state.afterRestore(PROMISE, () => this.votes.abstainUntilCurrent());
     node.events.layoutsChanged.on(() => this.votes.followLayouts());
     this.asking = new Routine(node.clock, ASK_EVERY_MS, () => {
       void this.spreading.askOneDown();
@@ -398,7 +398,7 @@ export class LayoutManager {
     if (this.droppedFor === version) return;
     // A write that began under a retired layout still treats this node as a replica, and would be stored after the
     // drop.
-    await this.node.writes.olderEnded();
+    await this.node.work.writes.olderEnded();
     if (this.isAbsent) return;
     await this.handover.dropForeign();
     await this.save();
@@ -413,7 +413,7 @@ export class LayoutManager {
     // A node that has just joined knows no buckets yet. A new cluster has none. An absent member may have missed
     // the change of a replication factor.
     if (this.current.layouts.length > 1 || this.isAbsent) await this.buckets.learnFromOne();
-    await this.node.writes.olderEnded();
+    await this.node.work.writes.olderEnded();
     if (this.current.newest.version !== version) return true;
     return this.reach(this.current.report(this.node.id, { ack: version }));
   }

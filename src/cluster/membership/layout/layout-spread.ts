@@ -11,10 +11,12 @@
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { LayoutState } from "../../../ring/layout-state.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import { isLarge, LayoutExchange, type Purpose } from "./layout-exchange.ts";
 import { milestoneOf } from "./layout-summary.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "ports" | "view">;
 
 /** During a change in a large cluster, a node follows up one difference from gossip in this many gossip intervals. */
 const COMPARE_EVERY_INTERVALS = 10;
@@ -31,7 +33,7 @@ export function aggregatorOf(view: ClusterView): NodeId | undefined {
 }
 
 export class LayoutSpread {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly merge: MergeLayouts;
   private readonly exchange: LayoutExchange;
   /** Nodes that gossip has reported as different, and that have not responded yet. */
@@ -45,7 +47,7 @@ export class LayoutSpread {
   /** The time of the last announcement or comparison. */
   private comparedMs = -Infinity;
 
-  constructor(node: LocalNode, merge: MergeLayouts) {
+  constructor(node: NodeParts, merge: MergeLayouts) {
     this.node = node;
     this.merge = merge;
     this.exchange = new LayoutExchange(node, (...news) => this.learn(...news));
@@ -154,7 +156,8 @@ export class LayoutSpread {
    * before it exits. Returns true if the node responded.
    */
   async askOneDown(): Promise<boolean> {
-    const { view, random } = this.node;
+    const { view } = this.node;
+    const { random } = this.node.ports;
     const { down } = view;
     const node = down[random.u32() % Math.max(1, down.length)];
     return node !== undefined && (await this.send(node, "compare"));

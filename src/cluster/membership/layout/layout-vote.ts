@@ -27,7 +27,7 @@ import { assert } from "../../../base/assert.ts";
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";
 import { OneByOne } from "../../../base/one-by-one.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import {
   type Layout,
   LAYOUT_MEMBERS_MAX,
@@ -64,6 +64,8 @@ import { ask } from "../../peers/topics.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import { isLarge } from "./layout-exchange.ts";
+
+type NodeParts = NodeWith<"id" | "clock" | "logger" | "store" | "peers" | "ports" | "view">;
 
 export const PROMISE = new OwnTable("layout-promise", {
   afterDamage: "rewritten",
@@ -154,7 +156,7 @@ interface Heard {
 const NOTHING_HEARD: Heard = { haveAllAnswered: false, haveLivingAnswered: false };
 
 export class LayoutVotes {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   /** Serialises the reading, deciding and writing of promises. */
   private readonly turns = new OneByOne();
   private recovering: Timer | undefined;
@@ -164,7 +166,7 @@ export class LayoutVotes {
   private votesOfLiving: readonly Vote[] | undefined;
   private isStopped = false;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
   }
 
@@ -175,7 +177,8 @@ export class LayoutVotes {
    * @param confirm is called before members are asked to accept `wanted`, and throws to withdraw it
    */
   async elect(wanted: Proposal, confirm?: () => void): Promise<Proposal> {
-    const { clock, random, id: self } = this.node;
+    const { clock, id: self } = this.node;
+    const { random } = this.node.ports;
     const { state } = this.node.view;
     const base = state.newest;
     const voters = votersOf(state);

@@ -10,10 +10,12 @@
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Absence } from "../../../ring/absences.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { ABSENCE_VERSION } from "../../peers/peer-protocol.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { Proposal } from "./layout-vote.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "logger" | "events" | "cluster" | "view">;
 
 /** The delay between the turns of two members, and before a member proposes again. */
 const TURN_MS = 1000;
@@ -26,7 +28,7 @@ interface Delay {
 }
 
 export class PassOver {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   /** Since when each member has been down, as far as this process has seen. */
   private readonly downSinceMs = new Map<NodeId, number>();
   private delay: Delay | undefined;
@@ -35,7 +37,7 @@ export class PassOver {
   private refusedFor = "";
   private notBeforeMs = 0;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.node = node;
     node.events.viewChanged.on((changes) => {
       for (const { id, after } of changes)
@@ -46,7 +48,8 @@ export class PassOver {
 
   /** The version that this node should propose now, if any. */
   proposal(): Proposal | undefined {
-    const { view, clock, config, versions } = this.node;
+    const { view, clock, config } = this.node;
+    const { versions } = this.node.cluster;
     if (!view.isChanging || config.passOverAfterMs === 0) return undefined;
     if (this.delay?.view !== view) this.delay = this.delayIn(view);
     const { down, dueMs } = this.delay;
@@ -80,7 +83,8 @@ export class PassOver {
   }
 
   private keepsMajorities(down: readonly NodeId[]): boolean {
-    const { view, copies, logger } = this.node;
+    const { view, logger } = this.node;
+    const { copies } = this.node.cluster;
     const { absences, removed, trackers } = view.state;
     // A member that is back still counts as handed over, although it may not have done so yet.
     const returning = [...absences.values()]
@@ -106,12 +110,12 @@ export class PassOver {
 }
 
 function absencesOf(
-  { view, copies }: LocalNode,
+  { view, cluster }: NodeParts,
   down: readonly NodeId[],
   version: number,
 ): Absence[] {
   const held = new Map(down.map((id) => [id, new Set(view.state.absences.get(id)?.partitions)]));
-  for (const n of copies.all())
+  for (const n of cluster.copies.all())
     for (let partition = 0; partition < view.layout.q; partition++)
       for (const id of view.holders(partition, n)) held.get(id)?.add(partition);
   return [...held].map(([id, own]) => ({

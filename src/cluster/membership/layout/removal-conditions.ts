@@ -19,7 +19,7 @@ import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../../rin
 import { ownedCounts, planTransfers } from "../../../ring/transfer-plan.ts";
 import { zoneLevels } from "../../../ring/zones.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 
 /** The label of a node without the setting `host`. */
@@ -68,9 +68,13 @@ function isStuck(view: ClusterView, passesOver: boolean): boolean {
 }
 
 /** The replication factors of the stored buckets. A cache has no stored keys to lose. */
-export function factorsOf({ view, copies, buckets }: LocalNode): number[] {
+export function factorsOf({
+  view,
+  buckets,
+  cluster,
+}: NodeWith<"buckets" | "cluster" | "view">): number[] {
   const factors = new Set([DEFAULT_BUCKET_PROPERTIES.n]);
-  for (const [name, count] of copies.unusual())
+  for (const [name, count] of cluster.copies.unusual())
     if (buckets.get(name).properties.cache === null) factors.add(copiesIn(view.layout, count));
   return [...factors];
 }

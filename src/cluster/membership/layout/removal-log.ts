@@ -6,7 +6,9 @@ import type { PastRemoval } from "../../../administration/findings.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"logger" | "store" | "view" | "nowMs">;
 
 export const REMOVALS = new OwnTable("removals", { afterDamage: "kept", afterRestore: "kept" });
 const REPORTED_MS = 7 * 86_400_000;
@@ -19,10 +21,10 @@ export const PAST_REMOVALS: Message<readonly PastRemoval[]> = message(
 );
 
 export class RemovalLog {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   #removals: readonly PastRemoval[];
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
     const read = (): readonly PastRemoval[] | undefined =>
       ownEntry(node.store, REMOVALS.start, PAST_REMOVALS);

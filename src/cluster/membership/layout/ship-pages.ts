@@ -10,10 +10,12 @@ import {
   type TreeId,
 } from "../../repair/anti-entropy/exchange-codec.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { Slices } from "../../peers/pacing/slices.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 import type { ShipPage } from "./ship-messages.ts";
+
+type NodeParts = NodeWith<"clock" | "store" | "cluster" | "work">;
 
 /** A page fills at most this part of a table, unless it has a single record. */
 const PAGE_SHARE = 1 / 8;
@@ -23,7 +25,7 @@ const SCAN_MS_MAX = 1000;
 const BUFFER_BYTES = 64 * 1024;
 
 export class ShipPages {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly tree: TreeId;
   private readonly pageBytes: number;
   private scan: PartitionScan | undefined;
@@ -33,7 +35,7 @@ export class ShipPages {
   private buffer: Uint8Array = EMPTY_BYTES;
   private usedBytes = 0;
 
-  constructor(node: LocalNode, tree: TreeId) {
+  constructor(node: NodeParts, tree: TreeId) {
     this.node = node;
     this.tree = tree;
     this.pageBytes = Math.min(RECORD_BYTES_MAX, node.store.ingestion.tableBytes * PAGE_SHARE);
@@ -41,7 +43,8 @@ export class ShipPages {
 
   /** The page that begins at `lower`; one at a time. Throws `CorruptionError`. */
   async read(lower: Uint8Array): Promise<ShipPage> {
-    const { clock, pace } = this.node;
+    const { clock } = this.node;
+    const { pace } = this.node.work;
     const scan = this.scanFrom(lower);
     const records: ScannedEntry[] = [];
     let slices = new Slices(clock, pace);
@@ -95,7 +98,7 @@ export class ShipPages {
     if (this.bucketStart !== undefined && startsWith(key, this.bucketStart)) return undefined;
     const name = bucketNameOf(key);
     const start = internalKeyOf(this.tree.partition, bucketPrefix(name), EMPTY_BYTES);
-    if (this.node.copies.copiesOf(name) !== this.tree.n) return prefixSuccessor(start);
+    if (this.node.cluster.copies.copiesOf(name) !== this.tree.n) return prefixSuccessor(start);
     this.bucketStart = start;
     return undefined;
   }

@@ -153,7 +153,7 @@ export class ShipReceiver {
     page: ShipPage,
   ): Promise<ShipProgress> {
     shipment.isWorking = true;
-    this.side.node.pace.shipments++;
+    this.side.node.work.pace.shipments++;
     shipment.silence?.cancel();
     let progress: ShipProgress | undefined;
     try {
@@ -166,7 +166,7 @@ export class ShipReceiver {
       throw thrown;
     } finally {
       shipment.isWorking = false;
-      this.side.node.pace.shipments--;
+      this.side.node.work.pace.shipments--;
       if (progress === DONE || this.isStopped) this.end(shipment);
       else this.awaitSender(shipment);
     }

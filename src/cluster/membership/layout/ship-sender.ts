@@ -51,7 +51,8 @@ export class ShipSender {
    * disk never causes a rejection.
    */
   async run(): Promise<boolean> {
-    const { store, logger, pace } = this.side.node;
+    const { store, logger } = this.side.node;
+    const { pace } = this.side.node.work;
     let isShipping = false;
     try {
       using pages = new ShipPages(this.side.node, this.tree);

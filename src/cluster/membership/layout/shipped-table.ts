@@ -49,7 +49,7 @@ export class ShippedTable implements Installer {
     this.tree = tree;
     this.pending = pending;
     this.layoutVersion = side.node.view.layout.version;
-    this.copiesVersion = side.node.copies.version();
+    this.copiesVersion = side.node.cluster.copies.version();
     this.hashes = new MerkleTree(side.trees.leafCount);
   }
 
@@ -99,7 +99,7 @@ export class ShippedTable implements Installer {
     const { node, trees } = this.side;
     const isAsBefore =
       node.view.layout.version === this.layoutVersion &&
-      node.copies.version() === this.copiesVersion &&
+      node.cluster.copies.version() === this.copiesVersion &&
       this.places.every(({ bucket }) => holdsTree(node, this.tree, bucket.name));
     if (!isAsBefore)
       throw new HutchError(
@@ -107,9 +107,9 @@ export class ShippedTable implements Installer {
         "Cannot store shipped records: their replicas have changed",
       );
     const batch = new WriteBatch().put(this.note!.key, this.note!.record); // `install` has set it
-    const { writer } = node.replica;
+    const { writer } = node.data.replica;
     // A bucket may have been listed, or have got other properties, since its first record came.
-    const places = this.places.map(({ internalKey }) => node.locate(internalKey));
+    const places = this.places.map(({ internalKey }) => node.buckets.locate(internalKey));
     for (const { bucket } of places) writer.list(batch, bucket);
     trees.beginInstall(batch, this.tree.partition);
     return writer.apply(batch, places);
@@ -119,7 +119,7 @@ export class ShippedTable implements Installer {
     const { node, trees } = this.side;
     for (const { key, value } of this.pending.superseded()) this.toggle(key, value);
     trees.addTable(this.tree, this.hashes);
-    node.replica.writer.installed(this.tree.partition, this.diedAtMs);
+    node.data.replica.writer.installed(this.tree.partition, this.diedAtMs);
   }
 
   /** After `install`: the records that it has not stored, in pages. */

@@ -32,7 +32,8 @@ export class StrandedRecords {
 
   /** Returns false if it must be retried. */
   async copyHintsForAbsent(mayContinue: () => boolean): Promise<boolean> {
-    const { hints, view } = this.node;
+    const { view } = this.node;
+    const { hints } = this.node.data;
     for (const target of hints.targets().filter((id) => view.state.absences.has(id)))
       for await (const page of hints.pages(target, PAGE_RECORDS)) {
         await hints.whenExpiryCached(page);
@@ -43,8 +44,9 @@ export class StrandedRecords {
   }
 
   private async copyHint(target: NodeId, stored: StoredHint): Promise<boolean> {
-    const { view, hints } = this.node;
-    const place = this.node.locate(stored.internalKey);
+    const { view } = this.node;
+    const { hints } = this.node.data;
+    const place = this.node.buckets.locate(stored.internalKey);
     const sets = view.ownerSets(place.partition, view.copiesOf(place.bucket));
     const isUnmoved = sets.length === 1 && sets[0]!.includes(target);
     if (isUnmoved || hints.isExpired(stored)) return true;
@@ -56,7 +58,8 @@ export class StrandedRecords {
 
   /** Does nothing unless this node is absent. Returns false if it must be retried. */
   async pushFormerReplicas(mayContinue: () => boolean): Promise<boolean> {
-    const { view, id, copies } = this.node;
+    const { view, id } = this.node;
+    const { copies } = this.node.cluster;
     for (const partition of view.state.absences.get(id)?.partitions ?? []) {
       if (copies.all().every((n) => view.nextOwners(partition, n).includes(id))) continue;
       if (!(await this.pushPartition(partition, mayContinue))) return false;
@@ -65,7 +68,8 @@ export class StrandedRecords {
   }
 
   private async pushPartition(partition: number, mayContinue: () => boolean): Promise<boolean> {
-    const { store, clock, pace } = this.node;
+    const { store, clock } = this.node;
+    const { pace } = this.node.work;
     for (let lower: Uint8Array | undefined = EMPTY_BYTES; lower !== undefined;) {
       await whenPageCached(store, partition, { lower, upper: undefined }, PAGE_RECORDS, PAGE_BYTES);
       const startMs = clock.monoMs();
@@ -81,7 +85,7 @@ export class StrandedRecords {
 
   private async pushRecord({ key, record }: ScannedEntry): Promise<boolean> {
     const { view, id } = this.node;
-    const place = this.node.locate(key);
+    const place = this.node.buckets.locate(key);
     // A committed state of a strong key was on a majority, so another replica has handed it over.
     if (place.bucket.properties.strong) return true;
     if (view.nextOwners(place.partition, view.copiesOf(place.bucket)).includes(id)) return true;

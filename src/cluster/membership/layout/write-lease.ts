@@ -75,7 +75,8 @@ export class WriteLease implements Mechanism, WriteCheck {
 
   /** The other hosts would remove this node together with the nodes of its host that share its side. */
   get #isRemovable(): boolean {
-    const { view, copies } = this.#node;
+    const { view } = this.#node;
+    const { copies } = this.#node.cluster;
     const copiesVersion = copies.version();
     if (this.#standing?.view !== view || this.#standing.copiesVersion !== copiesVersion) {
       const host = ownHostIn(view);
@@ -88,7 +89,8 @@ export class WriteLease implements Mechanism, WriteCheck {
   }
 
   async #renew(): Promise<void> {
-    const { view, random } = this.#node;
+    const { view } = this.#node;
+    const { random } = this.#node.ports;
     const host = ownHostIn(view);
     // The node replicates to no member that it considers down, even if that one takes its calls.
     const members = view.others.filter((id) => !host.has(id) && view.isUp(id));

@@ -5,11 +5,13 @@ import type { Disk } from "../../../ports/disk.ts";
 import type { LoadMeter } from "../../../ports/load-meter.ts";
 import type { MemoryPressure } from "../../../ports/memory.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import type { Topics } from "../../peers/topics.ts";
 import { LoadHistory, SLOT_MS } from "./load-history.ts";
 import { LOAD_ANSWER, LOAD_QUESTION, type LoadAnswer, type LoadQuestion } from "./load-message.ts";
+
+type NodeParts = NodeWith<"clock" | "store" | "data" | "view">;
 
 /** The metrics in which the REST API counts its requests (`http/request/http-counters.ts`). */
 const REQUEST_TIMES: readonly string[] = ["hutch_http_kv_seconds", "hutch_http_request_seconds"];
@@ -32,7 +34,7 @@ export class OwnLoad implements Mechanism {
       );
     },
   };
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly ports: LoadPorts;
   private readonly metrics: Metrics;
   private readonly history: LoadHistory;
@@ -45,7 +47,7 @@ export class OwnLoad implements Mechanism {
   private timer: Timer | undefined;
 
   /** @param metrics the node's metrics, in which the REST API counts */
-  constructor(node: LocalNode, ports: LoadPorts, metrics: Metrics) {
+  constructor(node: NodeParts, ports: LoadPorts, metrics: Metrics) {
     const nowMs = node.clock.monoMs();
     this.node = node;
     this.ports = ports;
@@ -76,7 +78,8 @@ export class OwnLoad implements Mechanism {
   answer({ spanSeconds, spanCount }: LoadQuestion): LoadAnswer | undefined {
     const { load, disk, memory } = this.ports;
     if (load === undefined) return undefined;
-    const { store, hints, clock } = this.node;
+    const { store, clock } = this.node;
+    const { hints } = this.node.data;
     const { tableBytes, walBytes } = store.stats();
     const bytes = tableBytes + walBytes;
     return {

@@ -77,7 +77,8 @@ export class AntiEntropy implements Mechanism {
   private timer: Timer | undefined;
 
   constructor(node: LocalNode, tombstones: Tombstones) {
-    const { clock, replica, events } = node;
+    const { clock, events } = node;
+    const { replica } = node.data;
     this.node = node;
     this.trees = new MerkleIndex(node);
     this.side = new ExchangeSide(node, this.trees, tombstones);
@@ -112,7 +113,7 @@ export class AntiEntropy implements Mechanism {
   }
 
   private chance(): number {
-    return this.node.random.u32() / 2 ** 32;
+    return this.node.ports.random.u32() / 2 ** 32;
   }
 
   private schedule(delayMs: number): void {
@@ -241,7 +242,7 @@ export class AntiEntropy implements Mechanism {
     this.trees.hold(partition);
     let isComplete = this.trees.isTrusted(partition);
     let bytesSent = 0;
-    for (const n of this.node.copies.all()) {
+    for (const n of this.node.cluster.copies.all()) {
       const tree = { partition, n };
       if (!isComplete || !isSharedWith(this.node, target, tree)) continue;
       const result = await this.exchange(target, tree, { direction: "push", isBulk: true });
@@ -301,7 +302,7 @@ export class AntiEntropy implements Mechanism {
   private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {
     const { heal, hasForgotten = heal !== undefined } = options;
     const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
-    const mayHoldDeleted = hasForgotten || this.node.state.owesComparison;
+    const mayHoldDeleted = hasForgotten || this.node.data.state.owesComparison;
     let complete = 0;
     let heard = 0;
     let asked = 0;

@@ -108,7 +108,8 @@ export class ExchangeAnswers {
   }
 
   private async compareRange(message: CompareMessage, budgetMs: number): Promise<CompareReply> {
-    const { clock, pace } = this.side.node;
+    const { clock } = this.side.node;
+    const { pace } = this.side.node.work;
     const deadlineMs = clock.monoMs() + budgetMs * BUDGET_SHARE;
     const asked = new CallerHashes(message.hashes);
     const page = new RecordPage();

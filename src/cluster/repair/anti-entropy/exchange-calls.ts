@@ -5,9 +5,11 @@
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { type Topic, ask } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"clock" | "peers" | "work">;
 
 const TIMEOUT_MS = 10_000;
 const ATTEMPTS_MAX = 3;
@@ -71,10 +73,10 @@ export class ExchangeResult {
 export class ExchangeCalls {
   readonly peer: NodeId;
   readonly result = new ExchangeResult();
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly signal: AbortSignal;
 
-  constructor(node: LocalNode, peer: NodeId, signal: AbortSignal) {
+  constructor(node: NodeParts, peer: NodeId, signal: AbortSignal) {
     this.node = node;
     this.peer = peer;
     this.signal = signal;
@@ -106,7 +108,8 @@ export class ExchangeCalls {
   }
 
   private async askOnce(topic: Topic, body: Uint8Array): Promise<Uint8Array> {
-    const { peers, pace } = this.node;
+    const { peers } = this.node;
+    const { pace } = this.node.work;
     this.result.bytesSent += body.length;
     const answered = ask(peers, this.peer, { topic, body }, TIMEOUT_MS, "repair");
     const answer = await unlessAborted(answered, this.signal);

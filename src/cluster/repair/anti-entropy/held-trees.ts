@@ -1,29 +1,31 @@
 /** The trees of which this node is a replica in any active layout, and the peers that share them. */
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { TreeId } from "./exchange-codec.ts";
 
+type NodeParts = NodeWith<"id" | "cluster" | "view">;
+
 /** May records of the tree, and of the bucket if one is given, be stored here now? */
-export function holdsTree(node: LocalNode, { partition, n }: TreeId, bucket?: string): boolean {
+export function holdsTree(node: NodeParts, { partition, n }: TreeId, bucket?: string): boolean {
   const isHolder = node.view.holders(partition, n).includes(node.id);
-  return isHolder && node.leftOver.mayStore(partition, bucket);
+  return isHolder && node.cluster.leftOver.mayStore(partition, bucket);
 }
 
-export function holdsPartition({ view, copies, id }: LocalNode, partition: number): boolean {
-  return copies.all().some((n) => view.holders(partition, n).includes(id));
+export function holdsPartition({ view, id, cluster }: NodeParts, partition: number): boolean {
+  return cluster.copies.all().some((n) => view.holders(partition, n).includes(id));
 }
 
 /** In ascending order. */
-export function partitionsHeld({ view, copies }: LocalNode): number[] {
-  return [...new Set(copies.all().flatMap((n) => view.held(n)))].sort((a, b) => a - b);
+export function partitionsHeld({ view, cluster }: NodeParts): number[] {
+  return [...new Set(cluster.copies.all().flatMap((n) => view.held(n)))].sort((a, b) => a - b);
 }
 
-function treesHeld({ view, copies }: LocalNode): TreeId[] {
-  return copies.all().flatMap((n) => view.held(n).map((partition) => ({ partition, n })));
+function treesHeld({ view, cluster }: NodeParts): TreeId[] {
+  return cluster.copies.all().flatMap((n) => view.held(n).map((partition) => ({ partition, n })));
 }
 
 /** The other members that share a tree with this node, whether up or down, by id. */
-export function replicaPeers(node: LocalNode): NodeId[] {
+export function replicaPeers(node: NodeParts): NodeId[] {
   const { view, id } = node;
   const holders = new Set(
     treesHeld(node).flatMap(({ partition, n }) => view.holders(partition, n)),
@@ -31,18 +33,18 @@ export function replicaPeers(node: LocalNode): NodeId[] {
   return [...holders].filter((peer) => peer !== id && view.planned.has(peer)).sort();
 }
 
-export function isSharedWith({ view, id }: LocalNode, peer: NodeId, tree: TreeId): boolean {
+export function isSharedWith({ view, id }: NodeParts, peer: NodeId, tree: TreeId): boolean {
   const holders = view.holders(tree.partition, tree.n);
   return holders.includes(id) && holders.includes(peer);
 }
 
 /** Is this node or `peer` a new replica of the tree, from which no read is served yet? */
-export function isBeingFilled({ view, id }: LocalNode, peer: NodeId, tree: TreeId): boolean {
+export function isBeingFilled({ view, id }: NodeParts, peer: NodeId, tree: TreeId): boolean {
   const reading = view.owners(tree.partition, tree.n);
   const next = view.nextOwners(tree.partition, tree.n);
   return [id, peer].some((node) => next.includes(node) && !reading.includes(node));
 }
 
-export function treesSharedWith(node: LocalNode, peer: NodeId): TreeId[] {
+export function treesSharedWith(node: NodeParts, peer: NodeId): TreeId[] {
   return treesHeld(node).filter((tree) => isSharedWith(node, peer, tree));
 }

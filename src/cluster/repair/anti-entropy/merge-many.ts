@@ -77,7 +77,8 @@ export class ManyMerge {
 
   /** Resolves when all merged records are durable. Throws if the store accepts no writes at all. */
   async run(): Promise<ManyMerged> {
-    const { clock, pace, store } = this.node;
+    const { clock, store } = this.node;
+    const { pace } = this.node.work;
     let next = 0;
     while (next < this.entries.length && !this.isLate) {
       const end = this.sliceEnd(next);
@@ -132,7 +133,7 @@ export class ManyMerge {
       }
     if (changed.length === 0) return;
     this.changed += changed.length;
-    this.awaitLater(this.node.replica.writer.apply(batch, changed));
+    this.awaitLater(this.node.data.replica.writer.apply(batch, changed));
   }
 
   /** The promise is awaited later with the others. Until then its rejection must not count as unhandled. */
@@ -144,8 +145,9 @@ export class ManyMerge {
 
   /** Returns `undefined` if nothing was added to the batch. */
   private join(batch: WriteBatch, { key, record }: ScannedEntry): KeyPlace | undefined {
-    const { replica, store } = this.node;
-    const place = this.node.locate(key);
+    const { store } = this.node;
+    const { replica } = this.node.data;
+    const place = this.node.buckets.locate(key);
     const { bucket, partition } = place;
     if (!holdsTree(this.node, { partition, n: this.node.view.copiesOf(bucket) }, bucket.name))
       throw new HutchError("not-owner", "Cannot store the state: its key is not this node's");
@@ -185,11 +187,11 @@ export class ManyMerge {
     const { isHealing = false } = this.options;
     const { key, record } = this.entries[position]!;
     try {
-      const place = node.locate(key);
+      const place = node.buckets.locate(key);
       // The partition may have moved to other nodes, and been dropped here, while this record was queued.
-      if (!node.isOwner(place)) throw notOwner(node.view, place);
+      if (!node.cluster.isOwner(place)) throw notOwner(node.view, place);
       const options = { encoded: record, isFromPeer: true, source, isHealing };
-      await node.replica.merge(place, decodeRecord(record), options);
+      await node.data.replica.merge(place, decodeRecord(record), options);
       this.changed++;
     } catch (thrown) {
       if (!(thrown instanceof HutchError)) throw thrown;

@@ -74,7 +74,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.leafCount = leafCountFor(q);
     this.hasher = new EntryHasher(clusterSecret, this.leafCount);
     this.emptyTree = new MerkleTree(this.leafCount);
-    this.copiesVersion = node.copies.version();
+    this.copiesVersion = node.cluster.copies.version();
     this.rebuilder = new MerkleRebuilder(node, this.hasher, (partition, forest) =>
       this.built(partition, forest),
     );
@@ -88,7 +88,8 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   }
 
   private load(): void {
-    const { store, state } = this.node;
+    const { store } = this.node;
+    const { state } = this.node.data;
     const loaded = loadForests(store, this.journal, this.leafCount, this.basis);
     const { forests, behind, unusable, isDamaged } = loaded;
     this.isAnythingSaved = isDamaged;
@@ -108,7 +109,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   }
 
   private add(partition: number): MerklePartition {
-    const lifetimeMs = LIFETIME_MS + (this.node.random.u32() / 2 ** 32) * LIFETIME_SPREAD_MS;
+    const lifetimeMs = LIFETIME_MS + (this.node.ports.random.u32() / 2 ** 32) * LIFETIME_SPREAD_MS;
     const mark = this.isAnythingSaved ? "needed" : "kept";
     const held = new MerklePartition(partition, this.leafCount, lifetimeMs, mark);
     this.held.set(partition, held);
@@ -303,7 +304,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
 
   /** Bucket properties have changed. The keys of a bucket with a new replication factor belong in other trees. */
   bucketsChanged(): void {
-    const version = this.node.copies.version();
+    const version = this.node.cluster.copies.version();
     if (version === this.copiesVersion) return;
     this.copiesVersion = version;
     this.rebuildAll("copies of a bucket");
@@ -346,7 +347,8 @@ export class MerkleIndex implements RecordObserver, HeldForests {
 
   /** Half to one and a half times the interval, so that nodes do not save together. */
   private scheduleSave(): void {
-    const { clock, random } = this.node;
+    const { clock } = this.node;
+    const { random } = this.node.ports;
     const delayMs = SAVE_INTERVAL_MS * (0.5 + random.u32() / 2 ** 32);
     this.saveTimer = clock.after(delayMs, () => {
       this.scheduleSave();

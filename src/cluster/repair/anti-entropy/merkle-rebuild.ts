@@ -22,8 +22,10 @@ import { leafCountFor } from "../../../merkle/merkle-tree.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { bucketNameOf } from "../../../ring/partition.ts";
 import { PartitionScan, whenPageCached } from "../../local/keyspace/partition-scan.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
+
+type NodeParts = NodeWith<"identity" | "clock" | "logger" | "store" | "cluster" | "work">;
 
 /** The size of one slice: a millisecond or two of work. */
 const SLICE_KEYS = 1024;
@@ -41,7 +43,7 @@ interface Request {
 
 export class MerkleRebuilder {
   readonly counters = { built: 0, failed: 0, keysScanned: 0 };
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly hasher: EntryHasher;
   private readonly built: (partition: number, forest: MerkleForest) => Promise<void>;
   /** In order of arrival. */
@@ -58,7 +60,7 @@ export class MerkleRebuilder {
 
   /** @param built must adopt the forest before its first `await`, while it matches the store */
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     hasher: EntryHasher,
     built: (partition: number, forest: MerkleForest) => Promise<void>,
   ) {
@@ -195,7 +197,8 @@ export class MerkleRebuilder {
 
   /** @returns bytes read */
   private async readSlice(build: PartitionBuild): Promise<number> {
-    const { clock, pace } = this.node;
+    const { clock } = this.node;
+    const { pace } = this.node.work;
     const cached = build.whenSliceCached();
     if (cached !== undefined) await cached;
     if (this.buildOf(build.partition) !== build) return 0;
@@ -248,7 +251,7 @@ class PartitionBuild {
   readonly forest: MerkleForest;
   isComplete = false;
   keyCount = 0;
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly hasher: EntryHasher;
   /** Keys below it have been scanned. */
   private cursor: Uint8Array = EMPTY_BYTES;
@@ -256,7 +259,7 @@ class PartitionBuild {
   private bucket = "";
   private copies = 0;
 
-  constructor(node: LocalNode, hasher: EntryHasher, partition: number) {
+  constructor(node: NodeParts, hasher: EntryHasher, partition: number) {
     this.node = node;
     this.hasher = hasher;
     this.partition = partition;
@@ -287,7 +290,7 @@ class PartitionBuild {
   private add({ key, value }: PartitionScan): void {
     const { hasher } = this;
     const bucket = bucketNameOf(key);
-    if (bucket !== this.bucket) this.copies = this.node.copies.copiesOf(bucket);
+    if (bucket !== this.bucket) this.copies = this.node.cluster.copies.copiesOf(bucket);
     this.bucket = bucket;
     this.keyCount++;
     hasher.hash(key, value);

@@ -6,10 +6,12 @@
  */
 import { messageOf } from "../../../base/errors.ts";
 import { WriteBatch } from "../../../storage/store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { MerkleJournal } from "./merkle-journal.ts";
 import type { MerklePartition } from "./merkle-partition.ts";
 import { saveIn } from "./merkle-store.ts";
+
+type NodeParts = NodeWith<"logger" | "store">;
 
 /**
  * A journal of this size starts a save; it grows on while that runs. It has a million changes, and twice the bytes of
@@ -27,7 +29,7 @@ export interface HeldForests {
 }
 
 export class MerkleSaver {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly trees: HeldForests;
   private saving: Promise<void> = Promise.resolve();
   /** Saves that run or wait. */
@@ -35,7 +37,7 @@ export class MerkleSaver {
   /** The size of the journal after the last save, so that a failed save is not retried at every write. */
   private bytesLeft = 0;
 
-  constructor(node: LocalNode, trees: HeldForests) {
+  constructor(node: NodeParts, trees: HeldForests) {
     this.node = node;
     this.trees = trees;
   }

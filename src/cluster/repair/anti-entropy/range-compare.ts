@@ -72,7 +72,7 @@ export class RangeCompare {
     this.side = side;
     this.calls = calls;
     this.job = job;
-    this.slices = new Slices(side.node.clock, side.node.pace);
+    this.slices = new Slices(side.node.clock, side.node.work.pace);
   }
 
   /** Throws if the peer cannot be reached. Records that were already transferred stay. */
@@ -170,7 +170,7 @@ export class RangeCompare {
 
   /** Covers only the keys that the peer has scanned. */
   private async sendLacking({ keys }: OwnPage, { lacking, reached }: CompareReply): Promise<void> {
-    const slices = new Slices(this.side.node.clock, this.side.node.pace);
+    const slices = new Slices(this.side.node.clock, this.side.node.work.pace);
     let page = new RecordPage();
     for (const position of lacking) {
       const key = keys[position]!; // the codec holds positions below the count of hashes

@@ -50,7 +50,7 @@ export class TreeScan extends PartitionScan {
     if (this.prefix.length === 0 || !startsWith(this.key, this.prefix)) {
       const name = bucketNameOf(this.key);
       this.prefix = this.key.slice(0, AROUND_NAME_BYTES + name.length);
-      this.isBucketInTree = this.side.node.copies.copiesOf(name) === this.tree.n;
+      this.isBucketInTree = this.side.node.cluster.copies.copiesOf(name) === this.tree.n;
     }
     return this.isBucketInTree;
   }

@@ -11,7 +11,9 @@
 import type { NodeId } from "../../../gossip/member.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import { BACKLOG_LOSS } from "../../local/hints/hint-needs-repair.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"buckets" | "cluster" | "data" | "view">;
 
 interface Backlog {
   readonly partitions: Set<number>;
@@ -22,11 +24,11 @@ interface Backlog {
 export type TreePusher = Pick<AntiEntropy, "push">;
 
 export class BacklogRepair {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #antiEntropy: TreePusher;
   readonly #backlogs = new Map<NodeId, Backlog>();
 
-  constructor(node: LocalNode, antiEntropy: TreePusher) {
+  constructor(node: NodeParts, antiEntropy: TreePusher) {
     this.#node = node;
     this.#antiEntropy = antiEntropy;
   }
@@ -41,15 +43,15 @@ export class BacklogRepair {
 
   /** Returns false for a key that this node does not replicate, because its trees do not have the write. */
   note(target: NodeId, internalKey: Uint8Array): boolean {
-    const place = this.#node.locate(internalKey);
-    if (!this.#node.isOwner(place)) return false;
+    const place = this.#node.buckets.locate(internalKey);
+    if (!this.#node.cluster.isOwner(place)) return false;
     const layoutVersion = this.#node.view.readLayout.version;
     const backlog = this.#backlogs.getOrInsertComputed(target, () => ({
       partitions: new Set(),
       layoutVersion,
     }));
     backlog.partitions.add(place.partition);
-    this.#node.hints.needsRepair.mark(target, BACKLOG_LOSS);
+    this.#node.data.hints.needsRepair.mark(target, BACKLOG_LOSS);
     return true;
   }
 
@@ -75,7 +77,8 @@ export class BacklogRepair {
     }
     if (partitions.size > 0) return;
     this.forget(target);
-    const { view, hints } = this.#node;
+    const { view } = this.#node;
+    const { hints } = this.#node.data;
     if (view.layout.version !== layoutVersion) hints.needsRepair.mark(target, "unacknowledged");
   }
 }

@@ -64,7 +64,7 @@ export class Deliveries {
   ownersOf(internalKey: Uint8Array): readonly NodeId[] {
     const { node } = this;
     const { view } = node;
-    const place = node.locate(internalKey);
+    const place = node.buckets.locate(internalKey);
     // No handover waits for an absent member, so an old replica may already have pushed its data.
     if (view.state.absences.has(node.id))
       return view.nextOwners(place.partition, view.copiesOf(place.bucket));

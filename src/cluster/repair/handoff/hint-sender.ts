@@ -17,7 +17,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import { isChunkKey } from "../../local/buckets/chunk-bucket.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { Deliveries } from "./deliveries.ts";
 import { AWAITED_COUNT_MIN, SendWindow, WINDOW_COUNT_MIN } from "./send-window.ts";
@@ -104,13 +104,15 @@ export class HintSender {
 
   private isDone(): boolean {
     const { node, unacknowledged } = this.shared;
-    return node.hints.heldFor(this.target).count === 0 && unacknowledged.countOf(this.target) === 0;
+    return (
+      node.data.hints.heldFor(this.target).count === 0 && unacknowledged.countOf(this.target) === 0
+    );
   }
 
   private pauseMs(): number {
     const longestMs = this.isAwaited ? AWAITED_BACKOFF_MS_MAX : BACKOFF_MS_MAX;
     const longMs = Math.min(longestMs, PAUSE_MS * 2 ** Math.min(this.failures, 20));
-    return jittered(longMs, this.shared.node.random);
+    return jittered(longMs, this.shared.node.ports.random);
   }
 
   private async tryPass(): Promise<void> {
@@ -143,7 +145,7 @@ export class HintSender {
   }
 
   private async sendHints(): Promise<void> {
-    const { hints } = this.shared.node;
+    const { hints } = this.shared.node.data;
     if (!this.maySend) return;
     for await (const page of hints.pages(this.target, PAGE_HINTS)) {
       await hints.whenExpiryCached(page);
@@ -201,7 +203,7 @@ export class HintSender {
 
   private async deliver(stored: StoredHint): Promise<void> {
     const { node, counters } = this.shared;
-    const { hints } = node;
+    const { hints } = node.data;
     // The sweep drops it.
     if (hints.isExpired(stored)) return;
     const recipients = this.recipientsOf(stored.internalKey);
@@ -258,8 +260,8 @@ export class HintSender {
       return;
     }
     counters.rerouted++;
-    node.hints.needsRepair.mark(this.target, "too-old");
-    await node.hints.remove(this.target, stored);
+    node.data.hints.needsRepair.mark(this.target, "too-old");
+    await node.data.hints.remove(this.target, stored);
   }
 
   /** The target, or else all replicas of the key. A target that is up but in no known layout is in a later one. */
@@ -302,7 +304,7 @@ export class HintSender {
     const { node, unacknowledged } = this.shared;
     await Promise.all(this.flights);
     for (const internalKey of unacknowledged.first(this.target, PASS_KEYS)) {
-      await node.whenCached(internalKey, true);
+      await node.data.whenCached(internalKey, true);
       if (!this.maySend) return;
       const record = currentRecord(node, this.target, internalKey);
       await this.window.untilRoomFor(record?.length ?? 0);
@@ -359,18 +361,18 @@ const BUSY_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
  * damaged, it returns `undefined` and marks the target for repair.
  */
 export function currentRecord(
-  { store, hints }: LocalNode,
+  { store, data }: NodeWith<"store" | "data">,
   target: NodeId,
   internalKey: Uint8Array,
 ): Uint8Array | undefined {
   try {
     const stored = store.get(internalKey);
     if (stored !== undefined) return stored.value.slice();
-    const hinted = hints.read(internalKey);
+    const hinted = data.hints.read(internalKey);
     return hinted && encodeState(hinted.record);
   } catch (thrown) {
     if (!(thrown instanceof CorruptionError)) throw thrown;
-    hints.needsRepair.mark(target, "damaged");
+    data.hints.needsRepair.mark(target, "damaged");
     return undefined;
   }
 }

@@ -61,7 +61,7 @@ export class HintedHandoff implements Mechanism {
   constructor(node: LocalNode, antiEntropy: TreePusher) {
     this.backlog = new BacklogRepair(node, antiEntropy);
     this.node = node;
-    this.hints = node.hints;
+    this.hints = node.data.hints;
     this.deliveries = new Deliveries(node);
     this.unacknowledged = this.deliveries.unacknowledged;
     this.looks = new Routine(node.clock, LOOK_MS, () => this.look());
@@ -231,7 +231,8 @@ export class HintedHandoff implements Mechanism {
     const known = this.appearances.get(target);
     if (known !== undefined && known.generation >= generation) return known;
     this.disappear(target);
-    const { clock, random, config } = this.node;
+    const { clock, config } = this.node;
+    const { random } = this.node.ports;
     const delayMs = jittered(config.hintReplayDelayMs, random);
     const dueMs = clock.monoMs() + delayMs;
     const timer = clock.after(delayMs, () => this.viewChanged());
@@ -253,7 +254,7 @@ export class HintedHandoff implements Mechanism {
       const keys = this.unacknowledged.first(target, CHUNK_KEYS);
       if (keys.length === 0 || this.looks.isStopped || this.isUp(target)) return;
       const adding = keys.map(async (internalKey) => {
-        await this.node.whenCached(internalKey, true, [hintKey(target, internalKey)]);
+        await this.node.data.whenCached(internalKey, true, [hintKey(target, internalKey)]);
         const record = currentRecord(this.node, target, internalKey);
         const batch = new WriteBatch();
         if (record !== undefined) this.hints.addTo(batch, target, internalKey, record, undefined);

@@ -72,7 +72,8 @@ export class Healer {
   private readonly touched = new Set<number>();
 
   constructor(node: LocalNode, restorer: Restorer) {
-    const { store, replica, events } = node;
+    const { store, events } = node;
+    const { replica } = node.data;
     this.node = node;
     this.store = store;
     this.restorer = restorer;
@@ -86,7 +87,8 @@ export class Healer {
   /** Starts on the ranges that were lost before the restart, or that the store found when it opened. */
   start(): void {
     if (this.isSound && !this.awaitsBuckets) return;
-    const { clock, identity, state } = this.node;
+    const { clock, identity } = this.node;
+    const { state } = this.node.data;
     if (!this.isSound) state.lost("damage", partitionsLost(this.store.lostRanges, identity.q));
     this.told.sinceMs = clock.wallMs();
     this.kick();
@@ -212,11 +214,12 @@ export class Healer {
       if (this.isStopped) return;
       if (piece.kind !== "sole") await this.tryPiece(piece);
     }
-    if (this.awaitsBuckets) await this.node.state.amendmentAfterDamage(BUCKETS)?.();
+    if (this.awaitsBuckets) await this.node.data.state.amendmentAfterDamage(BUCKETS)?.();
   }
 
   private async tryPiece(piece: LostPiece): Promise<void> {
-    const { clock, pace } = this.node;
+    const { clock } = this.node;
+    const { pace } = this.node.work;
     const startMs = clock.monoMs();
     try {
       if (!(await this.heal(piece))) return;
@@ -261,7 +264,7 @@ export class Healer {
     // The bucket table goes last, because it has to wait for other nodes.
     const tables = OwnTable.all.toSorted((a, b) => Number(a === BUCKETS) - Number(b === BUCKETS));
     for (const table of tables)
-      if (table.meets(range)) await this.node.state.amendmentAfterDamage(table)?.();
+      if (table.meets(range)) await this.node.data.state.amendmentAfterDamage(table)?.();
   }
 
   /** Returns true if the entry must be deleted. */
@@ -293,7 +296,7 @@ export class Healer {
       for (const { key, value } of page.entries)
         if (await this.settleOne(key, value, isOffered)) await this.deleteSurvivor(key);
       from = page.next;
-      await this.node.pace.rest(1, page.bytes);
+      await this.node.work.pace.rest(1, page.bytes);
     }
   }
 

@@ -13,17 +13,19 @@ import type { LostRange } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../anti-entropy/anti-entropy.ts";
 import { holdsPartition } from "../anti-entropy/held-trees.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { chunkBucketOf } from "../../local/buckets/chunk-bucket.ts";
+
+type NodeParts = NodeWith<"id" | "store" | "buckets" | "cluster" | "data" | "view">;
 
 /** Errors that mean that an older local state is rejected for good. */
 const SETTLED: readonly string[] = ["suspect-state", "not-owner"];
 
 export class Restorer {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly antiEntropy: AntiEntropy;
 
-  constructor(node: LocalNode, antiEntropy: AntiEntropy) {
+  constructor(node: NodeParts, antiEntropy: AntiEntropy) {
     this.node = node;
     this.antiEntropy = antiEntropy;
   }
@@ -37,7 +39,8 @@ export class Restorer {
    * The key ranges of the partition, in order, that have no other replica: those of buckets with replication factor 1.
    */
   soleIn(partition: number): readonly KeyRange[] {
-    const { buckets, copies, view } = this.node;
+    const { buckets, view } = this.node;
+    const { copies } = this.node.cluster;
     return buckets
       .names()
       .filter((name) => view.effectiveN(copies.copiesOf(name)) === 1)
@@ -66,14 +69,14 @@ export class Restorer {
   async offer(internalKey: Uint8Array, record: Uint8Array): Promise<void> {
     const { node } = this;
     await node.store.whenCached(internalKey);
-    const place = node.locate(internalKey);
+    const place = node.buckets.locate(internalKey);
     // The partition may have moved to other nodes, and been dropped here, since the record was read.
-    if (!node.isOwner(place)) return;
+    if (!node.cluster.isOwner(place)) return;
     const source = { node: node.id, purpose: "exchange", ownedSince: 0 } as const;
     const merging = { encoded: record, source, isHealing: true };
     try {
       const state = decodeRecord(record);
-      await node.replica.merge(place, state, merging);
+      await node.data.replica.merge(place, state, merging);
     } catch (thrown) {
       // A key that has moved is the responsibility of its new replicas.
       const isSettled = thrown instanceof HutchError && SETTLED.includes(thrown.code);
@@ -83,7 +86,7 @@ export class Restorer {
 
   /** Call this in the turn in which the damage is found. A new incarnation is durable when it returns. */
   lost(partitions: readonly number[], ranges: readonly LostRange[]): void {
-    this.node.state.lost("damage", partitions);
+    this.node.data.state.lost("damage", partitions);
     this.antiEntropy.trees.damaged(ranges);
   }
 

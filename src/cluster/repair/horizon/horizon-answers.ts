@@ -29,9 +29,9 @@ interface Repair {
  * The layout version under which this node takes part in a round, or 0. During a layout change, and while a member is
  * passed over, data is also on nodes that are not its replicas.
  */
-export function roundLayoutOf({ view, id, trusted }: LocalNode): number {
+export function roundLayoutOf({ view, id, time }: LocalNode): number {
   const isSettled = !view.isChanging && view.state.absences.size === 0;
-  return isSettled && view.isServing(id) && !trusted.isWrong ? view.layout.version : 0;
+  return isSettled && view.isServing(id) && !time.trusted.isWrong ? view.layout.version : 0;
 }
 
 export class HorizonAnswers {
@@ -47,7 +47,7 @@ export class HorizonAnswers {
   /** Handles the topic `horizon`. */
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const question = HORIZON_QUESTION.decode(body);
-    if (question.kind === "tell") return TELL_ANSWER.encode(this.#node.horizon.times);
+    if (question.kind === "tell") return TELL_ANSWER.encode(this.#node.time.horizon.times);
     await adoptHorizon(this.#node, question.horizon);
     return question.kind === "survey"
       ? SURVEY_ANSWER.encode(await this.#survey())
@@ -58,17 +58,17 @@ export class HorizonAnswers {
   async #survey(): Promise<Surveyed> {
     const node = this.#node;
     const nowMs = node.nowMs();
-    await node.writes.olderEnded();
-    return { layoutVersion: roundLayoutOf(node), nowMs, oldestHint: node.hints.oldest() };
+    await node.work.writes.olderEnded();
+    return { layoutVersion: roundLayoutOf(node), nowMs, oldestHint: node.data.hints.oldest() };
   }
 
   async #repaired({ layoutVersion, candidateMs, surveyedMs }: RepairRequest): Promise<Repaired> {
     const node = this.#node;
     if (roundLayoutOf(node) !== layoutVersion) return { isDone: false, lagging: undefined };
-    const { clock, writer } = node.replica;
+    const { clock, writer } = node.data.replica;
     clock.last = Math.max(clock.last, hlcOfWallMs(candidateMs));
     await writer.saveClock();
-    node.horizon.notePresence(candidateMs);
+    node.time.horizon.notePresence(candidateMs);
     if (this.#repair?.surveyedMs !== surveyedMs)
       this.#repair = { surveyedMs, lagging: new Set(replicaPeers(node)), pass: undefined };
     const repair = this.#repair;

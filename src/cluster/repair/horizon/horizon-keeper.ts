@@ -63,15 +63,15 @@ export class HorizonKeeper implements Mechanism {
     // Rounds do not wait for a node before it has joined.
     let wasMember = node.view.isMember;
     node.events.layoutsChanged.on(() => {
-      if (!wasMember) node.horizon.notePresence(node.nowMs());
+      if (!wasMember) node.time.horizon.notePresence(node.nowMs());
       wasMember = node.view.isMember;
     });
-    if (!wasMember) node.horizon.notePresence(node.nowMs());
+    if (!wasMember) node.time.horizon.notePresence(node.nowMs());
   }
 
   /** A cluster may never run for as long as two regular rounds take. */
   start(): void {
-    const wantedMs = this.#node.nowMs() - 2 * this.#node.horizon.graceMs;
+    const wantedMs = this.#node.nowMs() - 2 * this.#node.time.horizon.graceMs;
     if (this.#sinceMs >= wantedMs) return this.#steps.start();
     this.#wantedMs = wantedMs;
     this.#steps.startSoon(FIRST_STEP_MS);
@@ -83,7 +83,9 @@ export class HorizonKeeper implements Mechanism {
 
   async #step(): Promise<void> {
     const node = this.#node;
-    const { view, versions, horizon } = node;
+    const { view } = node;
+    const { versions } = node.cluster;
+    const { horizon } = node.time;
     await horizon.dropIfAhead();
     if (horizon.isDiskInDoubt) await checkDisk(node);
     const members = [...view.planned.keys()];
@@ -111,12 +113,12 @@ export class HorizonKeeper implements Mechanism {
     if (!(await round.survey())) return false;
     const earlier = this.#unconfirmed;
     if (earlier !== undefined && round.hintsMs > earlier.repairedMs)
-      await node.horizon.learn(earlier.times);
+      await node.time.horizon.learn(earlier.times);
     // A time that lies ahead was read from a clock that has been set back since.
     else if (earlier !== undefined && earlier.repairedMs <= node.nowMs()) return true;
     this.#unconfirmed = undefined;
     if (!(await round.repair())) return false;
-    const times = { writesMs: round.candidateMs, earlierMs: node.horizon.times.writesMs };
+    const times = { writesMs: round.candidateMs, earlierMs: node.time.horizon.times.writesMs };
     this.#unconfirmed = { times, repairedMs: node.nowMs() };
     return true;
   }
@@ -136,7 +138,7 @@ export class HorizonKeeper implements Mechanism {
 
   /** Before the first round, the time of joining stands for the horizon, so that a restart hides no delay. */
   get #sinceMs(): number {
-    return Math.min(this.#node.horizon.reachedMs || this.#memberSinceMs, this.#node.nowMs());
+    return Math.min(this.#node.time.horizon.reachedMs || this.#memberSinceMs, this.#node.nowMs());
   }
 
   get #heldUpMs(): number {

@@ -7,7 +7,7 @@
 import { assert } from "../../../base/assert.ts";
 import type { Message } from "../../../base/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import {
   type HorizonQuestion,
@@ -15,6 +15,8 @@ import {
   SURVEY_ANSWER,
   type Surveyed,
 } from "./horizon-messages.ts";
+
+type NodeParts = NodeWith<"config" | "time" | "view" | "nowMs">;
 
 /** Further members wait their turn, as in `syncing.ts`. */
 const ASKED_AT_ONCE_MAX = 64;
@@ -33,14 +35,14 @@ export class HorizonRound {
   /** The earliest time at which the write of an undelivered hint may have been made, and that hint's target. */
   hintsMs = Infinity;
   hintTarget: NodeId | undefined;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #ask: AskMember;
   readonly #unsurveyed: Set<NodeId>;
   /** Each with the replica that it waits for, or with itself. */
   readonly #unrepaired = new Map<NodeId, NodeId>();
   #surveyedMs: number | undefined;
 
-  constructor(node: LocalNode, ask: AskMember) {
+  constructor(node: NodeParts, ask: AskMember) {
     this.#node = node;
     this.#ask = ask;
     this.layoutVersion = node.view.layout.version;
@@ -50,7 +52,7 @@ export class HorizonRound {
 
   get candidateMs(): number {
     const leastMs = Math.min(this.clocksMs, this.hintsMs);
-    return Math.max(0, Math.floor(leastMs - this.#node.horizon.graceMs));
+    return Math.max(0, Math.floor(leastMs - this.#node.time.horizon.graceMs));
   }
 
   /** A member that the current step waits for; one that is down, if there is one. */
@@ -61,7 +63,7 @@ export class HorizonRound {
 
   /** Returns true when all members have responded. */
   async survey(): Promise<boolean> {
-    const question = { kind: "survey", horizon: this.#node.horizon.times } as const;
+    const question = { kind: "survey", horizon: this.#node.time.horizon.times } as const;
     await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unsurveyed], async (member) => {
       const answer = await this.#ask(member, question, SURVEY_ANSWER);
       if (answer?.layoutVersion !== this.layoutVersion) return;
@@ -87,7 +89,7 @@ export class HorizonRound {
     assert(this.#unsurveyed.size === 0, "the repair begins after the survey");
     const { layoutVersion, candidateMs } = this;
     const surveyedMs = (this.#surveyedMs ??= this.#node.nowMs());
-    const horizon = this.#node.horizon.times;
+    const horizon = this.#node.time.horizon.times;
     const question = { kind: "repair", horizon, layoutVersion, candidateMs, surveyedMs } as const;
     await forEachConcurrently(ASKED_AT_ONCE_MAX, [...this.#unrepaired.keys()], async (member) => {
       const answer = await this.#ask(member, question, REPAIR_ANSWER);

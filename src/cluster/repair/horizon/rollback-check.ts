@@ -8,10 +8,12 @@
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { HorizonTimes } from "../../local/node/horizon.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { HORIZON_VERSION } from "../../peers/peer-protocol.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { HORIZON_QUESTION, TELL_ANSWER } from "./horizon-messages.ts";
+
+type NodeParts = NodeWith<"logger" | "peers" | "time" | "cluster" | "data" | "view" | "nowMs">;
 
 /** Every member knows the horizon, so a few witnesses are enough. */
 const WITNESSES_MAX = 4;
@@ -23,15 +25,17 @@ const TELL = { topic: "horizon", body: HORIZON_QUESTION.encode({ kind: "tell" })
  *
  * @param lastAliveMs `undefined` in a new directory
  */
-export function notePresenceAtStart(node: LocalNode, lastAliveMs: number | undefined): void {
-  const ceilingMs = wallMsOfHlc(node.replica.clock.last);
-  node.horizon.notePresence(Math.max(lastAliveMs ?? node.nowMs(), ceilingMs));
-  node.horizon.isDiskInDoubt = lastAliveMs !== undefined && node.view.others.length > 0;
+export function notePresenceAtStart(node: NodeParts, lastAliveMs: number | undefined): void {
+  const ceilingMs = wallMsOfHlc(node.data.replica.clock.last);
+  node.time.horizon.notePresence(Math.max(lastAliveMs ?? node.nowMs(), ceilingMs));
+  node.time.horizon.isDiskInDoubt = lastAliveMs !== undefined && node.view.others.length > 0;
 }
 
 /** Adopts the horizon of another member. If it has passed this disk, the node rebuilds. */
-export function adoptHorizon(node: LocalNode, times: HorizonTimes): Promise<void> {
-  const { horizon, logger, state } = node;
+export function adoptHorizon(node: NodeParts, times: HorizonTimes): Promise<void> {
+  const { logger } = node;
+  const { horizon } = node.time;
+  const { state } = node.data;
   if (node.view.isMember && horizon.hasPassedDisk(times)) {
     horizon.notePresence(times.writesMs);
     if (state.phase !== "rebuilding") {
@@ -43,8 +47,10 @@ export function adoptHorizon(node: LocalNode, times: HorizonTimes): Promise<void
 }
 
 /** Tries to end the doubt about the disk. It waits neither for hints nor for a right wall clock. */
-export async function checkDisk(node: LocalNode): Promise<void> {
-  const { horizon, peers, trusted, versions, view } = node;
+export async function checkDisk(node: NodeParts): Promise<void> {
+  const { peers, view } = node;
+  const { horizon, trusted } = node.time;
+  const { versions } = node.cluster;
   const isRecent = trusted.isVerified && !horizon.mayHavePassedDisk;
   const hasNoWitness = view.others.every((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
   if (isRecent || hasNoWitness) horizon.isDiskInDoubt = false;
@@ -59,8 +65,10 @@ export async function checkDisk(node: LocalNode): Promise<void> {
  * Asks some of the members for their horizons, if this disk is old enough for one to have passed it. Returns false if
  * that has to be repeated.
  */
-export async function askForHorizon(node: LocalNode, members: Iterable<NodeId>): Promise<boolean> {
-  const { horizon, peers, versions } = node;
+export async function askForHorizon(node: NodeParts, members: Iterable<NodeId>): Promise<boolean> {
+  const { peers } = node;
+  const { horizon } = node.time;
+  const { versions } = node.cluster;
   if (!horizon.mayHavePassedDisk && !horizon.isDiskInDoubt) return true;
   const witnesses = [...members]
     .filter((member) => (versions.of(member) ?? 0) >= HORIZON_VERSION && node.view.isUp(member))

@@ -64,7 +64,7 @@ export class CollectAnswers {
   async verdicts(request: CollectRequest): Promise<CollectVerdict[]> {
     const keys = request.items.flatMap(({ internalKey }) => [
       internalKey,
-      ...this.node.hints.keysOf(internalKey),
+      ...this.node.data.hints.keysOf(internalKey),
     ]);
     const fetching = this.node.store.whenAllCached(keys);
     if (fetching !== undefined) await fetching;
@@ -82,7 +82,7 @@ export class CollectAnswers {
   }
 
   private placed(item: CollectItem, partition: number): PlacedItem {
-    const place = this.node.locate(item.internalKey);
+    const place = this.node.buckets.locate(item.internalKey);
     if (place.partition === partition) return { ...item, place };
     throw new HutchError("bad-request", `Cannot collect: a key is not of partition ${partition}`);
   }
@@ -115,7 +115,7 @@ export class CollectAnswers {
     const { node, facts } = this;
     // The collector may not know yet that the bucket was linked or unlinked.
     if (isLinked(item.place) !== isAboutLinked) return "later";
-    if (!node.isOwner(item.place) || node.hints.read(item.internalKey) !== undefined)
+    if (!node.cluster.isOwner(item.place) || node.data.hints.read(item.internalKey) !== undefined)
       return "later";
     if (stored === undefined) {
       // A shipped record of the key may have passed the merge gate under a lower floor.
@@ -125,7 +125,7 @@ export class CollectAnswers {
     }
     if (!equalBytes(stateDigest(stored.value), item.digest)) return "other";
     if (isAboutLinked && !this.quiet.isQuiet(stored.sequence)) return "later";
-    if (wallMsOfHlc(item.newest) >= node.horizon.reachedMs) return "later";
+    if (wallMsOfHlc(item.newest) >= node.time.horizon.reachedMs) return "later";
     return mayCollect(stored.value, node.nowMs() - node.config.gcDelayMs) ? "equal" : "later";
   }
 
@@ -136,7 +136,7 @@ export class CollectAnswers {
     isAboutLinked: boolean,
   ): Promise<CollectVerdict[]> {
     const batch = new WriteBatch();
-    const { writer } = this.node.replica;
+    const { writer } = this.node.data.replica;
     let newest = 0;
     const floors = new Map<string, Floors>();
     const verdicts = items.map((item): CollectVerdict => {
@@ -151,7 +151,7 @@ export class CollectAnswers {
     });
     if (batch.count > 0) {
       this.facts.raiseIn(batch, partition, newest);
-      for (const [bucket, floor] of floors) this.node.floors.raiseIn(batch, bucket, floor);
+      for (const [bucket, floor] of floors) this.node.buckets.floors.raiseIn(batch, bucket, floor);
       await writer.apply(
         batch,
         items.map(({ place }) => place),

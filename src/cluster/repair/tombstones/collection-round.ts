@@ -4,7 +4,7 @@
 import { assert } from "../../../base/assert.ts";
 import { deathOf } from "../../../causality/retention.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { CollectAnswers } from "./collect-answers.ts";
 import {
   type CollectItem,
@@ -15,6 +15,8 @@ import {
 } from "./collect-messages.ts";
 import type { DeadGroup, DeadRecord } from "./collection-scan.ts";
 import { hear } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"id" | "peers" | "view">;
 
 const CALL_TIMEOUT_MS = 10_000;
 /** States that are sent to one replica at once. */
@@ -30,7 +32,7 @@ export interface OtherClusters {
 }
 
 export class CollectionRound {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly own: CollectAnswers;
   private readonly partition: number;
   private readonly layoutVersion: number;
@@ -41,7 +43,7 @@ export class CollectionRound {
 
   /** @param elsewhere consulted before a record of a linked bucket is dropped */
   constructor(
-    node: LocalNode,
+    node: NodeParts,
     own: CollectAnswers,
     partition: number,
     { n, linkedBucket }: Omit<DeadGroup, "records">,

@@ -12,8 +12,10 @@ import { isLinked } from "./collect-answers.ts";
 import { type CollectItem, COLLECT_KEYS_MAX } from "./collect-messages.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { CollectionDue } from "./collection-due.ts";
+
+type NodeParts = NodeWith<"config" | "store" | "buckets" | "view" | "nowMs">;
 
 /** Entries scanned in one slice: about a millisecond. */
 const SLICE_ENTRIES = 1024;
@@ -46,7 +48,7 @@ export interface DeadPage {
  * `CorruptionError`, also if part of the range is lost.
  */
 export async function readDead(
-  node: LocalNode,
+  node: NodeParts,
   due: CollectionDue,
   partition: number,
   lower: Uint8Array,
@@ -79,15 +81,15 @@ export async function readDead(
   };
 }
 
-function isCurrent({ store }: LocalNode, { internalKey, record }: DeadRecord): boolean {
+function isCurrent({ store }: NodeParts, { internalKey, record }: DeadRecord): boolean {
   const stored = store.get(internalKey);
   return stored !== undefined && equalBytes(stored.value, record);
 }
 
-function groupsOf(node: LocalNode, records: readonly DeadRecord[]): DeadGroup[] {
+function groupsOf(node: NodeParts, records: readonly DeadRecord[]): DeadGroup[] {
   const groups: DeadGroup[] = [];
   for (const record of records) {
-    const place = node.locate(record.internalKey);
+    const place = node.buckets.locate(record.internalKey);
     const linkedBucket = isLinked(place) ? place.bucket.name : undefined;
     groupOf(groups, node.view.copiesOf(place.bucket), linkedBucket).records.push(record);
   }

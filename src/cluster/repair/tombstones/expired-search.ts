@@ -8,7 +8,9 @@ import { deathOf } from "../../../causality/retention.ts";
 import type { Reminder } from "../../local/keyspace/expiry-index.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"identity" | "store">;
 
 /** The tombstone of a shorter value frees less than its write takes from the reserve. */
 export const FREED_BYTES_MIN = 32;
@@ -17,11 +19,11 @@ const PAGE_ENTRIES = 1024;
 const PAGE_BYTES = 1024 * 1024;
 
 export class ExpiredSearch {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   #partition = 0;
   #lower: Uint8Array = EMPTY_BYTES;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
   }
 

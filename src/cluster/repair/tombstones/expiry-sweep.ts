@@ -107,7 +107,8 @@ export class ExpirySweep implements RecordObserver {
   }
 
   get #mayTrim(): boolean {
-    const { trusted, versions } = this.#node;
+    const { trusted } = this.#node.time;
+    const { versions } = this.#node.cluster;
     return !trusted.isWrong && versions.allSpeak(TRIMMING_VERSION);
   }
 
@@ -156,7 +157,7 @@ export class ExpirySweep implements RecordObserver {
 
   /** Returns the number of entries that are done. No `await` lies between reading a record and replacing it. */
   async #visitSlice(due: readonly Reminder[], expiredByMs: number): Promise<number> {
-    const { hints, replica } = this.#node;
+    const { hints, replica } = this.#node.data;
     const batch = new WriteBatch();
     const changed: KeyPlace[] = [];
     // A key may have two entries, and the store does not show this batch yet.

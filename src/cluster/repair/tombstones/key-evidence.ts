@@ -4,7 +4,7 @@ import type { Message } from "../../../base/message-table.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import {
   type AskedEntry,
   type HeldAnswer,
@@ -16,13 +16,15 @@ import type { PartitionFacts } from "./partition-facts.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 
+type NodeParts = NodeWith<"id" | "store" | "peers" | "view">;
+
 const CALL_TIMEOUT_MS = 2000;
 
 export class KeyEvidence {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly facts: PartitionFacts;
 
-  constructor(node: LocalNode, facts: PartitionFacts) {
+  constructor(node: NodeParts, facts: PartitionFacts) {
     this.node = node;
     this.facts = facts;
   }

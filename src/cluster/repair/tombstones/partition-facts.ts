@@ -67,7 +67,8 @@ export class PartitionFacts {
 
   /** After an upgrade or corruption, a collection that no bucket's floor accounts for may have been in any bucket. */
   private accountForFloors(): void {
-    const { store, floors, buckets, logger } = this.node;
+    const { store, buckets, logger } = this.node;
+    const { floors } = this.node.buckets;
     let accounted = 0;
     ACCOUNTED.read(store, (_, value) => {
       accounted = attempt(DecodeError, () => ACCOUNTED_ENTRY.decode(value)) ?? 0;
@@ -88,7 +89,8 @@ export class PartitionFacts {
    * drift.
    */
   private hlcAt(afterMs: number): number {
-    const { trusted, config } = this.node;
+    const { config } = this.node;
+    const { trusted } = this.node.time;
     return hlcOfWallMs(trusted.wallMs() + config.driftMaxMs + afterMs) + HLC_STEPS_PER_MS - 1;
   }
 
@@ -97,7 +99,9 @@ export class PartitionFacts {
    * clock before it is collected, and precede the horizon. A new or restored node does not know the horizon.
    */
   private get floorMax(): number {
-    const { config, horizon, state } = this.node;
+    const { config } = this.node;
+    const { horizon } = this.node.time;
+    const { state } = this.node.data;
     const oldest = this.hlcAt(-config.gcDelayMs);
     const { reachedMs } = horizon;
     const isKnown = reachedMs > 0 && horizon.isAwaited && state.phase !== "rebuilding";
@@ -109,7 +113,7 @@ export class PartitionFacts {
    * no collection. To skip a true floor of that form is safe.
    */
   private noteIfProven(floor: number): void {
-    const { horizon } = this.node;
+    const { horizon } = this.node.time;
     const isAssumed = floor % HLC_STEPS_PER_MS === HLC_STEPS_PER_MS - 1;
     if (!isAssumed) horizon.provenFloor = Math.max(horizon.provenFloor, floor);
   }
@@ -160,12 +164,12 @@ export class PartitionFacts {
 
   /** 0 if this node does not hold the partition, or is rebuilding its data. */
   ownedSinceOf(partition: number): number {
-    return this.node.state.owesComparison ? 0 : this.ownedSinces[partition]!;
+    return this.node.data.state.owesComparison ? 0 : this.ownedSinces[partition]!;
   }
 
   /** The `ownedSince` with which this node vouches for its values: 0 while its disk may have been rolled back. */
   vouchedSinceOf(partition: number): number {
-    return this.node.horizon.isDiskInDoubt ? 0 : this.ownedSinceOf(partition);
+    return this.node.time.horizon.isDiskInDoubt ? 0 : this.ownedSinceOf(partition);
   }
 
   /**

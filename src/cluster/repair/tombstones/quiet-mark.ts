@@ -5,7 +5,9 @@
  * The store's sequence number is sampled periodically. A record at or below a sufficiently old sample is quiet. A new
  * process has no samples, so nothing is quiet at first.
  */
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "store">;
 
 /** An age is underestimated by a second, or by this share of it. A year then takes about 500 samples. */
 const PRECISION = 1 / 16;
@@ -18,12 +20,12 @@ interface Sample {
 }
 
 export class QuietMark {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #quietMs: number;
   /** In order of time. */
   readonly #notes: Sample[] = [];
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     const { linkTimeoutMs, driftMaxMs } = node.config;
     this.#node = node;
     // One timeout each for transit, for merging or forwarding to the replicas, and as a margin; plus two clock drifts.

@@ -12,19 +12,21 @@ import type { NodeId } from "../../../gossip/member.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { StateSource } from "../../local/replica/merge-gate.ts";
 import type { SuspectStore } from "./suspect-store.ts";
 
+type NodeParts = NodeWith<"id" | "logger" | "store" | "data" | "nowMs">;
+
 type Counters = { resurrections: number; withdrawn: number; discarded: number };
 
 export class SuspectKeeper {
-  private readonly node: LocalNode;
+  private readonly node: NodeParts;
   private readonly quarantine: SuspectStore;
   private readonly counters: Counters;
 
-  constructor(node: LocalNode, quarantine: SuspectStore, counters: Counters) {
+  constructor(node: NodeParts, quarantine: SuspectStore, counters: Counters) {
     this.node = node;
     this.quarantine = quarantine;
     this.counters = counters;
@@ -61,7 +63,8 @@ export class SuspectKeeper {
 
   /** Call it in the turn in which `leaving` was read. */
   withdraw(place: KeyPlace, leaving: Record, mayDiscard: boolean): Promise<void> {
-    const { store, id, replica, state } = this.node;
+    const { store, id } = this.node;
+    const { replica, state } = this.node.data;
     const { writer } = replica;
     assert(!mayDiscard || state.phase === "rebuilding", "an intact replica discards no value");
     const { value } = store.get(place.internalKey)!; // `leaving` is part of it

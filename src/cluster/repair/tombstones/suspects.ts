@@ -232,7 +232,7 @@ export class Suspects implements MergeGate {
     const request = HELD.decode(body);
     const fetching = this.node.store.whenCached(request.internalKey);
     if (fetching !== undefined) await fetching;
-    const place = this.node.locate(request.internalKey);
+    const place = this.node.buckets.locate(request.internalKey);
     if (request.kind === "ask") {
       const { entries } = request;
       return heldAnswer(entries.length).encode(this.evidence.here(place, entries));
@@ -245,10 +245,10 @@ export class Suspects implements MergeGate {
   private async merge(place: KeyPlace, record: Record, options: MergeOptions): Promise<void> {
     if (record.length === 0) return;
     // While the other replicas were asked, the key may have moved to another node.
-    if (!this.node.isOwner(place)) throw notOwner(this.node.view, place);
+    if (!this.node.cluster.isOwner(place)) throw notOwner(this.node.view, place);
     const { encoded: _, ...rest } = options;
     const how = { ...rest, isVerified: true };
-    await this.node.replica.merge(place, record, how);
+    await this.node.data.replica.merge(place, record, how);
   }
 
   /**
@@ -258,7 +258,7 @@ export class Suspects implements MergeGate {
   async review(internalKey: Uint8Array): Promise<"kept" | "withdrawn"> {
     const { node } = this;
     await node.store.whenCached(internalKey);
-    const place = node.locate(internalKey);
+    const place = node.buckets.locate(internalKey);
     const { partition } = place;
     const own = this.evidence.recordOf(place);
     const asked = own
@@ -278,7 +278,7 @@ export class Suspects implements MergeGate {
     await this.keeper.withdraw(
       place,
       leaving,
-      doubtful.length === 0 && node.state.phase === "rebuilding",
+      doubtful.length === 0 && node.data.state.phase === "rebuilding",
     );
     return "withdrawn";
   }
@@ -290,7 +290,7 @@ export class Suspects implements MergeGate {
   async accept(internalKey: Uint8Array): Promise<boolean> {
     const entry = this.quarantine.get(internalKey);
     if (entry === undefined) return false;
-    const place = this.node.locate(internalKey);
+    const place = this.node.buckets.locate(internalKey);
     const record = encodeState(entry.record);
     const body = HELD.encode({ kind: "accept", internalKey, record });
     const owners = this.node.view.ownersOf(place);

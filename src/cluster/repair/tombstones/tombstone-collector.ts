@@ -82,7 +82,8 @@ export class TombstoneCollector {
 
   /** The first sweeps, which find older tombstones, come soon, because the process may not run for long. */
   start(): void {
-    const { clock, random } = this.node;
+    const { clock } = this.node;
+    const { random } = this.node.ports;
     const withinMs = Math.min(this.sweepEveryMs, FIRST_SWEEPS_MS_MAX);
     for (let partition = 0; partition < this.notBefore.length; partition++)
       this.notBefore[partition] = clock.monoMs() + (withinMs * random.u32()) / 2 ** 32;
@@ -127,7 +128,7 @@ export class TombstoneCollector {
 
   private async trySweep(partition: number): Promise<void> {
     const { due, node } = this;
-    const share = 1 - node.random.u32() / 2 ** 33;
+    const share = 1 - node.ports.random.u32() / 2 ** 33;
     this.notBefore[partition] = node.clock.monoMs() + share * this.sweepEveryMs;
     this.counters.sweeps++;
     due.begin(partition);
@@ -146,7 +147,7 @@ export class TombstoneCollector {
   async isDoneWith(name: string, offered: readonly OfferedKey[]): Promise<readonly boolean[]> {
     const { node } = this;
     const bucket = node.buckets.get(name);
-    const places = offered.map(({ key }) => node.placeOf(bucket, key));
+    const places = offered.map(({ key }) => node.buckets.placeOf(bucket, key));
     const words = offered.map(() => false);
     for (const partition of new Set(places.map((place) => place.partition))) {
       const own = [...places.keys()].filter((at) => places[at]!.partition === partition);
@@ -164,7 +165,8 @@ export class TombstoneCollector {
 
   private async sweep(partition: number): Promise<void> {
     const { node, own, others, counters } = this;
-    const { pace, clock } = node;
+    const { clock } = node;
+    const { pace } = node.work;
     let hasLeft = false;
     let lower: Uint8Array | undefined = EMPTY_BYTES;
     while (lower !== undefined && !this.looks.isStopped) {

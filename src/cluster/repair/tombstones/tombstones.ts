@@ -34,10 +34,11 @@ export class Tombstones implements Mechanism {
   private ranked: readonly Layout[] = [];
 
   constructor(node: LocalNode) {
-    const { identity, config, replica, events, state } = node;
+    const { identity, config, events } = node;
+    const { replica, state } = node.data;
     this.node = node;
-    this.copiesVersion = node.copies.version();
-    this.copies = node.copies.unusual();
+    this.copiesVersion = node.cluster.copies.version();
+    this.copies = node.cluster.copies.unusual();
     this.facts = new PartitionFacts(node);
     this.suspects = new Suspects(node, this.facts);
     const due = new CollectionDue(identity.q, config.gcDelayMs);
@@ -80,7 +81,8 @@ export class Tombstones implements Mechanism {
 
   /** After a change of the replication factor, this node may replicate keys that only other nodes have held so far. */
   private copiesMayDiffer(): void {
-    const { copies, state } = this.node;
+    const { copies } = this.node.cluster;
+    const { state } = this.node.data;
     const version = copies.version();
     if (version === this.copiesVersion) return;
     this.copiesVersion = version;

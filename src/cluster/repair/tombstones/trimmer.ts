@@ -13,18 +13,20 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { decodeHint, hintedKeyIn } from "../../local/hints/hint-format.ts";
 import { moveReminder } from "../../local/keyspace/expiry-index.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import { isLinked } from "./collect-answers.ts";
 import type { QuietMark } from "./quiet-mark.ts";
 
+type NodeParts = NodeWith<"store" | "buckets" | "cluster" | "data">;
+
 export class Trimmer {
   /** For the metrics. */
   readonly counters = { records: 0, bytes: 0, failedSweeps: 0 };
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #ages: QuietMark;
 
-  constructor(node: LocalNode, ages: QuietMark) {
+  constructor(node: NodeParts, ages: QuietMark) {
     this.#node = node;
     this.#ages = ages;
   }
@@ -33,10 +35,10 @@ export class Trimmer {
   trim(batch: WriteBatch, key: Uint8Array, expiredByMs: number, changed: KeyPlace[]): number {
     const node = this.#node;
     const hinted = hintedKeyIn(key);
-    const place = node.locate(hinted ?? key);
+    const place = node.buckets.locate(hinted ?? key);
     // A linked cluster may run a version that does not merge such a tombstone.
-    if (isLinked(place) || (hinted === undefined && !node.isOwner(place))) return 0;
-    const stored = hinted === undefined ? node.replica.read(place) : node.store.get(key);
+    if (isLinked(place) || (hinted === undefined && !node.cluster.isOwner(place))) return 0;
+    const stored = hinted === undefined ? node.data.replica.read(place) : node.store.get(key);
     if (stored === undefined) return 0;
     const bytes = hinted === undefined ? stored.value : decodeHint(stored.value).record;
     // A small value is here for its event. Trimming it would make the Merkle trees differ until all replicas have.
@@ -59,9 +61,9 @@ export class Trimmer {
     }
     const trimmed = encodeState(after);
     if (hinted === undefined) {
-      node.replica.writer.put(batch, place, bytes, trimmed);
+      node.data.replica.writer.put(batch, place, bytes, trimmed);
       changed.push(place);
-    } else node.hints.replaceIn(batch, key, stored.value, trimmed);
+    } else node.data.hints.replaceIn(batch, key, stored.value, trimmed);
     this.counters.records++;
     this.counters.bytes += bytes.length - trimmed.length;
     return bytes.length;

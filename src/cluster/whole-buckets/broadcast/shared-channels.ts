@@ -26,9 +26,11 @@ import {
   type Publication,
   type SubscriptionKind,
 } from "../../../redis/pubsub/channels.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { unattended } from "../../../ports/logger.ts";
+
+type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "view" | "tick">;
 
 const WAIT_MS = 100;
 const BATCH_TIMEOUT_MS = 2000;
@@ -85,12 +87,12 @@ export class SharedChannels extends Channels {
     channels: async (body, from) =>
       CHANNEL_ANSWER.encode(await this.#answer(CHANNEL_QUESTION.decode(body), from)),
   };
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #outboxes = new Map<NodeId, Outbox>();
   /** The sequence number of the latest batch from each member. */
   readonly #sequences = new Map<NodeId, number>();
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     super(node.logger);
     this.#node = node;
   }

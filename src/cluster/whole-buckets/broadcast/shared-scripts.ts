@@ -8,8 +8,10 @@ import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { message, rest } from "../../../base/message-table.ts";
 import { byteText, bytesOfText } from "../../../redis/byte-text.ts";
 import { Scripts } from "../../../redis/scripts.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"peers" | "ports" | "view">;
 
 /** A slower node gets the script when a client sends its text. */
 const SPREAD_TIMEOUT_MS = 500;
@@ -24,10 +26,10 @@ export class SharedScripts extends Scripts {
       return EMPTY_BYTES;
     },
   };
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
 
-  constructor(node: LocalNode) {
-    super(node.memory);
+  constructor(node: NodeParts) {
+    super(node.ports.memory);
     this.#node = node;
   }
 

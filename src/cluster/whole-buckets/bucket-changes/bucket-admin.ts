@@ -97,12 +97,12 @@ export class BucketAdmin {
 
   /** The properties as users see them. */
   shownOf(name: string): BucketProperties {
-    const bucket = this.node.bucket(name);
+    const bucket = this.node.buckets.served(name);
     return bucket.properties.cache === null ? this.propertiesOf(name, bucket) : bucket.shown;
   }
 
   /** The properties with the target n, even while a change of n is still running. */
-  private propertiesOf(name: string, bucket = this.node.bucket(name)): BucketProperties {
+  private propertiesOf(name: string, bucket = this.node.buckets.served(name)): BucketProperties {
     const n = this.node.view.wantedN(bucket);
     return n === bucket.properties.n ? bucket.properties : { ...bucket.properties, n };
   }
@@ -133,7 +133,7 @@ export class BucketAdmin {
 
   /** @param attempt returns false if a concurrent change of the bucket has intervened */
   private async retrying(name: string, attempt: () => Promise<boolean>): Promise<void> {
-    const { fences } = this.node;
+    const { fences } = this.node.buckets;
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       await this.voter.waitForTurn(() => !fences.has(name));
       if (!fences.has(name) && (await attempt())) return;
@@ -152,7 +152,7 @@ export class BucketAdmin {
       return (
         (await this.changeNFirst(name, before, wanted)) && this.setKind(setting, before, wanted)
       );
-    await this.node.fences.hold(name, async () => {
+    await this.node.buckets.fences.hold(name, async () => {
       await this.expectPossible(setting, before, wanted);
       const isAtOnce = wanted.cache === null && (await this.changeCopies(name, wanted.n));
       const rest = this.toStore(setting, wanted, isAtOnce);
@@ -174,8 +174,11 @@ export class BucketAdmin {
     if (!isWanted || !this.hasLayoutN(name) || !(await this.mayBeStrong(name, wanted.n)))
       return true;
     await this.untilCopiesRest(name);
-    await this.node.fences.hold(name, async () => void (await this.changeCopies(name, wanted.n)));
-    await this.waitFor(() => this.node.bucket(name).properties.n === wanted.n);
+    await this.node.buckets.fences.hold(
+      name,
+      async () => void (await this.changeCopies(name, wanted.n)),
+    );
+    await this.waitFor(() => this.node.buckets.served(name).properties.n === wanted.n);
     return false;
   }
 
@@ -251,7 +254,7 @@ export class BucketAdmin {
       if (before.cache !== null) await this.expectNothingCached(name);
     } catch (thrown) {
       // The keys may already be of the requested kind, if a concurrent request has made the change.
-      if (this.node.fences.has(name) || buckets.entryOf(name) !== base) return false;
+      if (this.node.buckets.fences.has(name) || buckets.entryOf(name) !== base) return false;
       throw thrown;
     }
     const setsN = this.layouts === undefined || (isStrong && !this.hasLayoutN(name));
@@ -276,7 +279,7 @@ export class BucketAdmin {
     if (n === this.propertiesOf(name).n) return;
     await this.untilCopiesRest(name);
     try {
-      await this.node.fences.hold(name, async () => {
+      await this.node.buckets.fences.hold(name, async () => {
         if (!this.propertiesOf(name).strong) await this.changeCopies(name, n);
       });
     } catch (cause) {
@@ -288,7 +291,7 @@ export class BucketAdmin {
 
   private async expectCacheable(name: string): Promise<void> {
     await expectMembers(this.node, CACHE_VERSION, "make the bucket a cache");
-    if (!(await isProvenEmpty(this.listing, this.node.bucket(name))))
+    if (!(await isProvenEmpty(this.listing, this.node.buckets.served(name))))
       throw notEmpty(`make bucket "${name}" a cache: it holds keys; use a new bucket`);
   }
 
@@ -347,7 +350,7 @@ export class BucketAdmin {
   /** Chunks do not cross a link. The keys are read only where the bucket has chunks. */
   private async expectNoLargeValue(name: string): Promise<void> {
     if (await this.isUntouched(chunkBucketOf(name))) return;
-    const key = await this.listing.firstKeyWhere(this.node.bucket(name), (record) =>
+    const key = await this.listing.firstKeyWhere(this.node.buckets.served(name), (record) =>
       liveValues(record, this.node.nowMs()).some(({ payload }) => isManifest(payload)),
     );
     if (key === undefined) return;
@@ -368,7 +371,7 @@ export class BucketAdmin {
     wanted: BucketProperties,
   ): Promise<void> {
     if (!wanted.strong) {
-      if (await isProvenEmpty(this.listing, this.node.bucket(name))) return;
+      if (await isProvenEmpty(this.listing, this.node.buckets.served(name))) return;
       throw notEmpty(`change "strong": bucket "${name}" holds keys; delete them first`);
     }
     const { config } = this.node;
@@ -384,13 +387,13 @@ export class BucketAdmin {
 
   /** An older voter cannot tell the tombstones of a timeline from others. */
   private get continuesTimelines(): boolean {
-    return this.node.versions.allSpeak(TIMELINE_VERSION);
+    return this.node.cluster.versions.allSpeak(TIMELINE_VERSION);
   }
 
   private async mayBeStrong(name: string, n: number): Promise<boolean> {
     if (!this.continuesTimelines) return this.isUntouched(name);
     const continues = continuesTimeline(this.node, n);
-    const bucket = this.node.bucket(name);
+    const bucket = this.node.buckets.served(name);
     return (await this.listing.firstKeyWhere(bucket, (one) => !continues(one))) === undefined;
   }
 
@@ -399,7 +402,7 @@ export class BucketAdmin {
     if (this.layouts === undefined) return;
     if (wanted.n !== before.n && this.hasLayoutN(name))
       throw notStrong(`its n was changed before; set "n" first, while "strong" is false`);
-    if (before.n === this.node.bucket(name).properties.n) return;
+    if (before.n === this.node.buckets.served(name).properties.n) return;
     throw new HutchError(
       "layout-conflict",
       `Cannot make bucket "${name}" strong: its n is changing; wait until that has finished`,
@@ -409,15 +412,17 @@ export class BucketAdmin {
 
   /** Is the bucket empty, even of tombstones? */
   async isUntouched(name: string): Promise<boolean> {
-    for await (const _ of this.listing.export(this.node.bucket(name), EMPTY_BYTES)) return false;
+    for await (const _ of this.listing.export(this.node.buckets.served(name), EMPTY_BYTES))
+      return false;
     return true;
   }
 
   /** Keys written to the bucket later get the default replication factor. A cache need not be empty. */
   async delete(name: string): Promise<void> {
     await this.retrying(name, async () => {
-      if (this.node.bucket(name).kind.name !== "replicated") return this.deleteWithKind(name);
-      await this.node.fences.hold(name, () => this.deleteReplicated(name));
+      if (this.node.buckets.served(name).kind.name !== "replicated")
+        return this.deleteWithKind(name);
+      await this.node.buckets.fences.hold(name, () => this.deleteReplicated(name));
       return true;
     });
   }
@@ -437,7 +442,7 @@ export class BucketAdmin {
   private async deleteWithKind(name: string): Promise<boolean> {
     const { buckets } = this.node;
     const base = buckets.entryOf(name);
-    const { isDurable } = this.node.bucket(name).kind;
+    const { isDurable } = this.node.buckets.served(name).kind;
     await this.expectDeletable(name);
     const propose = async (): Promise<BucketEntry> => {
       // A majority has every acknowledged write of a strong bucket, so the listing is enough.
@@ -458,7 +463,8 @@ export class BucketAdmin {
     name: string,
     base: BucketEntry | undefined,
   ): Promise<boolean> {
-    const { buckets, fences } = this.node;
+    const { buckets } = this.node;
+    const { fences } = this.node.buckets;
     if (fences.has(name) || buckets.entryOf(name) !== base) return false;
     await fences.hold(name, async () =>
       this.exchange.spread([await buckets.delete(name, this.layouts !== undefined)]),
@@ -467,8 +473,9 @@ export class BucketAdmin {
   }
 
   private async expectDeletable(name: string): Promise<void> {
-    const { buckets, horizon } = this.node;
-    const bucket = this.node.bucket(name);
+    const { buckets } = this.node;
+    const { horizon } = this.node.time;
+    const bucket = this.node.buckets.served(name);
     if (bucket.properties.links.length > 0)
       throw new HutchError(
         "link-conflict",

@@ -30,7 +30,8 @@ const WARNING_NAMES_MAX = 50;
 
 /** Resolves before the node takes requests, so that no write treats a strong bucket as a plain one. */
 export async function recoverBucketsAtStart(node: LocalNode): Promise<void> {
-  const { buckets, state, logger } = node;
+  const { buckets, logger } = node;
+  const { state } = node.data;
   const isAlone = node.view.planned.size <= 1;
   // In a cluster the healer rebuilds a damaged table.
   if (buckets.isDamaged ? !isAlone : !state.hasStartedFromCopy) return;

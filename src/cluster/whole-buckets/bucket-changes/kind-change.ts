@@ -19,9 +19,11 @@ import type {
   Ballot,
   FenceQuestion,
 } from "../../local/buckets/fence-messages.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { isExpected } from "../../peers/topics.ts";
 import type { KindVoter } from "./kind-voter.ts";
+
+type NodeParts = NodeWith<"id" | "buckets" | "view" | "tick">;
 
 export interface KindChange {
   readonly bucket: string;
@@ -39,7 +41,7 @@ export interface KindChange {
  * `write-indeterminate` if a member stopped responding during the vote
  */
 export async function changeKind(
-  node: LocalNode,
+  node: NodeParts,
   voter: KindVoter,
   change: KindChange,
 ): Promise<boolean> {
@@ -47,14 +49,14 @@ export async function changeKind(
 }
 
 class Proposer {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #voter: KindVoter;
   readonly #change: KindChange;
   readonly #attempt: Attempt;
   readonly #members: readonly NodeId[];
   readonly #silent = new Set<NodeId>();
 
-  constructor(node: LocalNode, voter: KindVoter, change: KindChange) {
+  constructor(node: NodeParts, voter: KindVoter, change: KindChange) {
     this.#node = node;
     this.#voter = voter;
     this.#change = change;

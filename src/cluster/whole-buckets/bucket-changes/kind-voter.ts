@@ -48,13 +48,14 @@ export class KindVoter {
   constructor(node: LocalNode, caches: Caches) {
     this.#node = node;
     this.#caches = caches;
-    node.state.afterDamage(VOTES, () => this.#loseVotes());
-    node.state.afterRestore(VOTES, () => this.#loseVotes());
+    node.data.state.afterDamage(VOTES, () => this.#loseVotes());
+    node.data.state.afterRestore(VOTES, () => this.#loseVotes());
   }
 
   /** After a clock step, the wall clock is ahead of the time that the node trusts. */
   async #loseVotes(): Promise<void> {
-    const { clock, config, fences, view } = this.#node;
+    const { clock, config, view } = this.#node;
+    const { fences } = this.#node.buckets;
     const nowMs = Math.max(clock.wallMs(), this.#node.nowMs());
     if (view.others.length > 0) await fences.loseVotes(Math.ceil(nowMs + config.driftMaxMs));
   }
@@ -69,12 +70,12 @@ export class KindVoter {
 
   /** Resolves the votes that were stored before the restart. */
   start(): void {
-    for (const fence of this.#node.fences.all) this.#expireAfter(fence, 0);
+    for (const fence of this.#node.buckets.fences.all) this.#expireAfter(fence, 0);
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const { timer } of this.#node.fences.all) timer?.cancel();
+    for (const { timer } of this.#node.buckets.fences.all) timer?.cancel();
   }
 
   async answer(body: Uint8Array): Promise<Uint8Array> {
@@ -156,7 +157,8 @@ export class KindVoter {
 
   async #verdictOn(question: FenceQuestion): Promise<Verdict> {
     if (question.kind === "fence") return this.#raise(question);
-    const { fences, buckets } = this.#node;
+    const { buckets } = this.#node;
+    const { fences } = this.#node.buckets;
     if (question.kind === "lift" && question.entry !== undefined)
       await buckets.merge([question.entry]);
     const fence = fences.of(question);
@@ -176,7 +178,8 @@ export class KindVoter {
 
   /** Says "yes" when no write that began before the fence is in flight. */
   async #raise(attempt: Attempt): Promise<Verdict> {
-    const { fences, writes } = this.#node;
+    const { fences } = this.#node.buckets;
+    const { writes } = this.#node.work;
     await this.waitForTurn(() => fences.canRaise(attempt.bucket));
     if (!fences.canRaise(attempt.bucket) || this.#isStopped) return "no";
     this.#expireAfter(fences.raise(attempt), FENCE_LEASE_MS);
@@ -203,7 +206,9 @@ export class KindVoter {
   }
 
   async #vote(fence: Fence, ballot: Ballot): Promise<Verdict> {
-    const { fences, view, buckets, stamps } = this.#node;
+    const { view, buckets } = this.#node;
+    const { fences } = this.#node.buckets;
+    const { stamps } = this.#node.data;
     const asked = new Set([ballot.proposer, ...ballot.voters]);
     const bucket = buckets.get(ballot.bucket);
     // The timeline of a strong key contains n, so n must not be about to change.
@@ -223,13 +228,15 @@ export class KindVoter {
   }
 
   async #refuse(fence: Fence, verdict: Verdict): Promise<Verdict> {
-    const { fences, logger } = this.#node;
+    const { logger } = this.#node;
+    const { fences } = this.#node.buckets;
     await unattended(logger, "kind_vote_not_removed", () => fences.lift(fence));
     return verdict;
   }
 
   #expireAfter(fence: Fence, delayMs: number): void {
-    const { clock, fences, logger } = this.#node;
+    const { clock, logger } = this.#node;
+    const { fences } = this.#node.buckets;
     fence.timer?.cancel();
     if (this.#isStopped || fences.of(fence.attempt) !== fence) return;
     fence.timer = clock.after(delayMs, () => {
@@ -239,7 +246,8 @@ export class KindVoter {
   }
 
   async #expire(fence: Fence): Promise<void> {
-    const { fences, logger } = this.#node;
+    const { logger } = this.#node;
+    const { fences } = this.#node.buckets;
     if (fence.vote === undefined) return fences.lift(fence);
     const { ballot } = fence.vote;
     const outcome = await this.resolve(ballot);

@@ -45,7 +45,7 @@ const ZERO = new Uint8Array([0]);
 /** What the runs of one node share. */
 export interface RunParts {
   readonly node: LocalNode;
-  readonly keys: KeyOperations;
+  readonly requests: KeyOperations;
   readonly table: DeletionTable;
   readonly pace: Pace;
 }
@@ -90,7 +90,7 @@ export class DeletionRun {
 
   /** Only the other nodes can tell that this disk was rolled back, and they do so before the node serves. */
   async #untilServing(): Promise<void> {
-    const { state } = this.#parts.node;
+    const { state } = this.#parts.node.data;
     do await this.#pause(PAUSE_MS_MIN);
     while (state.phase !== "serving" && this.#interruption === undefined);
   }
@@ -99,7 +99,12 @@ export class DeletionRun {
     const job = this.#job;
     let page: readonly Uint8Array[] = [];
     const unlisted = await this.#withRetries([job.cursor], async (cursor) => {
-      page = await this.#parts.keys.storedKeys(job.bucket, job.prefix, cursor, PAGE_KEYS);
+      page = await this.#parts.requests.listings.storedKeys(
+        job.bucket,
+        job.prefix,
+        cursor,
+        PAGE_KEYS,
+      );
     });
     const failed = await this.#withRetries(page, (key) => this.#deleteKey(key));
     if (this.#interruption !== undefined) return;
@@ -118,7 +123,7 @@ export class DeletionRun {
     const { node } = this.#parts;
     const job = this.#job;
     const check = (): Promise<void> =>
-      expectHintsDelivered(node, node.bucket(job.bucket), wallMsOfHlc(job.startHlc));
+      expectHintsDelivered(node, node.buckets.served(job.bucket), wallMsOfHlc(job.startHlc));
     const left = await this.#withRetries([job.cursor], check, DELETION_HINT_CHECKS_MAX);
     if (left.length > 0 && this.#interruption === undefined)
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
@@ -159,13 +164,13 @@ export class DeletionRun {
   }
 
   async #deleteKey(key: Uint8Array): Promise<void> {
-    const { node, keys, pace } = this.#parts;
+    const { node, requests, pace } = this.#parts;
     const job = this.#job;
     // Even a wait of 0 yields the turn, so that client requests come between the keys.
     await node.clock.sleep(pace.spend(1, DELETED_KEYS_PER_SECOND, node.clock.monoMs()));
     const consistency = this.#consistency();
     const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "" };
-    const found = await keys.read(job.bucket, key, read);
+    const found = await requests.keys.read(job.bucket, key, read);
     // The job may have been cancelled in a state that its node has lost since the key's turn began.
     if (this.#interruption !== undefined) return;
     const live = found.siblings.filter(({ isDeleted }) => !isDeleted);
@@ -178,15 +183,15 @@ export class DeletionRun {
     deletion.context = found.context;
     deletion.condition = { kind: "if-match", etags: [found.etag] };
     deletion.isContextUnused = true;
-    await keys.write(job.bucket, key, deletion);
+    await requests.keys.write(job.bucket, key, deletion);
     job.deletedCount++;
   }
 
   /** A strict quorum whatever the bucket's default is: each read then sees every write that a quorum has taken. */
   #consistency(): Consistency {
-    const { node, keys } = this.#parts;
-    const { kind, name } = node.bucket(this.#job.bucket);
-    return levelConsistency(kind.defaultLevel ?? "QUORUM", keys.effectiveN(name), true);
+    const { node, requests } = this.#parts;
+    const { kind, name } = node.buckets.served(this.#job.bucket);
+    return levelConsistency(kind.defaultLevel ?? "QUORUM", requests.keys.effectiveN(name), true);
   }
 }
 

@@ -23,7 +23,9 @@ import {
 } from "../../../administration/prefix-deletion.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"logger" | "store" | "data">;
 
 export const DELETIONS = new OwnTable("deletion/", {
   afterDamage: "rewritten",
@@ -56,10 +58,10 @@ export const DELETION_ENTRY: Message<PrefixDeletion> = message(
 );
 
 export class DeletionTable {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #jobs = new Map<string, PrefixDeletion>();
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
     let isReadable = true;
     const isWhole = DELETIONS.read(node.store, (_id, value) => {
@@ -69,7 +71,7 @@ export class DeletionTable {
     });
     if (!isWhole || !isReadable) node.logger.warn("prefix_deletions_unreadable", {});
     if (!isWhole) this.failRunning();
-    node.state.afterDamage(DELETIONS, () => this.rewrite());
+    node.data.state.afterDamage(DELETIONS, () => this.rewrite());
   }
 
   /** A running job may have been cancelled since, in a state that is lost. `rewrite` makes its failure durable. */

@@ -1,4 +1,4 @@
-/** The operations of the coordinator that a deletion by prefix uses. They are those of any client. */
+/** The requests that a deletion by prefix makes. They are those of any client. */
 import type {
   ListPage,
   ListRequest,
@@ -9,16 +9,20 @@ import type {
 } from "../../../quorum/operation.ts";
 
 export interface KeyOperations {
-  effectiveN(bucket: string): number;
-  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
-  list(bucket: string, request: ListRequest): Promise<ListPage>;
-  /** See `Listing.storedKeys`. */
-  storedKeys(
-    bucket: string,
-    prefix: Uint8Array,
-    start: Uint8Array,
-    limit: number,
-  ): Promise<readonly Uint8Array[]>;
-  flushCache(bucket: string): Promise<void>;
+  readonly keys: {
+    effectiveN(bucket: string): number;
+    read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+    write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+  };
+  readonly listings: {
+    list(bucket: string, request: ListRequest): Promise<ListPage>;
+    /** See `Listing.storedKeys`. */
+    storedKeys(
+      bucket: string,
+      prefix: Uint8Array,
+      start: Uint8Array,
+      limit: number,
+    ): Promise<readonly Uint8Array[]>;
+  };
+  readonly buckets: { flushCache(bucket: string): Promise<void> };
 }

@@ -36,9 +36,9 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   #beginningCount = 0;
   #isStopped = false;
 
-  constructor(node: LocalNode, keys: KeyOperations) {
-    this.#parts = { node, keys, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
-    node.state.afterRestore(DELETIONS, () => this.#failRunning());
+  constructor(node: LocalNode, requests: KeyOperations) {
+    this.#parts = { node, requests, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
+    node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
   }
 
   async #failRunning(): Promise<void> {
@@ -72,7 +72,12 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     let isPartial = false;
     for (let pages = 0; pages < PREVIEW_PAGES_MAX; pages++) {
       const limit = DELETION_COUNTED_KEYS_MAX - keys.length;
-      const page = await this.#parts.keys.list(bucket, { ...FIRST_PAGE, prefix, limit, cursor });
+      const page = await this.#parts.requests.listings.list(bucket, {
+        ...FIRST_PAGE,
+        prefix,
+        limit,
+        cursor,
+      });
       for (const { key } of page.keys) keys.push(key);
       cursor = page.cursor;
       isPartial ||= page.isPartial;
@@ -83,15 +88,15 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   }
 
   async begin(bucket: string, prefix: Uint8Array): Promise<PrefixDeletion> {
-    const { node, keys, table } = this.#parts;
+    const { node, requests, table } = this.#parts;
     const plan = this.#planFor(bucket, prefix);
     if (this.#runs.size + this.#beginningCount >= DELETIONS_RUNNING_MAX) throw tooMany();
     const state = plan === "flush" ? "done" : "running";
-    node.trusted.expectNotOutvoted();
+    node.time.trusted.expectNotOutvoted();
     let job: PrefixDeletion;
     this.#beginningCount++;
     try {
-      if (plan === "flush") await keys.flushCache(bucket);
+      if (plan === "flush") await requests.buckets.flushCache(bucket);
       const startHlc = plan === "flush" ? node.tick() : await commonTimestamp(node);
       job = { ...this.#newJob(bucket, prefix), startHlc, state };
       await table.save(job);
@@ -117,7 +122,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
 
   /** Throws for a bucket whose keys cannot be deleted this way. */
   #planFor(bucketName: string, prefix: Uint8Array): "flush" | "delete" {
-    const { kind, properties } = this.#parts.node.bucket(bucketName);
+    const { kind, properties } = this.#parts.node.buckets.served(bucketName);
     if (properties.readOnly) throw isReadOnly();
     if (kind.isListable) return "delete";
     if (prefix.length === 0) return "flush";
@@ -131,7 +136,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   #newJob(bucket: string, prefix: Uint8Array): Omit<PrefixDeletion, "state" | "startHlc"> {
     const { node } = this.#parts;
     return {
-      id: `${hex(node.random.bytes(ID_BYTES))}.${node.config.self.name}`,
+      id: `${hex(node.ports.random.bytes(ID_BYTES))}.${node.config.self.name}`,
       bucket,
       prefix: prefix.slice(),
       cursor: EMPTY_BYTES,

@@ -7,17 +7,19 @@
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { StatusReply } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"id" | "peers" | "data" | "view">;
 
 const QUESTIONS_IN_FLIGHT_MAX = 64;
 const STATUS_TIMEOUT_MS = 1000;
 
 /** Throws `unavailable` while a hint that was stored up to `wallMs`, of any bucket, waits for a serving node. */
 export async function expectHintsDelivered(
-  node: LocalNode,
+  node: NodeParts,
   bucket: Bucket,
   wallMs: number,
 ): Promise<void> {
@@ -39,8 +41,8 @@ export async function expectHintsDelivered(
   );
 }
 
-async function hintsAt(node: LocalNode, holder: NodeId): Promise<StatusReply["hints"]> {
-  if (holder === node.id) return (await node.status()).hints;
+async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hints"]> {
+  if (holder === node.id) return (await node.data.status()).hints;
   if (!node.view.isUp(holder)) return [];
   try {
     const reply = await node.peers.call(holder, { kind: "status" }, STATUS_TIMEOUT_MS, "client");

@@ -15,12 +15,14 @@ import {
 } from "../../../quorum/operation.ts";
 import type { RestoreMode } from "../../../administration/restore.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
 import { isReadOnly } from "../../keys/request/impossible-write.ts";
 import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
 import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
 import { importedWrite } from "../../keys/request/imported-write.ts";
+
+type NodeParts = NodeWith<"clock" | "time" | "buckets" | "cluster" | "data" | "view" | "nowMs">;
 
 /** The errors of a read or a write that has reached too few replicas. */
 const OUTAGES: ReadonlySet<ErrorCode> = new Set([
@@ -40,7 +42,7 @@ interface ClientKeys {
 /** Both methods return the number of concurrent values that the bucket has dropped. */
 export class KeyImport {
   readonly #parts: RestoreParts;
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   readonly #restore: KeyRestore;
   readonly #keys: ClientKeys;
 
@@ -55,7 +57,7 @@ export class KeyImport {
   async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     await this.#expectQuota(bucket, exported);
-    const { kind, properties } = this.#node.bucket(bucket);
+    const { kind, properties } = this.#node.buckets.served(bucket);
     if (properties.readOnly) throw isReadOnly();
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
     // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
@@ -70,7 +72,7 @@ export class KeyImport {
       });
     } catch (thrown) {
       const isOutage = thrown instanceof HutchError && OUTAGES.has(thrown.code);
-      if (!isOutage || !this.#node.horizon.mayHavePassed(exported)) throw thrown;
+      if (!isOutage || !this.#node.time.horizon.mayHavePassed(exported)) throw thrown;
       throw this.#withRemedy(thrown, bucket, key);
     }
   }
@@ -78,7 +80,7 @@ export class KeyImport {
   /** Explains why an old version is refused while fallback nodes acknowledge the writes of clients. */
   #withRemedy(cause: HutchError, bucket: string, key: Uint8Array): HutchError {
     const node = this.#node;
-    const set = node.replicaSets.of(node.placeOf(node.bucket(bucket), key));
+    const set = node.cluster.replicaSets.of(node.buckets.placeOf(node.buckets.served(bucket), key));
     if (set.countPossible(false).primary >= quorumOf(set.owners.length)) return cause;
     return new HutchError(
       cause.code,
@@ -91,7 +93,7 @@ export class KeyImport {
   /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
   async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    if (this.#node.bucket(bucket).properties.readOnly) throw isReadOnly();
+    if (this.#node.buckets.served(bucket).properties.readOnly) throw isReadOnly();
     await this.#expectQuota(bucket, exported);
     return this.#write(bucket, key, exported, "overwrite");
   }
@@ -99,7 +101,7 @@ export class KeyImport {
   /** Throws `quota-exceeded`, unless the state holds only deletions. */
   async #expectQuota(bucket: string, state: Record): Promise<void> {
     if (isLive(state, this.#node.nowMs()))
-      await this.#parts.quota.expectRoom(this.#node.bucket(bucket));
+      await this.#parts.quota.expectRoom(this.#node.buckets.served(bucket));
   }
 
   async #write(
@@ -108,7 +110,7 @@ export class KeyImport {
     record: Record,
     mode: RestoreMode,
   ): Promise<number> {
-    const { kind, properties } = this.#node.bucket(bucket);
+    const { kind, properties } = this.#node.buckets.served(bucket);
     const live = liveValues(record, this.#node.nowMs());
     for (const { payload } of live) expectRoomFor(payload.value.length, properties);
     const keepsAll = kind.mergesVersions && properties.conflicts === "siblings";
@@ -144,7 +146,7 @@ export class KeyImport {
     const nowMs = this.#node.nowMs();
     const live = liveValues(record, nowMs);
     if (live.length === 0) return 0;
-    const level = this.#node.bucket(bucket).kind.defaultLevel ?? "QUORUM";
+    const level = this.#node.buckets.served(bucket).kind.defaultLevel ?? "QUORUM";
     const consistency = levelConsistency(level, this.#keys.effectiveN(bucket), true);
     let request = importedWrite(record, consistency, nowMs);
     if (mode === "merge") {

@@ -83,7 +83,7 @@ export class KeyRestore {
     bucket: string,
     key: Uint8Array,
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined> {
-    if (!this.#node.bucket(bucket).kind.isDurable)
+    if (!this.#node.buckets.served(bucket).kind.isDurable)
       throw new HutchError("bad-request", "Cannot save a key of a cache; read it with GET");
     const held = withoutExpired(await this.#read(bucket, key), trimmedByMs(this.#node));
     const state = withoutExpiredLarge(held, this.#node.nowMs());
@@ -107,8 +107,8 @@ export class KeyRestore {
     source: LargeSource,
   ): Promise<RestoreOutcome> {
     const saved = new SavedState(record, this.#node.nowMs());
-    const { kind } = this.#node.bucket(bucket);
-    refuseUnfit(this.#node.bucket(bucket), saved.record);
+    const { kind } = this.#node.buckets.served(bucket);
+    refuseUnfit(this.#node.buckets.served(bucket), saved.record);
     const span = this.#clamped(request);
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
@@ -144,7 +144,7 @@ export class KeyRestore {
     record: Record,
     mode: RestoreMode,
   ): Promise<RestoreOutcome> {
-    const { kind } = this.#node.bucket(bucket);
+    const { kind } = this.#node.buckets.served(bucket);
     await this.#begin(bucket);
     const { outcome, state } = await this.#plan(bucket, key, record, mode, undefined);
     return (await this.#write(bucket, key, state, kind.name)) ? outcome : "newer";
@@ -174,7 +174,7 @@ export class KeyRestore {
     try {
       await this.#begin(bucket);
       if (record.every(({ counterMax }) => counterMax > collectableHlc)) return undefined;
-      if (mayHaveDeleted(this.#node.floors.of(bucket), maxHlc(record))) return undefined;
+      if (mayHaveDeleted(this.#node.buckets.floors.of(bucket), maxHlc(record))) return undefined;
       const held = await this.#read(bucket, key);
       if (knowsAll(held, record)) return undefined;
       const floors = await this.floors.at(this.#placeOf(bucket, key));
@@ -219,10 +219,10 @@ export class KeyRestore {
     const node = this.#node;
     await untilReached(node, saved);
     const held = await this.#read(bucket, key);
-    const { kind, properties } = node.bucket(bucket);
+    const { kind, properties } = node.buckets.served(bucket);
     const { conflicts, links } = properties;
     const isStrong = kind.name === "strong";
-    const { baselineHlc } = node.floors.of(bucket);
+    const { baselineHlc } = node.buckets.floors.of(bucket);
     const nowMs = node.nowMs();
     const unsafe = new UnsafeTombstones(node, bucket, saved);
     const plan = planRestore(held, mode === "overwrite" ? saved : unsafe.yieldingTo(held), {
@@ -245,7 +245,7 @@ export class KeyRestore {
     }
     if (write !== "rewrite") return { ...plan, state: this.#withNewDots(write, unsafe) };
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
-    const tick = (): number => node.replica.clock.tick(nowMs, aboveHlc);
+    const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
     return { ...plan, state: rewritten(held, saved, this.#actors.newRewriter(), tick, nowMs) };
   }
 
@@ -256,7 +256,7 @@ export class KeyRestore {
       gatherState(shared, this.#placeOf(bucket, key), "QUORUM", IMPORT_MS_MAX),
     );
     const record = stored === undefined ? [] : decodeRecord(stored.slice());
-    if (this.#node.bucket(bucket).kind.name !== "strong") return record;
+    if (this.#node.buckets.served(bucket).kind.name !== "strong") return record;
     return record.map((entry) => ({
       ...entry,
       values: entry.values.map((value) => ({ ...value, payload: unmarked(value.payload) })),
@@ -285,7 +285,7 @@ export class KeyRestore {
   }
 
   #placeOf(bucket: string, key: Uint8Array): KeyPlace {
-    return this.#node.placeOf(this.#node.bucket(bucket), key);
+    return this.#node.buckets.placeOf(this.#node.buckets.served(bucket), key);
   }
 }
 

@@ -11,18 +11,18 @@
 import { type Payload, tombstone } from "../../../causality/payload.ts";
 import type { Record } from "../../../causality/record.ts";
 import { entryOf } from "../../../causality/siblings.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 
 export class UnsafeTombstones {
   readonly #saved: Record;
   readonly #payloads: readonly Payload[];
 
-  constructor(node: LocalNode, bucket: string, saved: Record) {
+  constructor(node: NodeWith<"buckets" | "cluster" | "nowMs">, bucket: string, saved: Record) {
     const isSafe = ({ expiresAtMs }: Payload): boolean =>
       expiresAtMs <= node.nowMs() &&
-      node.bucket(bucket).properties.links.length === 0 &&
-      node.versions.allSpeak(TRIMMING_VERSION);
+      node.buckets.served(bucket).properties.links.length === 0 &&
+      node.cluster.versions.allSpeak(TRIMMING_VERSION);
     this.#saved = saved;
     this.#payloads = saved
       .flatMap(({ values }) => values.map(({ payload }) => payload))

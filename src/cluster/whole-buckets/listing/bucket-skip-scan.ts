@@ -15,7 +15,9 @@ import { bucketOfChunks } from "../../local/buckets/chunk-bucket.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"identity" | "clock" | "store" | "data">;
 
 /** A page ends after this many seeks, so it also has at most this many buckets. */
 export const PAGE_SEEKS_MAX = 4096;
@@ -36,7 +38,7 @@ export interface EvidencePage {
  * @param shouldSample selects the buckets whose first record in each partition is read; a record may be large
  */
 export async function scanBuckets(
-  node: LocalNode,
+  node: NodeParts,
   from: Uint8Array,
   shouldSample: (bucket: string) => boolean,
 ): Promise<EvidencePage> {
@@ -74,10 +76,10 @@ export async function scanBuckets(
  * Returns the n of the timeline that wrote the current record, or 0 if any other actor did. A record that was imported
  * from a strong bucket into a plain one keeps its actor, but that actor names the partition in the other bucket.
  */
-function strongCopiesOf({ originId }: LocalNode, scan: PartitionScan): number {
+function strongCopiesOf({ data }: NodeParts, scan: PartitionScan): number {
   const [entry, other] = decodeStored(scan.value);
   if (entry === undefined || other !== undefined) return 0;
-  if (nodeOf(entry.actor) !== clusterWideNode("timeline", originId)) return 0;
+  if (nodeOf(entry.actor) !== clusterWideNode("timeline", data.originId)) return 0;
   const copies = incarnationOf(entry.actor) - groupOf(partitionIn(scan.key), 0);
   return copies >= 1 && copies <= COPIES_MAX ? copies : 0;
 }

@@ -78,7 +78,10 @@ export class Listing {
       if (scanned > SCANNED_KEYS_MAX) return page.stopHere();
       page.see(scan.sequence);
       const value = request.withValues ? scan.value.slice() : scan.value;
-      const answer = this.node.answers.stored(this.node.placeOf(bucket, scan.key), value);
+      const answer = this.node.data.answers.stored(
+        this.node.buckets.placeOf(bucket, scan.key),
+        value,
+      );
       if (!answer.isLive) scan.next();
       else if (page.isFull) return page.stopHere();
       else page.add(answer);
@@ -162,7 +165,7 @@ export class Listing {
 
   private untilDurable(scan: KeyScan, sequence: number): Promise<void> | undefined {
     const durable = scan.whenDurable(sequence);
-    return durable && this.node.inTime(durable, SCAN_TIMEOUT_MS);
+    return durable && this.node.work.inTime(durable, SCAN_TIMEOUT_MS);
   }
 
   private scan(bucket: Bucket, range: KeyRange, isReverse: boolean, wantedKeys: number): KeyScan {
@@ -179,7 +182,7 @@ export class Listing {
  * scan, and would import such an export without the care of `imports/unsafe-tombstones.ts`.
  */
 export function trimmedByMs(node: LocalNode): number {
-  return node.versions.allSpeak(TRIMMING_VERSION) ? node.nowMs() : 0;
+  return node.cluster.versions.allSpeak(TRIMMING_VERSION) ? node.nowMs() : 0;
 }
 
 /**

@@ -10,8 +10,10 @@ import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { HINTS, decodeHint } from "../../local/hints/hint-format.ts";
 import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { BucketScan } from "./bucket-scan.ts";
+
+type NodeParts = NodeWith<"identity" | "clock" | "store" | "data">;
 
 /** The first hint of a bucket usually decides. */
 const HINTS_AHEAD = 16;
@@ -20,7 +22,7 @@ type RecordTest = (record: Uint8Array) => boolean;
 
 /** Throws if a record may have been lost to corruption. */
 export async function holdsRecords(
-  node: LocalNode,
+  node: NodeParts,
   bucket: Bucket,
   isWanted: (record: Record) => boolean,
 ): Promise<boolean> {
@@ -29,14 +31,14 @@ export async function holdsRecords(
 }
 
 async function hasHint(
-  node: LocalNode,
+  node: NodeParts,
   { name, prefix }: Bucket,
   counts: RecordTest,
 ): Promise<boolean> {
   let isFound = false;
   const visit = (_: Uint8Array, value: Uint8Array): boolean =>
     !(isFound = counts(decodeHint(value).record));
-  for (const target of node.hints.targets())
+  for (const target of node.data.hints.targets())
     for (let partition = 0; partition < node.identity.q; partition++) {
       const range = HINTS.under(Uint8Array.fromHex(target)).under(
         internalKeyOf(partition, prefix, EMPTY_BYTES),
@@ -53,7 +55,7 @@ async function hasHint(
   return false;
 }
 
-async function hasReplica(node: LocalNode, bucket: Bucket, counts: RecordTest): Promise<boolean> {
+async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): Promise<boolean> {
   const { store, clock, identity } = node;
   const range = { lower: EMPTY_BYTES, upper: undefined };
   try {

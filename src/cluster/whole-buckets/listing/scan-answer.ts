@@ -14,7 +14,9 @@ import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { ScanMessage, ScanReply, ScannedEntry } from "../../peers/peer-messages.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
+
+type NodeParts = NodeWith<"identity" | "clock" | "store" | "work">;
 
 /** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
 export const PAGE_KEYS_MAX = 4096;
@@ -26,7 +28,7 @@ export const SCAN_TIMEOUT_MS = 2000;
  * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans report
  * its range as lost.
  */
-export async function answerScan(node: LocalNode, message: ScanMessage): Promise<ScanReply> {
+export async function answerScan(node: NodeParts, message: ScanMessage): Promise<ScanReply> {
   try {
     using scan = openScan(node, message);
     return await answerFrom(scan, node, message);
@@ -37,7 +39,7 @@ export async function answerScan(node: LocalNode, message: ScanMessage): Promise
 }
 
 function openScan(
-  { store, clock, identity }: LocalNode,
+  { store, clock, identity }: NodeParts,
   { bucket, partitions, lower, upper, isReverse }: ScanMessage,
 ): BucketScan | PartitionScan {
   const set = new PartitionSet(partitions);
@@ -50,7 +52,7 @@ function openScan(
 
 async function answerFrom(
   scan: BucketScan | PartitionScan,
-  node: LocalNode,
+  node: NodeParts,
   message: ScanMessage,
 ): Promise<ScanReply> {
   const keysMax = Math.min(message.keysMax, PAGE_KEYS_MAX);
@@ -72,7 +74,7 @@ async function answerFrom(
   }
   const { isValid: hasMore, isIncomplete } = scan;
   const durable = scan.whenDurable(sequenceMax);
-  if (durable !== undefined) await node.inTime(durable, SCAN_TIMEOUT_MS);
+  if (durable !== undefined) await node.work.inTime(durable, SCAN_TIMEOUT_MS);
   return { kind: "scan", entries, hasMore, isIncomplete };
 }
 

@@ -20,8 +20,10 @@ import {
   type ScannedEntry,
 } from "../../peers/peer-messages.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, answerScan } from "./scan-answer.ts";
+
+type NodeParts = NodeWith<"id" | "identity" | "clock" | "store" | "peers" | "work" | "view">;
 
 const FIRST_PAGE_BYTES = 256 * 1024;
 /** The page size after a seek: enough to find small groups in one page, and little to discard if they are large. */
@@ -31,7 +33,7 @@ const ZERO = new Uint8Array([0]);
 /** The parameters that all sources of one scan share. */
 export interface ScanPlan {
   /** The node that runs the scan. */
-  readonly local: LocalNode;
+  readonly local: NodeParts;
   readonly bucket: Bucket;
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */

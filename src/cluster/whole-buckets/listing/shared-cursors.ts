@@ -13,8 +13,10 @@ import { bytesUpTo, message, text } from "../../../base/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { CommandError } from "../../../redis/reply.ts";
 import { INVALID_CURSOR, NumberedCursors, type ScanCursors } from "../../../redis/scan-cursors.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear } from "../../peers/topics.ts";
+
+type NodeParts = NodeWith<"id" | "peers" | "ports" | "view">;
 
 const ID_DIGITS = 5;
 const STEP = 16 ** ID_DIGITS;
@@ -31,16 +33,17 @@ export class SharedCursors implements ScanCursors {
     cursor: async (body) =>
       CURSOR_ANSWER.encode(this.#own?.find(CURSOR_QUESTION.decode(body)) ?? EMPTY_BYTES),
   };
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   /** Created at the first scan. */
   #own: NumberedCursors | undefined;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
   }
 
   cursorOf(key: Uint8Array): string {
-    const { id, random } = this.#node;
+    const { id } = this.#node;
+    const { random } = this.#node.ports;
     this.#own ??= new NumberedCursors(random.u32() * STEP + partOf(id), STEP);
     return this.#own.cursorOf(key);
   }

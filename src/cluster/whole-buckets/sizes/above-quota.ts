@@ -18,15 +18,17 @@ import type {
 /** An ETag is a hash, so no key has this one. The idempotency entry is looked up before the condition is checked. */
 const NEVER_HOLDS: Condition = { kind: "if-match", etags: ["over-quota"] };
 
-interface Keys {
-  bucket(bucket: string): BucketProperties;
-  read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
-  write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+export interface QuotaParts {
+  readonly keys: {
+    read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
+    write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
+  };
+  readonly buckets: { properties(bucket: string): BucketProperties };
 }
 
 /** Returns `undefined`, with nothing written, if the refusal stands. */
 export async function writeAboveQuota(
-  keys: Keys,
+  { keys, buckets }: QuotaParts,
   bucket: string,
   key: Uint8Array,
   request: WriteRequest,
@@ -35,7 +37,10 @@ export async function writeAboveQuota(
   if (condition.kind === "command") return undefined;
   const waived = { ...request, isQuotaWaived: true };
   const mayReplace = kind === "put" && (condition.kind === "if-match" || context !== "");
-  if (mayReplace && isNoGrowth(request, await keys.read(bucket, key, request), keys.bucket(bucket)))
+  if (
+    mayReplace &&
+    isNoGrowth(request, await keys.read(bucket, key, request), buckets.properties(bucket))
+  )
     return keys.write(bucket, key, waived);
   if (idempotencyKey === "" || isFirstAttempt === true) return undefined;
   try {

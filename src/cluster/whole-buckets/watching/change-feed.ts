@@ -74,7 +74,7 @@ export class ChangeFeed implements RecordObserver {
     this.clock = new SequenceClock(node);
     this.losses = new LostHistory(node, this.clock);
     this.#moved = new MovedRecords(node, this.clock);
-    node.replica.writer.observers.push(this);
+    node.data.replica.writer.observers.push(this);
   }
 
   /** Responds to every pending request. */
@@ -274,7 +274,7 @@ class ChangedKeys {
     this.#source = source;
     this.#oldestMs = Math.min(
       node.nowMs() - node.config.gcDelayMs,
-      node.horizon.reachedMsAt(since),
+      node.time.horizon.reachedMsAt(since),
     );
   }
 
@@ -297,7 +297,8 @@ class ChangedKeys {
 
   /** Links may have been down for any time, and a backup may be of any age. */
   #mayHaveArrivedLate(key: Uint8Array, record: Record): boolean {
-    const { buckets, floors, view } = this.#node;
+    const { buckets, view } = this.#node;
+    const { floors } = this.#node.buckets;
     const bucket = bucketNameOf(key);
     if (wallMsOfHlc(floors.of(bucket).baselineHlc) >= this.#oldestMs) return true;
     const { links } = buckets.get(bucket).properties;

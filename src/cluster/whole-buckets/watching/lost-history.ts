@@ -40,7 +40,8 @@ export class LostHistory {
   #isStopped = false;
 
   constructor(node: LocalNode, clock: SequenceClock) {
-    const { state, store } = node;
+    const { store } = node;
+    const { state } = node.data;
     this.#node = node;
     this.#clock = clock;
     // A damaged entry did exist, and may have had any time.
@@ -57,7 +58,8 @@ export class LostHistory {
   }
 
   async #wentBack(): Promise<void> {
-    const { state, store } = this.#node;
+    const { store } = this.#node;
+    const { state } = this.#node.data;
     this.#recoveredMs = Infinity;
     if (state.phase === "rebuilding") this.#lostSequence = store.lastSequence + 1;
     const saved = this.#saved();
@@ -67,7 +69,8 @@ export class LostHistory {
 
   /** The lost time ends at a time that the node believes, which is later than a step of its clock. */
   #look(): void {
-    const { state, trusted } = this.#node;
+    const { state } = this.#node.data;
+    const { trusted } = this.#node.time;
     if (this.#recoveredMs !== Infinity || this.#isStopped) return;
     if (state.phase !== "serving" || trusted.isWrong) return this.#lookLater();
     this.#recoveredMs = this.#clock.nowMs();
@@ -123,7 +126,8 @@ export class LostHistory {
 
   /** An older version keeps no record of its losses. */
   async #ask(other: NodeId, sinceMs: number): Promise<boolean | undefined> {
-    const { peers, versions, config } = this.#node;
+    const { peers, config } = this.#node;
+    const { versions } = this.#node.cluster;
     if ((versions.of(other) ?? LOSSES_VERSION) < LOSSES_VERSION) return false;
     const question = { topic: "losses", body: LOSSES_QUESTION.encode(sinceMs) } as const;
     return hear(peers, other, question, LOSSES_ANSWER, config.replicaTimeoutMs / 2, "client");

@@ -6,9 +6,11 @@
  * after a restart, the record is reported.
  */
 import type { Layout } from "../../../ring/layout.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { ownersIn } from "../../local/view/cluster-view.ts";
 import type { SequenceClock } from "./sequence-clock.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "store" | "events" | "buckets" | "view">;
 
 /** A live reader's position lags by a poll and a marker, besides the drift of two clocks. */
 const LAG_MS_MAX = 5000;
@@ -24,10 +26,10 @@ interface Move {
 export type IsMoved = (internalKey: Uint8Array, sequence: number) => boolean;
 
 export class MovedRecords {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   #move: Move | undefined;
 
-  constructor(node: LocalNode, clock: SequenceClock) {
+  constructor(node: NodeParts, clock: SequenceClock) {
     this.#node = node;
     node.events.layoutsChanged.on(() => this.#follow(clock.nowMs()));
   }
@@ -56,7 +58,7 @@ export class MovedRecords {
 
   #isToldByOthers({ from, to }: Move, internalKey: Uint8Array): boolean {
     const { view, id } = this.#node;
-    const { bucket, partition } = this.#node.locate(internalKey);
+    const { bucket, partition } = this.#node.buckets.locate(internalKey);
     const copies = view.copiesOf(bucket);
     const [former, next] = [ownersIn(from, partition, copies), ownersIn(to, partition, copies)];
     const staying = former.filter((owner) => next.includes(owner) && view.isServing(owner));

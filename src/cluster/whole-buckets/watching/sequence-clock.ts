@@ -18,9 +18,11 @@ import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { unattended } from "../../../ports/logger.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
 import { STEP_MS_MAX } from "../../local/replica/trusted-clock.ts";
+
+type NodeParts = NodeWith<"config" | "clock" | "logger" | "store" | "time" | "data" | "nowMs">;
 
 /** `lost-history.ts` amends it. */
 export const HOURS = new OwnTable("sequence-clock/", {
@@ -44,7 +46,7 @@ export interface SequencePair {
 }
 
 export class SequenceClock {
-  readonly #node: LocalNode;
+  readonly #node: NodeParts;
   /** Both in ascending order: the stored pairs, and the per-second ones. */
   #pairs: SequencePair[] = [];
   #fine: SequencePair[] = [];
@@ -52,7 +54,7 @@ export class SequenceClock {
   #floorMs: number;
   readonly ticks: Routine;
 
-  constructor(node: LocalNode) {
+  constructor(node: NodeParts) {
     this.#node = node;
     this.#pairs = this.#stored();
     this.#floorMs = this.#pairs.at(-1)?.ms ?? 0;
@@ -63,7 +65,8 @@ export class SequenceClock {
 
   /** The Unix ms with which this node dates its changes. */
   nowMs(): number {
-    const { replica, trusted } = this.#node;
+    const { replica } = this.#node.data;
+    const { trusted } = this.#node.time;
     const wallMs = this.#node.nowMs();
     const ownMs = Math.max(wallMs, wallMsOfHlc(replica.clock.last));
     const limitMs = wallMs + this.#leadMsMax;

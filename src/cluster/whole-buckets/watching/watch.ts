@@ -120,7 +120,7 @@ export class Watch implements WatchEvents {
 
   /** The current bucket, whose properties may change during the watch. Throws `unavailable`. */
   get #bucket(): Bucket {
-    return this.#nodes.node.bucket(this.#name);
+    return this.#nodes.node.buckets.served(this.#name);
   }
 
   async *#tell(): Events {

@@ -11,7 +11,7 @@ import { consistencyFor } from "../../../quorum/parse-consistency.ts";
 import { PARTITION_BYTES } from "../../../ring/partition.ts";
 import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { type Listing, listedKey } from "../listing/listing.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import { ask } from "../../peers/topics.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import type { ChangeFeed } from "./change-feed.ts";
@@ -24,6 +24,8 @@ import {
 import { expiredEtag } from "../../local/node/expiry-events.ts";
 import { SharedPolls } from "./shared-polls.ts";
 import { type StateName, stateName } from "./told-states.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "buckets" | "view" | "nowMs">;
 
 const BUCKET_END = 0;
 
@@ -56,7 +58,7 @@ export interface KeyReads {
 }
 
 export class WatchedNodes {
-  readonly node: LocalNode;
+  readonly node: NodeParts;
   readonly #feed: ChangeFeed;
   readonly #reads: KeyReads;
   readonly listing: Listing;
@@ -65,7 +67,7 @@ export class WatchedNodes {
   /** Requests in flight. */
   readonly #asked = new Map<string, Promise<Told | undefined>>();
 
-  constructor(node: LocalNode, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
+  constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
     this.node = node;
     this.#feed = feed;
     this.#reads = reads;
@@ -104,7 +106,7 @@ export class WatchedNodes {
     const copies = view.effectiveN(view.copiesOf(bucket));
     const consistency = consistencyFor("QUORUM", bucket.properties, copies);
     const request = { consistency, timeoutMs: 2 * config.replicaTimeoutMs, session: "" };
-    const read = await this.#reads.read(this.node.placeOf(bucket, key), request);
+    const read = await this.#reads.read(this.node.buckets.placeOf(bucket, key), request);
     const mayHaveExpired = bucket.properties.expiryEvents === true && read.isTombstone;
     if (mayHaveExpired && read.siblings.some(({ expiresAtMs }) => expiresAtMs !== 0))
       return { etag: expiredEtag(read.etag), listed: undefined, hasExpired: true };

@@ -4,11 +4,13 @@ import { formatDurationMs } from "../../../base/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Listing } from "../listing/listing.ts";
-import type { LocalNode } from "../../local/node/local-node.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { Marker } from "./marker.ts";
 import { Watch } from "./watch.ts";
 import { type KeyReads, WatchedNodes } from "./watched-nodes.ts";
+
+type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "buckets" | "view" | "nowMs">;
 
 export class Watching {
   readonly #feed: ChangeFeed;
@@ -16,7 +18,7 @@ export class Watching {
   /** The REST API bounds their number. */
   readonly #watches = new Set<Watch>();
 
-  constructor(node: LocalNode, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
+  constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
     this.#feed = feed;
     this.#nodes = new WatchedNodes(node, feed, reads, listing);
   }

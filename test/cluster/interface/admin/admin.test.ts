@@ -120,7 +120,7 @@ describe("Admin", () => {
 
   test("a state that is held back is shown, and accepted by its id", async () => {
     const { admin, node } = await adminWith();
-    const { internalKey } = node.placeOf(node.bucket("demo"), utf8("k"));
+    const { internalKey } = node.buckets.placeOf(node.buckets.served("demo"), utf8("k"));
     const quarantine = new SuspectStore(node.store);
     const batch = new WriteBatch();
     const record = stateOf(5, "old");

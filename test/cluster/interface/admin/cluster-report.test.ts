@@ -94,11 +94,9 @@ function reportOn(world: World, state = LayoutState.first(layout)): ClusterRepor
     },
   };
   const identity = { nodeId: Uint8Array.fromHex(idOf("n1")), q: Q };
-  const node = Object.assign(makeLocalNode({ views, peers, identity }), {
-    status: async () => ({ ...statusOf(11, world.hints), bytes: 120, dataIncarnation: 5 }),
-    bucket: () => world.bucket,
-    placeOf: () => ({ partition: 1 }),
-  });
+  const node = makeLocalNode({ views, peers, identity });
+  node.data.status = async () => ({ ...statusOf(11, world.hints), bytes: 120, dataIncarnation: 5 });
+  Object.assign(node.buckets, { served: () => world.bucket, placeOf: () => ({ partition: 1 }) });
   const phiOf = (id: string) => (id === idOf("n3") ? Number.POSITIVE_INFINITY : 0.126);
   const noStrain = { survey: async () => () => ({}) } as unknown as Strain;
   return new ClusterReport(node, noStrain, { phiOf } as GossipService);

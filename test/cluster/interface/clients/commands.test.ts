@@ -38,7 +38,7 @@ function clientOf(
 ): (...words: unknown[]) => Promise<unknown> {
   const random = new Prng(node.name);
   const world = {
-    store: node.coordinator,
+    store: node.clients,
     clock: node.clock,
     random,
     cursors: KEY_CURSORS,
@@ -191,8 +191,8 @@ test("commands of other keys, and of none, wait for nobody", async () => {
 
 test("of those that run together, one that makes the value too long fails alone", async () => {
   const [client] = await start(3);
-  for (const { coordinator } of cluster.nodes)
-    await cluster.run(coordinator.setBucket("demo", "patch", { valueBytesMax: 100 }));
+  for (const { clients } of cluster.nodes)
+    await cluster.run(clients.buckets.set("demo", "patch", { valueBytesMax: 100 }));
   const item = "x".repeat(40);
   const asked = [item, item, item, "short"].map((each) => client("RPUSH", "k", each));
   const answers = await cluster.run(Promise.all(asked.map((each) => each.catch(codeIn))));
@@ -211,8 +211,8 @@ test("what is too much for one turn of the coordinator continues in the next", a
 
 test("where values end by themselves, those that are written together do as those written alone", async () => {
   const [client] = await start(3);
-  for (const { coordinator } of cluster.nodes)
-    await cluster.run(coordinator.setBucket("demo", "patch", { ttl: 60 }));
+  for (const { clients } of cluster.nodes)
+    await cluster.run(clients.buckets.set("demo", "patch", { ttl: 60 }));
   const changes = [
     ["SET", "k", 1],
     ["SET", "k", 2, "XX"],
@@ -261,4 +261,4 @@ test("where the write of many fails, all of them do, and none has counted", asyn
 const codeIn = (thrown) => thrown.code ?? thrown.message.split(" ")[0];
 
 const mintedIn = ({ nodes }) =>
-  nodes.reduce((sum, { coordinator }) => sum + coordinator.counters.minted, 0);
+  nodes.reduce((sum, { clients }) => sum + clients.keys.counters.minted, 0);

@@ -431,7 +431,7 @@ test("a deletion on one side and a value on the other are both shown", async () 
 
 test("in lww the merge of a read keeps the latest and says what it dropped; all owners come to the same", async () => {
   const [a, b, c] = await start(3);
-  await cluster.run(a!.coordinator.setBucket("demo", "put", { conflicts: "lww" }));
+  await cluster.run(a!.clients.buckets.set("demo", "put", { conflicts: "lww" }));
   await b!.mintAlone("k", "earlier");
   cluster.clock.advance(10);
   await a!.mintAlone("k", "later");
@@ -497,7 +497,7 @@ test("what comes while a read writes back is not shown: a quorum does not have i
 
 test("EACH_QUORUM of a linked bucket says as much of a key as other levels", async () => {
   const [a] = await start(3);
-  await cluster.run(a!.coordinator.setBucket("pay", "put", { links: ["http://other:1"] }));
+  await cluster.run(a!.clients.buckets.set("pay", "put", { links: ["http://other:1"] }));
   await cluster.run(a!.put("k", "v", { bucket: "pay" }));
   const { etag, context } = await cluster.run(a!.get("k", { bucket: "pay" }));
   const each = await cluster.run(a!.get("k", { bucket: "pay", level: "EACH_QUORUM" }));

@@ -23,7 +23,7 @@ async function start(count: number, options: ManyNodesOptions = {}): Promise<Man
 }
 
 function minted(): number {
-  return cluster.nodes.reduce((sum, node) => sum + node.coordinator.counters.minted, 0);
+  return cluster.nodes.reduce((sum, node) => sum + node.clients.keys.counters.minted, 0);
 }
 
 const UNLESS_THERE = { condition: { kind: "if-none-match", etags: "*" } } as const;
@@ -38,7 +38,7 @@ test("a write gets one version, whichever node receives it", async () => {
     await cluster.run(node.put("k", `v${i}`));
     expect(minted()).toBe(i + 1);
   }
-  expect(nodes[0]!.coordinator.counters.minted).toBe(5);
+  expect(nodes[0]!.clients.keys.counters.minted).toBe(5);
 });
 
 test("writes without a context through different nodes leave one value on every owner", async () => {
@@ -54,11 +54,11 @@ test("a write with a context is coordinated by the serving replica that received
   for (const node of [b, c]) {
     const { context } = await cluster.run(node!.get("k"));
     await cluster.run(node!.put("k", "2", { context }));
-    expect(node!.coordinator.counters.minted).toBe(1);
+    expect(node!.clients.keys.counters.minted).toBe(1);
   }
   const { context } = await cluster.run(d!.get("k"));
   await cluster.run(d!.put("k", "3", { context }));
-  expect(a!.coordinator.counters.minted).toBe(2);
+  expect(a!.clients.keys.counters.minted).toBe(2);
   expect(await cluster.run(d!.values("k"))).toEqual(["3"]);
 });
 
@@ -75,7 +75,7 @@ test("a context replaces what it covers and nothing else", async () => {
 
 test("a context that names a single write replaces it, also on an owner that has never seen it", async () => {
   const [a, b] = await start(3);
-  await cluster.run(a!.coordinator.setBucket("demo", "put", { blindPut: "sibling" }));
+  await cluster.run(a!.clients.buckets.set("demo", "put", { blindPut: "sibling" }));
   await cluster.run(a!.put("k", "1"));
   await cluster.pass(50);
   cluster.intercept = ({ to, request }) =>
@@ -108,8 +108,8 @@ test("a replica that is syncing does not coordinate", async () => {
   const [a, b] = await start(3);
   cluster.setPhase("syncing", a!);
   await cluster.run(a!.put("k", "v"));
-  expect(a!.coordinator.counters.minted).toBe(0);
-  expect(b!.coordinator.counters.minted).toBe(1);
+  expect(a!.clients.keys.counters.minted).toBe(0);
+  expect(b!.clients.keys.counters.minted).toBe(1);
   expect(a!.stored("k")).toEqual(["v"]);
 });
 
@@ -120,7 +120,7 @@ test("a syncing replica refuses a write from a node that does not know its state
   a!.phase = "serving";
   for (const node of [b, c, d]) node!.forgetView();
   await cluster.run(d!.put("k", "v"));
-  expect(b!.coordinator.counters.minted).toBe(1);
+  expect(b!.clients.keys.counters.minted).toBe(1);
   expect(minted()).toBe(1);
 });
 
@@ -129,7 +129,7 @@ test("with no replica up the first healthy fallback node coordinates, and the ne
   cluster.down(a!, b!, c!);
   const { acks } = await cluster.run(e!.put("k", "v"));
   expect(acks).toMatchObject({ n: 3, ok: 2, primary: 0, hinted: 2 });
-  expect(d!.coordinator.counters.minted).toBe(1);
+  expect(d!.clients.keys.counters.minted).toBe(1);
   expect(d!.stored("k")).toEqual([]);
   expect([d!.hinted("k"), e!.hinted("k")]).toEqual([["v"], ["v"]]);
   expect(d!.hintCount(a!)).toBe(1);
@@ -180,7 +180,7 @@ test("forward: a coordinator that refuses the connection is passed over", async 
   a!.fault = "refused";
   const { acks } = await cluster.run(d!.put("k", "v"));
   expect(acks.ok).toBe(2);
-  expect(b!.coordinator.counters.minted).toBe(1);
+  expect(b!.clients.keys.counters.minted).toBe(1);
   expect(minted()).toBe(1);
 });
 
@@ -200,7 +200,7 @@ test.each([
         ? { kind: "failed", code, message: "no", retry: "safe", data: {} }
         : reply;
     await cluster.run(d!.put("k", "v"));
-    expect(b!.coordinator.counters.minted).toBe(1);
+    expect(b!.clients.keys.counters.minted).toBe(1);
   },
 );
 
@@ -210,7 +210,7 @@ test.each(["lost", "cut", "mute", "garbage"] as const)(
     const [a, b, , d] = await start(4);
     cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? fault : undefined);
     await cluster.run(d!.put("k", "v"));
-    expect(b!.coordinator.counters.minted).toBe(1);
+    expect(b!.clients.keys.counters.minted).toBe(1);
     cluster.intercept = undefined;
     await cluster.pass(1000);
     expect(await cluster.run(d!.values("k", { level: "ALL" }))).toEqual(["v"]);
@@ -225,7 +225,7 @@ test.each(["cut", "mute", "lost"] as const)(
     const error = await errorOf(cluster.run(d!.put("k", "v", UNLESS_THERE)));
     expect(error).toMatchObject({ code: "write-indeterminate" });
     expect(error?.data["acks"]).toEqual([{ node: a!.name, role: "primary", result: "timeout" }]);
-    expect(b!.coordinator.counters.minted).toBe(0);
+    expect(b!.clients.keys.counters.minted).toBe(0);
   },
 );
 
@@ -233,14 +233,14 @@ test("a conditional write may take its one coordinator all of its time", async (
   const [a, , , d] = await start(4);
   cluster.intercept = (sent) => (kindTo("coordinate", a)(sent) ? 800 : undefined);
   await cluster.run(d!.put("k", "v", UNLESS_THERE));
-  expect(a!.coordinator.counters.minted).toBe(1);
+  expect(a!.clients.keys.counters.minted).toBe(1);
 });
 
 test("forward: a conditional write may go on where the first coordinator has surely not seen it", async () => {
   const [a, b, , d] = await start(4);
   a!.fault = "refused";
   await cluster.run(d!.put("k", "v", UNLESS_THERE));
-  expect(b!.coordinator.counters.minted).toBe(1);
+  expect(b!.clients.keys.counters.minted).toBe(1);
 });
 
 test("after one coordinator that may have taken it, no later refusal makes the outcome certain", async () => {
@@ -278,7 +278,7 @@ test("a node that cannot assign a version forwards its own write", async () => {
   a!.clock.skewMs = 60_000;
   const { context } = await cluster.run(a!.put("k", "1"));
   await cluster.run(a!.put("k", "2", { context }));
-  expect(b!.coordinator.counters.minted).toBe(2);
+  expect(b!.clients.keys.counters.minted).toBe(2);
 });
 
 test("forward: the deadline travels, and a write that nobody finishes in time is 504", async () => {
@@ -288,7 +288,7 @@ test("forward: the deadline travels, and a write that nobody finishes in time is
   const error = await errorOf(cluster.run(d!.put("k", "v", { timeoutMs: 700 })));
   expect(error?.code).toBe("write-indeterminate");
   expect(cluster.clock.monoMs() - startMs).toBeLessThan(750);
-  expect(a!.coordinator.counters.minted).toBe(0);
+  expect(a!.clients.keys.counters.minted).toBe(0);
 });
 
 test("a refusal of the coordinator comes back as it is, data and all", async () => {
@@ -343,7 +343,7 @@ test("a delete that promises a quorum of owners is refused where none can say wh
   await b!.mintAlone("k", "elsewhere");
   await c!.mintAlone("k", "elsewhere");
   cluster.intercept = ({ request }) => (request.kind === "read" ? "lost" : undefined);
-  await cluster.run(a!.coordinator.setBucket("strict", "put", { strict: true }));
+  await cluster.run(a!.clients.buckets.set("strict", "put", { strict: true }));
   expect(await codeOf(cluster.run(a!.delete("k", { level: "ALL" })))).toBe("read-timeout");
   expect(await codeOf(cluster.run(a!.delete("k", { bucket: "strict" })))).toBe("read-timeout");
   await cluster.run(a!.delete("k", { bucket: "strict", level: "ONE" }));
@@ -477,7 +477,7 @@ test("the retry of a conditional write is not judged on its first attempt where 
   // It has not heard of the first attempt, and leaves the write to the next owner, who has.
   const again = await cluster.run(b!.put("k", "v", write));
   expect(again.isReplay).toBe(true);
-  expect([minted(), c!.coordinator.counters.replayed]).toEqual([1, 1]);
+  expect([minted(), c!.clients.keys.counters.replayed]).toEqual([1, 1]);
 });
 
 test("a retry with another body is 422", async () => {
@@ -529,9 +529,7 @@ test("a session's write replaces its own earlier one where one owner alone has t
 
 test("too many siblings refuse the client's write with context and count, on any node", async () => {
   const [a, , , d] = await start(4);
-  await cluster.run(
-    a!.coordinator.setBucket("demo", "put", { blindPut: "sibling", siblingsMax: 2 }),
-  );
+  await cluster.run(a!.clients.buckets.set("demo", "put", { blindPut: "sibling", siblingsMax: 2 }));
   for (const value of ["1", "2"]) await cluster.run(d!.put("k", value));
   const error = await errorOf(cluster.run(d!.put("k", "3")));
   expect(error).toMatchObject({ code: "too-many-siblings", data: { siblings: 2 } });
@@ -541,12 +539,12 @@ test("a replica whose clock has jumped does not coordinate; the next one does", 
   const [a, b, , d] = await start(4);
   a!.clock.skewMs = 60_000;
   await cluster.run(d!.put("k", "v"));
-  expect(b!.coordinator.counters.minted).toBe(1);
+  expect(b!.clients.keys.counters.minted).toBe(1);
 });
 
 test("in lww a later write wins over one stamped ahead, and both converge", async () => {
   const [a, b, c] = await start(3);
-  await cluster.run(a!.coordinator.setBucket("demo", "put", { conflicts: "lww" }));
+  await cluster.run(a!.clients.buckets.set("demo", "put", { conflicts: "lww" }));
   b!.clock.skewMs = 400;
   await b!.mintAlone("k", "ahead");
   await cluster.run(a!.get("k", { level: "ALL" }));
@@ -574,7 +572,7 @@ test("stopping waits for the write that is under way", async () => {
   const write = a!.put("k", "v");
   await cluster.pass(5);
   let isStopped = false;
-  const stopped = a!.coordinator.stop().then(() => (isStopped = true));
+  const stopped = a!.clients.stop().then(() => (isStopped = true));
   await cluster.pass(5);
   expect(isStopped).toBe(false);
   expect((await cluster.run(write)).acks.ok).toBeGreaterThanOrEqual(2);
@@ -587,7 +585,7 @@ test("properties that are set while the first write into a bucket is under way s
   cluster.intercept = ({ request }) => (request.kind === "read" ? 50 : undefined);
   const writing = a!.put("k", "v", { bucket: "new", ...UNLESS_THERE });
   await cluster.pass(10);
-  await cluster.run(a!.coordinator.setBucket("new", "put", { ttl: 60 }));
+  await cluster.run(a!.clients.buckets.set("new", "put", { ttl: 60 }));
   await cluster.run(writing);
-  expect(a!.coordinator.bucket("new").ttl).toBe(60);
+  expect(a!.clients.buckets.properties("new").ttl).toBe(60);
 });

@@ -22,7 +22,7 @@ const nowMs = (): number => 1_770_000_000_000;
 function actorsOf(store: Store, removals = (): number => 0): FallbackActor {
   const none = { dropped: 0, takenBack: 0 };
   const hints = { counters: Object.defineProperty(none, "removed", { get: removals }) };
-  return new FallbackActor({ store, identity: { nodeId: ID }, nowMs, hints } as never);
+  return new FallbackActor({ store, identity: { nodeId: ID }, nowMs, data: { hints } } as never);
 }
 
 let cluster: ManyNodes;

@@ -23,7 +23,7 @@ async function start(count: number): Promise<ManyNodes> {
 
 /** The furthest that any node's clock is ahead of the time, in ms. */
 function aheadMs({ nodes, clock }: ManyNodes): number {
-  const last = Math.max(...nodes.map(({ local }) => local.replica.clock.last));
+  const last = Math.max(...nodes.map(({ local }) => local.data.replica.clock.last));
   return (last - hlcOfWallMs(clock.wallMs() + 1)) / 2048;
 }
 
@@ -53,7 +53,7 @@ test.each(FORGED)(
     for (const [i, through] of cluster.nodes.entries()) {
       const tick = hlcOfWallMs(cluster.clock.wallMs() + AHEAD_MS);
       const key = `forged ${i}`;
-      const importing = through.coordinator.importMerge("demo", imported(key, entryAt(tick)));
+      const importing = through.clients.keys.importMerge("demo", imported(key, entryAt(tick)));
       await cluster.pass(AHEAD_MS / 2);
       await cluster.run(cluster.nodes[0]!.put("another", "v", { bucket: "other" }));
       expect(aheadMs(cluster)).toBeLessThanOrEqual(0);
@@ -72,8 +72,8 @@ test.each(FORGED)(
     const cluster = await start(4);
     const tick = hlcOfWallMs(cluster.clock.wallMs() + DRIFT_MAX_MS + 10);
     const sentBefore = cluster.sent.length;
-    for (const { coordinator } of cluster.nodes)
-      expect(await codeOf(coordinator.importMerge("demo", imported("j", entryAt(tick))))).toBe(
+    for (const { clients } of cluster.nodes)
+      expect(await codeOf(clients.keys.importMerge("demo", imported("j", entryAt(tick))))).toBe(
         "clock-skew",
       );
     expect(cluster.sent.length).toBe(sentBefore);
@@ -83,7 +83,8 @@ test.each(FORGED)(
 
 async function exported(from: ManyNode): Promise<ExportedKey[]> {
   const keys: ExportedKey[] = [];
-  for await (const entry of from.coordinator.export("demo", new Uint8Array(0))) keys.push(entry);
+  for await (const entry of from.clients.listings.export("demo", new Uint8Array(0)))
+    keys.push(entry);
   return keys;
 }
 
@@ -95,7 +96,7 @@ test("what was exported can be put back at once, into the same cluster and into 
   for (const cluster of [fast, slow]) {
     cluster.clock.stepWall(fast.clock.wallMs() - cluster.clock.wallMs());
     const node = cluster.nodes[1]!;
-    const importing = Promise.all(keys.map((key) => node.coordinator.importMerge("demo", key)));
+    const importing = Promise.all(keys.map((key) => node.clients.keys.importMerge("demo", key)));
     await cluster.run(importing, 2 * DRIFT_MAX_MS);
     for (let i = 0; i < 20; i++) expect(await cluster.run(node.values(`k${i}`))).toEqual([`v${i}`]);
   }
@@ -103,11 +104,11 @@ test("what was exported can be put back at once, into the same cluster and into 
 
 test("an import that waits for its time keeps nobody waiting: not a change of the ring, nor the node's end", async () => {
   const cluster = await start(3);
-  const { coordinator, local } = cluster.nodes[0]!;
+  const { clients, local } = cluster.nodes[0]!;
   const tick = hlcOfWallMs(cluster.clock.wallMs() + AHEAD_MS);
   const entry = { counterMax: tick, values: [{ counter: tick, value: "x" }] };
-  const importing = codeOf(coordinator.importMerge("demo", imported("j", entry)));
-  await cluster.run(local.writes.olderEnded(), 50);
+  const importing = codeOf(clients.keys.importMerge("demo", imported("j", entry)));
+  await cluster.run(local.work.writes.olderEnded(), 50);
   await cluster.run(cluster.nodes[0]!.stop(), 50);
   expect(await cluster.run(importing)).toBe("shutting-down");
 });
@@ -119,7 +120,7 @@ test("a long state lets others in between reading, encoding and storing it; a sh
     const value = key.repeat(length);
     const entry = { counterMax: 5, values: [{ counter: 5, value }] };
     sleep.mockClear();
-    await cluster.run(cluster.nodes[0]!.coordinator.importMerge("demo", imported(key, entry)));
+    await cluster.run(cluster.nodes[0]!.clients.keys.importMerge("demo", imported(key, entry)));
     expect(await cluster.run(cluster.nodes[0]!.values(key))).toEqual([value]);
     return sleep.mock.calls.filter(([ms]) => ms === 0).length;
   };

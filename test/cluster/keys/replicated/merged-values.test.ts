@@ -157,17 +157,17 @@ describe("beside values that were written whole", () => {
   test("a bucket that keeps the last write takes no change, and eats none that was there", async () => {
     const [a, b] = await start(3);
     await patched(a!, { add: ["tea", "honey"] });
-    await cluster.run(a!.coordinator.setBucket("demo", "put", { conflicts: "lww" }));
+    await cluster.run(a!.clients.buckets.set("demo", "put", { conflicts: "lww" }));
     await cluster.pass(100);
     expect(await codeOf(cluster.run(b!.patch("k", { add: ["x"] })))).toBe("wrong-type");
-    await cluster.run(a!.coordinator.setBucket("demo", "put", { conflicts: "siblings" }));
+    await cluster.run(a!.clients.buckets.set("demo", "put", { conflicts: "siblings" }));
     await cluster.pass(100);
     expect(await patched(b!, { add: ["x"] })).toEqual(['["honey","tea","x"]']);
   });
 
   test("all parts together count as one sibling", async () => {
     const [a] = await start(3);
-    await cluster.run(a!.coordinator.setBucket("demo", "put", { siblingsMax: 2 }));
+    await cluster.run(a!.clients.buckets.set("demo", "put", { siblingsMax: 2 }));
     await patched(a!, { add: ["a", "b", "c", "d"] });
     expect(await patched(a!, { add: ["e"] })).toEqual(['["a","b","c","d","e"]']);
   });

@@ -27,10 +27,10 @@ async function lagging(count: number) {
   const a = nodes[0]!;
   await a.mintAlone("k", "v");
   const value = encodeState(a.recordOf("k"));
-  const { repairs } = a.coordinator;
+  const { repairs } = a.clients;
   const to = (node: ManyNode, owner = node) =>
     [
-      a.local.locate(cluster.address("k").internalKey),
+      a.local.buckets.locate(cluster.address("k").internalKey),
       { node: node.id, owner: owner.id, role: node === owner ? "primary" : "fallback" },
       value,
     ] as const;
@@ -93,7 +93,7 @@ test("a read with nothing to mend spends nothing", async () => {
   await a!.put("k", "v");
   await cluster.pass(50);
   await cluster.run(a!.get("k", { level: "ALL" }));
-  expect(a!.coordinator.repairs.counters).toEqual({ blocking: 0, background: 0, skipped: 0 });
+  expect(a!.clients.repairs.counters).toEqual({ blocking: 0, background: 0, skipped: 0 });
 });
 
 test("explain: every owner with its dots, the same on all nodes when they are equal", async () => {
@@ -193,7 +193,7 @@ test("a node that owns the key no more keeps nothing of a read that began when i
   const { nodes, repairs, to } = await lagging(5);
   const stranger = nodes[4]!;
   // The owners of a key are the first three.
-  const own = stranger.coordinator.repairs.repair(...to(stranger));
+  const own = stranger.clients.repairs.repair(...to(stranger));
   expect(await cluster.run(own)).toBe(false);
   expect(stranger.stored("k")).toEqual([]);
   expect(await cluster.run(repairs.repair(...to(nodes[1]!)))).toBe(true);

@@ -165,7 +165,7 @@ test("fewer than W owners, strict: 503 and nothing is written", async () => {
   cluster.down(b!, c!);
   for (const level of ["w=2, sloppy=?0", "ALL", "pw=2"])
     expect(await codeOf(cluster.run(a!.put("k", "v", { level })))).toBe("unavailable");
-  await cluster.run(a!.coordinator.setBucket("strict", "put", { strict: true }));
+  await cluster.run(a!.clients.buckets.set("strict", "put", { strict: true }));
   expect(await codeOf(cluster.run(a!.put("k", "v", { bucket: "strict" })))).toBe("unavailable");
   expect([a, d, e].map((node) => node!.stored("k"))).toEqual([[], [], []]);
   expect(cluster.countSent("merge")).toBe(0);
@@ -326,7 +326,7 @@ test("the same write ten times in any order is one value with one dot", async ()
 });
 
 async function exported(from: ManyNode, key: string): Promise<ExportedKey> {
-  for await (const entry of from.coordinator.export("demo", new Uint8Array(0)))
+  for await (const entry of from.clients.listings.export("demo", new Uint8Array(0)))
     if (utf8Text(entry.key) === key) return entry;
   throw new Error(`no key "${key}"`);
 }
@@ -338,12 +338,12 @@ test("import: any node sends the state to the replicas, idempotently and without
   const entry = await cluster.run(exported(a!, "k"));
   const [owner, , , stranger] = cluster.walk("k", "copy");
   for (const node of [stranger, stranger, owner])
-    await cluster.run(node!.coordinator.importMerge("copy", entry));
+    await cluster.run(node!.clients.keys.importMerge("copy", entry));
   await cluster.pass(50);
   for (const node of cluster.walk("k", "copy").slice(0, 3))
     expect(node.recordOf("k", "copy")).toEqual(a!.recordOf("k"));
   expect(stranger!.stored("k", "copy")).toEqual([]);
-  const minted = cluster.nodes.map((node) => node.coordinator.counters.minted);
+  const minted = cluster.nodes.map((node) => node.clients.keys.counters.minted);
   expect(minted.reduce((sum, count) => sum + count)).toBe(1);
 });
 
@@ -353,11 +353,11 @@ test("import: with owners down a quorum of owners and fallbacks takes it, else i
   await cluster.pass(50);
   const entry = await cluster.run(exported(a!, "k"));
   cluster.down(b!, c!);
-  for (const node of [a, d, e]) await cluster.run(node!.coordinator.importMerge("demo", entry));
+  for (const node of [a, d, e]) await cluster.run(node!.clients.keys.importMerge("demo", entry));
   await cluster.pass(50);
   expect(d!.hintCount(b!) + e!.hintCount(b!)).toBeGreaterThan(0);
   cluster.down(d!, e!);
-  expect(await codeOf(cluster.run(a!.coordinator.importMerge("demo", entry)))).toBe("unavailable");
+  expect(await codeOf(cluster.run(a!.clients.keys.importMerge("demo", entry)))).toBe("unavailable");
 });
 
 test("a queue that is full for a while delays a write and does not fail it, forwarded or not, nor a read", async () => {
@@ -382,7 +382,7 @@ test("import through a node that could only keep hints, with too few others up, 
   const entry = await cluster.run(exported(first!, "k"));
   cluster.down(second!, third!);
   const sentBefore = cluster.sent.length;
-  expect(await codeOf(cluster.run(outside!.coordinator.importMerge("demo", entry)))).toBe(
+  expect(await codeOf(cluster.run(outside!.clients.keys.importMerge("demo", entry)))).toBe(
     "unavailable",
   );
   expect(cluster.sent.slice(sentBefore).filter(({ request }) => request.kind === "merge")).toEqual(
@@ -395,9 +395,9 @@ test("import: no owner in time is an error, and what cannot be read is 400", asy
   await cluster.run(a!.put("k", "v"));
   const entry = await cluster.run(exported(a!, "k"));
   for (const node of [b, c]) node!.fault = "lost";
-  expect(await codeOf(cluster.run(a!.coordinator.importMerge("demo", entry)))).toBe(
+  expect(await codeOf(cluster.run(a!.clients.keys.importMerge("demo", entry)))).toBe(
     "write-indeterminate",
   );
   const broken = { key: utf8("k"), record: { entries: 7 } };
-  expect(await codeOf(() => a!.coordinator.importMerge("demo", broken))).toBe("bad-request");
+  expect(await codeOf(() => a!.clients.keys.importMerge("demo", broken))).toBe("bad-request");
 });

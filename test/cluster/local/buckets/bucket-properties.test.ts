@@ -7,24 +7,27 @@ import { OneNode, codeOf } from "../../../harness/parts/one-node.ts";
 
 test("any bucket works at once with the defaults, and is listed after its first write, also after a restart", async () => {
   let node = await OneNode.start();
-  expect(node.coordinator.bucket("any")).toEqual(DEFAULT_BUCKET_PROPERTIES);
-  expect(node.coordinator.bucketNames()).toEqual([]);
+  expect(node.clients.buckets.properties("any")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.buckets.names()).toEqual([]);
   await node.put("k", "v", {}, "one");
-  await node.coordinator.setBucket("two", "put", { n: 1 });
+  await node.clients.buckets.set("two", "put", { n: 1 });
   node = await node.restart();
-  expect(node.coordinator.bucketNames()).toEqual(["one", "two"]);
-  expect(node.coordinator.bucket("one")).toEqual(DEFAULT_BUCKET_PROPERTIES);
-  expect(node.coordinator.effectiveN("one")).toBe(1);
+  expect(node.clients.buckets.names()).toEqual(["one", "two"]);
+  expect(node.clients.buckets.properties("one")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(node.clients.keys.effectiveN("one")).toBe(1);
 });
 
 test("put replaces what was set, patch changes it, both survive a restart", async () => {
   let node = await OneNode.start();
-  await node.coordinator.setBucket("b", "put", { ttl: 60, siblingsMax: 7 });
-  await node.coordinator.setBucket("b", "patch", { ttl: 90 });
+  await node.clients.buckets.set("b", "put", { ttl: 60, siblingsMax: 7 });
+  await node.clients.buckets.set("b", "patch", { ttl: 90 });
   node = await node.restart();
-  expect(node.coordinator.bucket("b")).toMatchObject({ ttl: 90, siblingsMax: 7 });
-  await node.coordinator.setBucket("b", "put", { conflicts: "lww" });
-  expect(node.coordinator.bucket("b")).toEqual({ ...DEFAULT_BUCKET_PROPERTIES, conflicts: "lww" });
+  expect(node.clients.buckets.properties("b")).toMatchObject({ ttl: 90, siblingsMax: 7 });
+  await node.clients.buckets.set("b", "put", { conflicts: "lww" });
+  expect(node.clients.buckets.properties("b")).toEqual({
+    ...DEFAULT_BUCKET_PROPERTIES,
+    conflicts: "lww",
+  });
 });
 
 test.each<[string, Partial<BucketProperties>]>([
@@ -43,21 +46,21 @@ test.each<[string, Partial<BucketProperties>]>([
   ["consistency r=4 of 3", { consistency: "r=4" }],
 ])("%s is bad-property and changes nothing", async (_, properties) => {
   const node = await OneNode.start();
-  expect(await codeOf(node.coordinator.setBucket("b", "put", properties))).toBe("bad-property");
-  expect(node.coordinator.bucket("b")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  expect(await codeOf(node.clients.buckets.set("b", "put", properties))).toBe("bad-property");
+  expect(node.clients.buckets.properties("b")).toEqual(DEFAULT_BUCKET_PROPERTIES);
 });
 
 test("a bucket with a live key is not deleted; with deleted keys only it is, and forgets its properties", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { ttl: 60 });
+  await node.clients.buckets.set("demo", "put", { ttl: 60 });
   await node.put("k", "v", { expiry: { kind: "after", ttlMs: 1000 } });
   await node.put("k2", "v");
-  expect(await codeOf(node.coordinator.deleteBucket("demo"))).toBe("bucket-not-empty");
+  expect(await codeOf(node.clients.buckets.delete("demo"))).toBe("bucket-not-empty");
   await node.delete("k2");
   node.clock.advance(1000);
-  await node.coordinator.deleteBucket("demo");
-  expect(node.coordinator.bucketNames()).toEqual([]);
-  expect(node.coordinator.bucket("demo")).toEqual(DEFAULT_BUCKET_PROPERTIES);
+  await node.clients.buckets.delete("demo");
+  expect(node.clients.buckets.names()).toEqual([]);
+  expect(node.clients.buckets.properties("demo")).toEqual(DEFAULT_BUCKET_PROPERTIES);
 });
 
 test("what is set of a bucket outlasts a first write at a node that has not heard of it, after a deletion too", async () => {

@@ -47,7 +47,7 @@ test("kind change: a cache that is made just after the start keeps writes as soo
 test("kind change: every interface writes to an open bucket, and none through a fence", () => {
   const run = new KindChangeRun("interfaces");
   const { cluster } = run;
-  const { local, coordinator } = cluster.clusterOf(0);
+  const { local, clients } = cluster.clusterOf(0);
   const acknowledged = (bucket: string): boolean[] =>
     run.writes(bucket, "k").map((_, at) => {
       const { path, init, isAcknowledged = () => true } = run.writes(bucket, `k${at}`)[at]!;
@@ -58,11 +58,11 @@ test("kind change: every interface writes to an open bucket, and none through a 
   expect(setBucket(cluster, 0, "strong", STRONG).status).toBe(200);
   expect(setBucket(cluster, 0, "cache", CACHE).status).toBe(200);
   for (const bucket of ["plain", "strong", "cache"]) {
-    local.fences.raise({ bucket, proposer: local.id, attempt: 1 });
+    local.buckets.fences.raise({ bucket, proposer: local.id, attempt: 1 });
     expect(acknowledged(bucket)).not.toContain(true);
   }
-  const state = cluster.world.runUntil(coordinator.stateOf("open", utf8("k0"), 1000))!;
-  const linked = coordinator.mergeLinked("plain", utf8("k"), state, Infinity);
+  const state = cluster.world.runUntil(clients.keys.stateOf("open", utf8("k0"), 1000))!;
+  const linked = clients.keys.mergeLinked("plain", utf8("k"), state, Infinity);
   expect(cluster.world.runUntil(linked.catch(String))).toContain("its kind is being changed");
 });
 
@@ -91,11 +91,11 @@ test("kind change: it is refused while a node is down, and the bucket takes writ
 test("kind change: a write that exists only as a hint makes the bucket not empty", () => {
   const cluster = formed("hint");
   put(cluster, 0, "k", "x");
-  const { local, coordinator } = cluster.clusterOf(1);
-  const record = cluster.world.runUntil(coordinator.stateOf("b", utf8("k"), 1000))!;
-  const { internalKey } = local.placeOf(local.bucket("hinted"), utf8("k"));
+  const { local, clients } = cluster.clusterOf(1);
+  const record = cluster.world.runUntil(clients.keys.stateOf("b", utf8("k"), 1000))!;
+  const { internalKey } = local.buckets.placeOf(local.buckets.served("hinted"), utf8("k"));
   // The target is no member, so the hint stays where it is.
-  cluster.world.runUntil(local.hints.add("ee".repeat(8), internalKey, record, undefined));
+  cluster.world.runUntil(local.data.hints.add("ee".repeat(8), internalKey, record, undefined));
   for (const kind of [STRONG, CACHE])
     expect(codeOf(setBucket(cluster, 0, "hinted", kind))).toBe("409 bucket-not-empty");
 });
@@ -120,22 +120,22 @@ test.each([
   ["linked", { links: ["http://elsewhere:7001"] }],
 ])("kind change: a large upload is refused if its bucket is %s when it ends", (_, properties) => {
   const cluster = formed("upload");
-  const { coordinator } = cluster.clusterOf(1);
+  const { clients } = cluster.clusterOf(1);
   setBucket(cluster, 0, "b", { valueBytesMax: 32 * 1024 * 1024 });
   async function* body(): AsyncGenerator<Uint8Array> {
     yield new Uint8Array(200);
-    await coordinator.setBucket("b", "put", properties);
+    await clients.buckets.set("b", "put", properties);
     yield new Uint8Array(200);
   }
   const request = emptyWrite("put", levelConsistency("ONE", 1, true), 2000);
-  const upload = coordinator.writeLarge("b", utf8("k"), request, body(), 64);
+  const upload = clients.keys.writeLarge("b", utf8("k"), request, body(), 64);
   const outcome = cluster.world.runUntil(upload.catch((thrown: HutchError) => thrown.code));
   expect(outcome).toBe("value-too-large");
 });
 
 test("kind change: a voter that dies during the vote leaves the bucket unavailable until it is back", () => {
   const cluster = formed("in doubt");
-  const { fences } = cluster.clusterOf(2).local;
+  const { fences } = cluster.clusterOf(2).local.buckets;
   const vote = fences.vote.bind(fences);
   fences.vote = async (...args) => {
     await vote(...args);

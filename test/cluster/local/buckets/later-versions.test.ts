@@ -81,18 +81,18 @@ test.each(FUTURES)(
     const { nodes } = await told(future);
     const node = nodes[0]!;
     for (let life = 0; life < 2; life++) {
-      expect(node.coordinator.bucketNames()).toContain("later");
+      expect(node.clients.buckets.names()).toContain("later");
       for (const bucket of ["before", "zebra"])
-        expect(node.coordinator.bucket(bucket)).toMatchObject({ ttl: 60 });
+        expect(node.clients.buckets.properties(bucket)).toMatchObject({ ttl: 60 });
       for (const bucket of ["before", "zebra", "new"])
         await cluster!.run(node.put("k", "v", { bucket }));
       const key = utf8("k");
       for (const refused of [
-        () => node.coordinator.bucket("later"),
-        () => node.coordinator.setBucket("later", "put", { ttl: 1 }),
-        () => node.coordinator.setBucket("later", "patch", { ttl: 1 }),
-        () => node.coordinator.deleteBucket("later"),
-        () => node.coordinator.explain("later", key),
+        () => node.clients.buckets.properties("later"),
+        () => node.clients.buckets.set("later", "put", { ttl: 1 }),
+        () => node.clients.buckets.set("later", "patch", { ttl: 1 }),
+        () => node.clients.buckets.delete("later"),
+        () => node.clients.keys.explain("later", key),
       ]) {
         const error = await errorOf(refused);
         expect([error?.code, error?.retry]).toEqual(["unavailable", "safe"]);
@@ -123,10 +123,10 @@ test("what is known again later stands, and a later change of what is not known 
   const hear = (bytes: Uint8Array): Promise<void> =>
     cluster!.run(buckets.merge(BUCKET_ENTRIES.decode(messageOf({ later: bytes }))));
   await hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
-  expect(nodes[0]!.coordinator.bucket("later").conflicts).toBe("lww");
+  expect(nodes[0]!.clients.buckets.properties("later").conflicts).toBe("lww");
   await hear(entry('{"conflicts":"crdt:map"}', { hlc: 9 }));
   await hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
-  expect(await codeOf(() => nodes[0]!.coordinator.bucket("later"))).toBe("unavailable");
+  expect(await codeOf(() => nodes[0]!.clients.buckets.properties("later"))).toBe("unavailable");
 });
 
 test("a node that does not know a setting of a bucket goes on keeping its copies for those who do", async () => {
@@ -138,19 +138,19 @@ test("a node that does not know a setting of a bucket goes on keeping its copies
   expect(third!.stored("k", "later")).toEqual(["v"]);
   // It mints nothing: the next owner does.
   await cluster.run(second!.put("k", "w", { bucket: "later", level: "ALL" }));
-  expect(third!.coordinator.counters.minted).toBe(0);
+  expect(third!.clients.keys.counters.minted).toBe(0);
   expect(await codeOf(cluster.run(third!.put("k", "x", { bucket: "later" })))).toBe("unavailable");
   expect(await cluster.run(first!.values("k", { bucket: "later" }))).toEqual(["w"]);
 });
 
 test("an entry on the own disk that nobody can read refuses its bucket, and neither those behind it nor new ones", async () => {
   let node = await OneNode.start();
-  for (const bucket of ["a", "b", "c"]) await node.coordinator.setBucket(bucket, "put", { ttl: 9 });
+  for (const bucket of ["a", "b", "c"]) await node.clients.buckets.set(bucket, "put", { ttl: 9 });
   const broken = new WriteBatch().put(systemKey("bucket/b"), entry('{"ttl":'));
   await node.opened.store.apply(broken);
   node = await node.restart();
   expect(await codeOf(node.get("k", {}, "b"))).toBe("data-corrupt");
-  for (const bucket of ["a", "c"]) expect(node.coordinator.bucket(bucket).ttl).toBe(9);
+  for (const bucket of ["a", "c"]) expect(node.clients.buckets.properties(bucket).ttl).toBe(9);
   await node.put("k", "v", {}, "new");
   await node.close();
 });

@@ -40,7 +40,7 @@ test("many buckets: two nodes take the last place at once, and the next bucket i
   );
   expect(cluster.json(1, "/v1/buckets/more")).toMatchObject({ ttl: 0 });
   // A backup has the defaults of a bucket beyond the list, and its restore must go on.
-  const { backups } = cluster.clusterOf(0).coordinator;
+  const { backups } = cluster.clusterOf(0).clients;
   const restored = backups.restoreProperties("more", { ttl: 0, cache: null, links: [] }, 1000);
   expect(cluster.world.runUntil(restored)).toBe(true);
 
@@ -67,7 +67,7 @@ test("many buckets: a deletion displaces the oldest one, but none that is younge
   // A member that is down may not know the oldest deletion yet.
   expect(codeOf(cluster.request(0, "/v1/buckets/first", DELETE))).toBe("409 too-many-buckets");
   const horizon = { writesMs: locals[0]!.nowMs(), earlierMs: locals[0]!.nowMs() };
-  cluster.world.runUntil(locals[0]!.horizon.learn(horizon));
+  cluster.world.runUntil(locals[0]!.time.horizon.learn(horizon));
   expect(cluster.request(0, "/v1/buckets/first", DELETE).status).toBe(204);
   cluster.waitFor("one table", () => hasOneTable(cluster), 10_000);
   expect(locals.map(({ buckets }) => buckets.entryOf("old0"))).toEqual([undefined, undefined]);

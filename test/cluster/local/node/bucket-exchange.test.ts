@@ -35,7 +35,7 @@ const set = (
   properties: Partial<BucketProperties>,
   mode: "put" | "patch" = "put",
   bucket = "b",
-): Promise<BucketProperties> => cluster.run(node.coordinator.setBucket(bucket, mode, properties));
+): Promise<BucketProperties> => cluster.run(node.clients.buckets.set(bucket, mode, properties));
 
 /** As gossip would, until all agree. */
 async function gossip(): Promise<void> {
@@ -50,7 +50,7 @@ async function gossip(): Promise<void> {
 }
 
 function properties(bucket = "b"): BucketProperties[] {
-  return cluster.nodes.map((node) => node.coordinator.bucket(bucket));
+  return cluster.nodes.map((node) => node.clients.buckets.properties(bucket));
 }
 
 function hashes(): Set<number> {
@@ -61,7 +61,7 @@ test("a change is everywhere when its answer comes", async () => {
   const [a, b, c] = await start(3);
   await set(a!, { ttl: 60, conflicts: "lww" });
   for (const node of [b, c])
-    expect(node!.coordinator.bucket("b")).toMatchObject({ ttl: 60, conflicts: "lww" });
+    expect(node!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, conflicts: "lww" });
   expect(hashes().size).toBe(1);
 });
 
@@ -92,7 +92,7 @@ test("a patch changes what it names and keeps what was exchanged", async () => {
   const [a, b, c] = await start(3);
   await set(a!, { ttl: 60 });
   await set(b!, { siblingsMax: 7 }, "patch");
-  expect(c!.coordinator.bucket("b")).toMatchObject({ ttl: 60, siblingsMax: 7 });
+  expect(c!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, siblingsMax: 7 });
 });
 
 test("a change follows what its node has seen, even of a clock that was ahead", async () => {
@@ -112,13 +112,13 @@ test("the same for a deletion, and for the first write that lists a deleted buck
   a!.clock.skewMs = 400;
   cluster.clock.advance(10);
   await set(a!, { ttl: 1 });
-  await cluster.run(b!.coordinator.deleteBucket("b"));
+  await cluster.run(b!.clients.buckets.delete("b"));
   await gossip();
-  for (const node of [a, b]) expect(node!.coordinator.bucketNames()).toEqual([]);
+  for (const node of [a, b]) expect(node!.clients.buckets.names()).toEqual([]);
   expect(properties().map(({ ttl }) => ttl)).toEqual([0, 0]);
   await cluster.run(b!.put("k", "v", { bucket: "b" }));
   await gossip();
-  for (const node of [a, b]) expect(node!.coordinator.bucketNames()).toEqual(["b"]);
+  for (const node of [a, b]) expect(node!.clients.buckets.names()).toEqual(["b"]);
 });
 
 test("a deletion reaches a node that was away, and is not undone by it", async () => {
@@ -126,12 +126,12 @@ test("a deletion reaches a node that was away, and is not undone by it", async (
   await set(a!, { ttl: 60 });
   cluster.down(c!);
   cluster.clock.advance(10);
-  await cluster.run(a!.coordinator.deleteBucket("other"));
+  await cluster.run(a!.clients.buckets.delete("other"));
   await set(a!, {});
   await b!.local.buckets.delete("b");
   cluster.up("serving", c!);
   await gossip();
-  for (const node of [a, b, c]) expect(node!.coordinator.bucketNames()).toEqual([]);
+  for (const node of [a, b, c]) expect(node!.clients.buckets.names()).toEqual([]);
   expect(properties().map(({ ttl }) => ttl)).toEqual([0, 0, 0]);
 });
 
@@ -140,7 +140,7 @@ test("DELETE of a bucket that holds keys anywhere is 409", async () => {
   await cluster.run(a!.put("k", "v", { bucket: "b" }));
   await cluster.pass(50);
   for (const node of [a, b, c])
-    expect(await codeOf(cluster.run(node!.coordinator.deleteBucket("b")))).toBe("bucket-not-empty");
+    expect(await codeOf(cluster.run(node!.clients.buckets.delete("b")))).toBe("bucket-not-empty");
 });
 
 test("a first write lists its bucket everywhere, and all nodes agree", async () => {
@@ -148,7 +148,7 @@ test("a first write lists its bucket everywhere, and all nodes agree", async () 
   await cluster.run(a!.put("k", "v", { bucket: "new" }));
   await cluster.pass(50);
   await gossip();
-  for (const node of [a, b, c]) expect(node!.coordinator.bucketNames()).toEqual(["new"]);
+  for (const node of [a, b, c]) expect(node!.clients.buckets.names()).toEqual(["new"]);
   expect(hashes().size).toBe(1);
 });
 
@@ -157,7 +157,7 @@ test("what was exchanged survives a restart", async () => {
   await set(a!, { ttl: 60, n: 2 });
   const { hash } = b!.local.buckets;
   await cluster.run(b!.restart());
-  expect(b!.coordinator.bucket("b")).toMatchObject({ ttl: 60, n: 2 });
+  expect(b!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, n: 2 });
   expect(b!.local.buckets.hash).toBe(hash);
 });
 

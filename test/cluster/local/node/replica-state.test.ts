@@ -55,12 +55,13 @@ test("the page says of each system table what it declares", () => {
 });
 
 test("a node that lacks the amendment of a table does not start", () => {
-  expect(() => makeLocalNode({}).state.expectAllAmendments()).toThrow("has its amendments");
+  expect(() => makeLocalNode({}).data.state.expectAllAmendments()).toThrow("has its amendments");
 });
 
 test.each(CAUSES)("%s: the node does what the table says, and serves again", (cause) => {
   const cluster = new SimCluster(`loss/${cause}`, { nodes: 3 }).form();
-  const { state, replica, hints, view } = cluster.clusterOf(0).local;
+  const { view } = cluster.clusterOf(0).local;
+  const { state, replica, hints } = cluster.clusterOf(0).local.data;
   const { actor, responds, vouches, wentBack } = LOSSES[cause];
   const before = replica.name.actor;
   let hasStoppedVouching = false;

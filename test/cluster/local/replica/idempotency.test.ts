@@ -22,7 +22,7 @@ test("a retry with the same key is the same write and gets the first answer", as
 
 test("a retry survives a restart, and includes the siblings of the first answer", async () => {
   let node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   await node.put("k", "other");
   const first = await node.put("k", "v", RETRY);
   node = await node.restart();
@@ -96,7 +96,7 @@ test("a write that is refused is not remembered", async () => {
 
 test("two at once with one key are one write", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   const results = await Promise.all([1, 2, 3].map(() => node.put("k", "v", RETRY)));
   expect(results.map((result) => result.isReplay)).toEqual([false, true, true]);
   expect(await node.values("k")).toEqual(["v"]);

@@ -53,10 +53,11 @@ function joined(
   { stored, incoming, conflicts, isSuspect, isLost, ...options }: Situation,
   more: MergeOptions,
 ) {
-  const { replica, store } = node;
+  const { store } = node;
+  const { replica } = node.data;
   Object.assign(store, { format: MERGING_FORMAT, get: () => undefined });
   const bucket = node.buckets.get("b");
-  const place = node.placeOf(
+  const place = node.buckets.placeOf(
     { ...bucket, properties: { ...bucket.properties, conflicts } },
     utf8("k"),
   );

@@ -96,6 +96,6 @@ test("LargeCollections keeps the latest 64 for an hour", () => {
   const bucket = { name: "app", properties: { valueBytesMax: 100 } };
   for (let at = 0; at < 100; at++) collections.note({ bucket, fingerprint: at } as never, 90, at);
   const countAt = (nowMs: number): number =>
-    collections.nearlyFull({ bucket: () => bucket.properties as never }, nowMs).length;
+    collections.nearlyFull({ properties: () => bucket.properties as never }, nowMs).length;
   expect([100, 3_600_098, 3_600_099].map(countAt)).toEqual([64, 1, 0]);
 });

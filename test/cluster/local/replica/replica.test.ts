@@ -14,7 +14,7 @@ const STRANGER = joinActor("ffeeddccbbaa9988", 1);
 /** A bucket where writes without a context make siblings. */
 async function siblingNode(): Promise<OneNode> {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   return node;
 }
 
@@ -145,7 +145,7 @@ test("dots grow across a restart with the wall clock set back an hour", async ()
 
 test("a PUT beyond siblingsMax is 409 with count and context, writes nothing, and resolving still works", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling", siblingsMax: 3 });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling", siblingsMax: 3 });
   for (const value of ["1", "2", "3"]) await node.put("k", value);
   const error = await errorOf(node.put("k", "4"));
   expect(error?.code).toBe("too-many-siblings");
@@ -264,12 +264,12 @@ test("the ETag is the same until the siblings change, also across a restart", as
 
 test("a value stamped ahead of the clock is overwritten and deleted all the same", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { conflicts: "lww" });
+  await node.clients.buckets.set("demo", "put", { conflicts: "lww" });
   const hlc = hlcOfWallMs(node.clock.wallMs() + 9000);
   const payload = { ...tombstone(hlc), isTombstone: false, value: utf8("future") };
   const record = [{ actor: STRANGER, counterMax: 5, values: [{ counter: 5, payload }] }];
-  const place = node.local.placeOf(node.local.buckets.get("demo"), utf8("k"));
-  await node.local.replica.merge(place, record, { isFromPeer: true });
+  const place = node.local.buckets.placeOf(node.local.buckets.get("demo"), utf8("k"));
+  await node.local.data.replica.merge(place, record, { isFromPeer: true });
   expect(await node.values("k")).toEqual(["future"]);
   const { state } = await node.put("k", "now");
   expect(state.siblings[0]!.hlc).toBeGreaterThan(hlc);
@@ -282,7 +282,7 @@ test("a state more than 10 s in the future is refused and does not move the cloc
   const node = await OneNode.start();
   const payload = tombstone(hlcOfWallMs(node.clock.wallMs() + 11_000));
   const record = [{ actor: STRANGER, counterMax: 5, values: [{ counter: 5, payload }] }];
-  const work = node.coordinator.importMerge("demo", {
+  const work = node.clients.keys.importMerge("demo", {
     key: utf8("k"),
     record: recordToJson(record),
   });
@@ -293,7 +293,7 @@ test("a state more than 10 s in the future is refused and does not move the cloc
 
 test("in a lww bucket a PUT with an old context wins, and says how many it did not see", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { conflicts: "lww" });
+  await node.clients.buckets.set("demo", "put", { conflicts: "lww" });
   const { context } = await node.put("k", "1");
   const a = await node.put("k", "a", { context });
   const b = await node.put("k", "b", { context });
@@ -306,7 +306,7 @@ test("in a lww bucket a PUT with an old context wins, and says how many it did n
 test("a bucket that becomes lww shows the newest of its siblings and says how many it drops", async () => {
   const node = await siblingNode();
   for (const value of ["1", "2", "3"]) await node.put("k", value);
-  await node.coordinator.setBucket("demo", "patch", { conflicts: "lww" });
+  await node.clients.buckets.set("demo", "patch", { conflicts: "lww" });
   const read = await node.get("k");
   expect(valuesOf(read)).toEqual(["3"]);
   expect(read.conflictDropped).toBe(2);
@@ -339,7 +339,7 @@ test("of two siblings the expired one counts as deleted", async () => {
 
 test("X-Expires-At is stored as given, the bucket's ttl is the default, and keep keeps", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { ttl: 10 });
+  await node.clients.buckets.set("demo", "put", { ttl: 10 });
   const expiry = async (): Promise<number> =>
     (await node.get("k")).siblings[0]!.expiresAtMs - node.clock.wallMs();
   await node.put("k", "v");
@@ -367,7 +367,7 @@ test("an expiry that overflows is 400, nothing written", async () => {
 
 test("a value at the bucket's limit is stored, one byte more is 413", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { valueBytesMax: 8 });
+  await node.clients.buckets.set("demo", "put", { valueBytesMax: 8 });
   expect(await codeOf(node.put("k", "12345678"))).toBe("accepted");
   expect(await codeOf(node.put("k", "123456789"))).toBe("value-too-large");
 });
@@ -376,12 +376,12 @@ test("merging an exported state twice writes once, and into another bucket it is
   const node = await siblingNode();
   await node.put("k", "1");
   await node.put("k", "2");
-  for await (const exported of node.coordinator.export("demo", new Uint8Array(0))) {
+  for await (const exported of node.clients.listings.export("demo", new Uint8Array(0))) {
     const before = node.opened.store.stats().lastSequence;
-    await node.coordinator.importMerge("demo", exported);
+    await node.clients.keys.importMerge("demo", exported);
     expect(node.opened.store.stats().lastSequence).toBe(before);
-    await node.coordinator.importMerge("copy", exported);
-    await node.coordinator.importMerge("copy", exported);
+    await node.clients.keys.importMerge("copy", exported);
+    await node.clients.keys.importMerge("copy", exported);
   }
   expect(await node.values("k", "copy")).toEqual(["2", "1"]);
   expect((await node.get("k", {}, "copy")).etag).toBe((await node.get("k")).etag);
@@ -389,13 +389,13 @@ test("merging an exported state twice writes once, and into another bucket it is
 
 test("merging may exceed siblingsMax, so that replicas converge", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { siblingsMax: 2 });
+  await node.clients.buckets.set("demo", "put", { siblingsMax: 2 });
   const values = [1, 2, 3, 4].map((counter) => ({
     counter,
     payload: { ...tombstone(counter), isTombstone: false, value: utf8(String(counter)) },
   }));
   const record = [{ actor: STRANGER, counterMax: 4, values }];
-  await node.coordinator.importMerge("demo", { key: utf8("k"), record: recordToJson(record) });
+  await node.clients.keys.importMerge("demo", { key: utf8("k"), record: recordToJson(record) });
   expect(await node.values("k")).toEqual(["4", "3", "2", "1"]);
 });
 
@@ -403,7 +403,7 @@ test("above siblingsMax a write that does not add to them is still taken", async
   const node = await siblingNode();
   const first = await node.put("k", "1");
   for (const value of ["2", "3", "4"]) await node.put("k", value);
-  await node.coordinator.setBucket("demo", "patch", { siblingsMax: 2 });
+  await node.clients.buckets.set("demo", "patch", { siblingsMax: 2 });
   expect(await codeOf(node.put("k", "5"))).toBe("too-many-siblings");
   await node.put("k", "1b", { context: first.context });
   expect(await node.values("k")).toEqual(["1b", "4", "3", "2"]);
@@ -424,7 +424,7 @@ test("every incarnation has its own entry, and two hundred of them stay within t
     await node.put("k", String(incarnation));
     if (incarnation % 20 === 0) node = await node.restart({ incarnation });
     else
-      Object.assign(node.local.replica, {
+      Object.assign(node.local.data.replica, {
         actor: joinActor("0102030405060708", incarnation),
       });
   }

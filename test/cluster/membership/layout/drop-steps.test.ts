@@ -28,10 +28,9 @@ function handoverOf(store: Store): Handover {
     clock: new ManualClock(),
     identity: { q: 2 },
     view: { holders: (partition: number) => (partition === DROPPED ? [] : ["self"]) },
-    copies: { all: () => [3] },
-    pace: { rest: () => Promise.resolve() },
-    replica: { name: { renew: () => undefined } },
-    leftOver: new LeftOver(),
+    cluster: { copies: { all: () => [3] }, leftOver: new LeftOver() },
+    work: { pace: { rest: () => Promise.resolve() } },
+    data: { replica: { name: { renew: () => undefined } } },
   };
   return new Handover(node as never, { trees: { forget: () => undefined } } as never);
 }

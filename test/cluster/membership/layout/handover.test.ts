@@ -117,13 +117,13 @@ describe("nothing is stored behind the drop of a partition", () => {
     const dropForeign = () => new Promise(() => drops++);
     const handover = { dropForeign, stop: () => undefined };
     const layouts = new LayoutManager(node, handover as never, {} as never);
-    const older = node.writes.enter();
+    const older = node.work.writes.enter();
     layouts.start();
     clock.advance(1);
     await settle();
     expect(drops).toBe(0);
-    node.writes.enter();
-    node.writes.leave(older);
+    node.work.writes.enter();
+    node.work.writes.leave(older);
     await settle();
     layouts.stop();
     expect(drops).toBe(1);
@@ -133,19 +133,19 @@ describe("nothing is stored behind the drop of a partition", () => {
   function owner() {
     const node = makeLocalNode({ views: viewOfFive() });
     const places = Array.from({ length: 50 }, (_, i) =>
-      node.placeOf(node.bucket("b"), utf8(`${i}`)),
+      node.buckets.placeOf(node.buckets.served("b"), utf8(`${i}`)),
     );
-    const place = places.find((each) => node.isOwner(each))!;
+    const place = places.find((each) => node.cluster.isOwner(each))!;
     const merged: Uint8Array[] = [];
-    node.replica.merge = ({ internalKey }) => void merged.push(internalKey);
-    const drop = () => node.leftOver.begin(place.partition);
+    node.data.replica.merge = ({ internalKey }) => void merged.push(internalKey);
+    const drop = () => node.cluster.leftOver.begin(place.partition);
     return { node, place, key: place.internalKey, merged, drop };
   }
 
   test.each([false, true])("a suspect state of an exchange (dropped: %p)", async (isDropped) => {
     const { node, key, merged, drop } = owner();
-    node.pace.rest = () => Promise.resolve();
-    node.replica.join = () => {
+    node.work.pace.rest = () => Promise.resolve();
+    node.data.replica.join = () => {
       if (isDropped) drop();
       throw new HutchError("suspect-state", "the others have to be asked");
     };
@@ -157,12 +157,13 @@ describe("nothing is stored behind the drop of a partition", () => {
 
   test("a value that merges, while the disk is prepared for the first one", async () => {
     const { node, place } = owner();
-    const { store, views } = node;
+    const { store } = node;
+    const { views } = node.cluster;
     const prepared = Promise.withResolvers<void>();
     Object.assign(store, { format: 1, raiseFormat: () => prepared.promise });
     const values = [{ counter: 1, payload: { ...plainValue(1, utf8("x")), piece: "part" } }];
     const state = [{ actor: joinActor(SELF, 1), counterMax: 1, values }];
-    const merging = Replica.prototype.merge.call(node.replica, place, state as never);
+    const merging = Replica.prototype.merge.call(node.data.replica, place, state as never);
     const members = views.view.layout.members.filter(({ id }) => id !== SELF);
     const without = LayoutState.first(assignLayout({ version: 2, q: 16, n: 3, members }));
     views.view = new ClusterView(without, SELF, new Map());

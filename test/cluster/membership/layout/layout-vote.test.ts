@@ -70,7 +70,7 @@ class Assembly {
       store: this.disks[index]!,
       peers: this.peers(),
       clock: this.clock,
-      random: { u32: () => this.prng.below(2 ** 32), bytes: () => new Uint8Array(16) },
+      ports: { random: { u32: () => this.prng.below(2 ** 32), bytes: () => new Uint8Array(16) } },
     };
     this.votes[index] = new LayoutVotes(node as never);
   }

@@ -41,9 +41,9 @@ function contentOf(node: ManyNode, partitions: readonly number[] = PARTITIONS): 
 /** A value that only this node has heard of. */
 async function mint(node: ManyNode, key: string, value: string, bucket = "demo"): Promise<void> {
   const { local } = node;
-  const place = local.placeOf(local.buckets.get(bucket), utf8(key));
+  const place = local.buckets.placeOf(local.buckets.get(bucket), utf8(key));
   const request = { ...PUT, value: utf8(value) };
-  await local.replica.mint(place, request, local.nowMs()).durable;
+  await local.data.replica.mint(place, request, local.nowMs()).durable;
 }
 
 async function mintMany(node: ManyNode, count: number, prefix = "k", value = "v"): Promise<void> {
@@ -167,7 +167,7 @@ describe("anti-entropy: an exchange", () => {
   test("buckets with other numbers of copies are in trees of their own", async () => {
     const cluster = await started(3);
     const [a, b] = cluster.nodes as [ManyNode, ManyNode];
-    await cluster.run(a.coordinator.setBucket("two", "put", { n: 2 }));
+    await cluster.run(a.clients.buckets.set("two", "put", { n: 2 }));
     await cluster.pass(2000);
     await mintMany(a, 30, "three");
     for (let i = 0; i < 60; i++) await mint(a, `two${i}`, "v", "two");
@@ -331,10 +331,10 @@ describe("anti-entropy: faults", () => {
       (key) => cluster.address(key).partition === partition,
     );
     for (const key of keys.slice(1)) await mint(a, key, "v");
-    const { replica } = a.local;
+    const { replica } = a.local.data;
     const future = { ...PUT, value: utf8("from the future") };
     const aheadMs = a.local.nowMs() + HOUR_MS;
-    const place = a.local.locate(cluster.address(keys[0]!).internalKey);
+    const place = a.local.buckets.locate(cluster.address(keys[0]!).internalKey);
     await replica.mint(place, future, aheadMs).durable;
     const [result] = await exchange(cluster, a, b, { direction: "both" }, [partition]);
     expect(result!.isComplete).toBe(false);
@@ -473,7 +473,7 @@ describe("anti-entropy: damage", () => {
     expect(await cluster.run(repair, 60_000)).toBe(true);
     expect(contentOf(a, [partition])).toBe(whole);
     expect(contentOf(c, [partition])).toBe(whole);
-    expect(a.local.replica.read(cluster.address("k0"))).toBeDefined();
+    expect(a.local.data.replica.read(cluster.address("k0"))).toBeDefined();
     await cluster.close();
   });
 });
@@ -629,9 +629,9 @@ describe("anti-entropy: the service", () => {
     const cluster = await started();
     const [a, b] = cluster.nodes as [ManyNode, ManyNode];
     await mintMany(a, 100, "a", "x".repeat(1000));
-    const before = a.local.pace.counters.bytes;
+    const before = a.local.work.pace.counters.bytes;
     await exchange(cluster, a, b);
-    expect(a.local.pace.counters.bytes - before).toBeGreaterThan(100_000);
+    expect(a.local.work.pace.counters.bytes - before).toBeGreaterThan(100_000);
     await cluster.close();
   });
 
@@ -656,7 +656,7 @@ describe("anti-entropy: the service", () => {
     const { antiEntropy } = partOf(a);
     const tree = treesSharedWith(a.local, b.id).find((each) => each.partition === partition)!;
     // A busy node: what comes in is merged in parts.
-    a.local.pace.rest = () => a.local.clock.sleep(100);
+    a.local.work.pace.rest = () => a.local.clock.sleep(100);
     void antiEntropy.exchange(b.id, tree, { direction: "both", isBulk: true });
     while (contentOf(a) === "") await cluster.pass(10);
     void antiEntropy.exchange(b.id, tree, { direction: "push" });

@@ -72,7 +72,7 @@ class World {
       get: () => (this.isAlone ? ALONE : WITH_ANOTHER),
     });
     const node = makeLocalNode({ store, clock: this.clock, random, views });
-    node.state.afterDamage(FACTS, () => this.rewriteFacts());
+    node.data.state.afterDamage(FACTS, () => this.rewriteFacts());
     const restorer = {
       holds: (partition) => this.own.has(partition),
       soleIn: (partition) => (partition === 3 ? this.sole : []),

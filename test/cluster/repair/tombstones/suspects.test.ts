@@ -383,8 +383,8 @@ test("an import of an old state into a cluster that has collected it is told tha
   const { cluster, old } = await collected();
   const [first] = cluster.walk("k");
   const { local } = first!;
-  const place = local.locate(cluster.address("k").internalKey);
-  const merge = local.replica.merge(place, decodeRecord(old));
+  const place = local.buckets.locate(cluster.address("k").internalKey);
+  const merge = local.data.replica.merge(place, decodeRecord(old));
   const code = await cluster.run(
     Promise.resolve(merge).catch((thrown: { code: string }) => thrown.code),
   );
@@ -396,14 +396,14 @@ test("an import of an old state into a cluster that has collected it is told tha
 test("an import counts the values that it costs a lww bucket, also where the others are asked before it is merged", async () => {
   const { cluster, record } = await hole([1, 2], 1);
   const [first] = cluster.walk("real");
-  const { coordinator } = first!;
-  await cluster.run(coordinator.setBucket("demo", "put", { conflicts: "lww" }));
+  const { clients } = first!;
+  await cluster.run(clients.buckets.set("demo", "put", { conflicts: "lww" }));
   await cluster.run(first!.mintAlone("real", "newer"));
   await cluster.run(
-    first!.local.floors.merge([["demo", { ...NO_FLOORS, ownHlc: first!.local.tick() }]]),
+    first!.local.buckets.floors.merge([["demo", { ...NO_FLOORS, ownHlc: first!.local.tick() }]]),
   );
   const exported = { key: utf8("real"), record: recordToJson(decodeRecord(record)) };
-  expect(await cluster.run(coordinator.importMerge("demo", exported))).toBe(1);
+  expect(await cluster.run(clients.keys.importMerge("demo", exported))).toBe(1);
   expect(first!.stored("real")).toEqual(["newer"]);
   await cluster.close();
 });
@@ -413,7 +413,7 @@ test("what damage has left of a collected key is judged by the others, though it
   const [first] = cluster.walk("k");
   const { local, opened } = first!;
   const { internalKey } = cluster.address("k");
-  const place = local.locate(internalKey);
+  const place = local.buckets.locate(internalKey);
   const get = opened.store.get.bind(opened.store);
   opened.store.get = (key) => {
     if (equalBytes(key, internalKey)) throw new CorruptionError("lost", "", -1);
@@ -421,7 +421,7 @@ test("what damage has left of a collected key is judged by the others, though it
   };
   const source = { node: first!.id, purpose: "exchange", ownedSince: 0 } as const;
   const how = { isHealing: true, source };
-  const merge = local.replica.merge(place, decodeRecord(old), how);
+  const merge = local.data.replica.merge(place, decodeRecord(old), how);
   const code = await cluster.run(
     Promise.resolve(merge).catch((thrown: { code: string }) => thrown.code),
   );

@@ -73,7 +73,8 @@ function flipFirstBlock(cluster: SimCluster, indexes: readonly number[]): void {
 /** Leaves a node as `hutch repair --accept-loss` does when the damage took only the bucket table. */
 function loseEntries(cluster: SimCluster, indexes: readonly number[]): void {
   for (const index of indexes) {
-    const { store, buckets, directory } = cluster.clusterOf(index).local;
+    const { store, buckets } = cluster.clusterOf(index).local;
+    const { directory } = cluster.clusterOf(index).local.ports;
     const batch = new WriteBatch();
     for (const { name } of buckets.all()) batch.delete(BUCKETS.key(name));
     cluster.world.runUntil(store.apply(batch));
@@ -137,11 +138,14 @@ test("inventory: buckets beyond the limit of the table are found by their keys, 
   // Only the second node gets these keys, so they have to come over the network.
   const second = locals[1]!;
   const record = second.store.get(
-    second.placeOf(second.bucket("late"), Buffer.from("k")).internalKey,
+    second.buckets.placeOf(second.buckets.served("late"), Buffer.from("k")).internalKey,
   )!;
   const batch = new WriteBatch();
   for (let i = 0; i < 5000; i++)
-    batch.put(second.placeOf(second.bucket(`u${i}`), Buffer.from("k")).internalKey, record.value);
+    batch.put(
+      second.buckets.placeOf(second.buckets.served(`u${i}`), Buffer.from("k")).internalKey,
+      record.value,
+    );
   cluster.world.runUntil(second.store.apply(batch));
   expect(cluster.request(0, "/v1/buckets").text).not.toContain('"late"');
   const names = namesAt(cluster, 0);

@@ -44,7 +44,7 @@ function expectOnlyLiveKey(cluster: SimCluster): void {
 }
 
 const keysInStatus = (cluster: SimCluster): number =>
-  cluster.world.runUntil(cluster.clusterOf(0).local.status()).keys;
+  cluster.world.runUntil(cluster.clusterOf(0).local.data.status()).keys;
 
 test.each(CASES)("an expired value is a tombstone to all readers: %s, %d nodes", (kind, nodes) => {
   const cluster = formed(nodes, KINDS[kind]);
@@ -133,7 +133,8 @@ test("a live key is found behind more expired ones than a page scans", () => {
   ask(cluster, "PUT kv/app/gone", "x", { "X-TTL": "1" });
   cluster.world.run(2000);
   const { local } = cluster.clusterOf(0);
-  const keyOf = (key: string) => local.placeOf(local.bucket("app"), utf8(key)).internalKey;
+  const keyOf = (key: string) =>
+    local.buckets.placeOf(local.buckets.served("app"), utf8(key)).internalKey;
   const record = local.store.get(keyOf("gone"))!.value.slice();
   const batch = new WriteBatch();
   for (let i = 0; i < SCANNED_KEYS_MAX; i++) batch.put(keyOf(`gone${i}`), record);
@@ -153,7 +154,9 @@ test("a linked bucket exports no expired value, and an import trims none of its 
   world.run(3000);
   const { local } = here.clusterOf(0);
   const stored = () =>
-    local.replica.read(local.placeOf(local.bucket(SHOP), utf8("k")))!.value.toHex();
+    local.data.replica
+      .read(local.buckets.placeOf(local.buckets.served(SHOP), utf8("k")))!
+      .value.toHex();
   const [before, lines] = [stored(), ask(here, `GET export/${SHOP}`)];
   expect(lines).not.toContain("secret");
   for (const way of WAYS) load(here, way, SHOP, lines);

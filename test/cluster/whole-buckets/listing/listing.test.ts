@@ -33,7 +33,7 @@ test("keys come in byte order over all partitions, deleted and expired ones and 
 
 test("a listed key has the ETag, size, expiry and siblings that a GET shows; values come on demand", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   await node.put("k", "first");
   await node.put("k", "second!", { expiry: { kind: "after", ttlMs: 5000 } });
   const { etag } = await node.get("k");
@@ -152,10 +152,10 @@ test.each([1, 2, 3])(
     for (let i = 0; i < 300; i++) {
       const key = word();
       if (prng.chance(0.3)) {
-        await node.coordinator.write("demo", key, { ...PUT, kind: "delete" });
+        await node.clients.keys.write("demo", key, { ...PUT, kind: "delete" });
         live.delete(hex(key));
       } else {
-        await node.coordinator.write("demo", key, { ...PUT, value: key });
+        await node.clients.keys.write("demo", key, { ...PUT, value: key });
         live.set(hex(key), key);
       }
     }
@@ -175,7 +175,7 @@ test.each([1, 2, 3])(
       const got: string[] = [];
       let cursor = "";
       do {
-        const page = await node.coordinator.list("demo", { ...request, cursor });
+        const page = await node.clients.listings.list("demo", { ...request, cursor });
         got.push(
           ...page.keys.map(({ key }) => `k${hex(key)}`),
           ...page.prefixes.map((prefix) => `p${hex(prefix)}`),
@@ -192,14 +192,14 @@ test("export gives every key once, deleted ones included, from one snapshot, and
   const node = await nodeWith(keys);
   await node.delete("k0003");
   const seen: string[] = [];
-  for await (const { key, record } of node.coordinator.export("demo", new Uint8Array(0))) {
+  for await (const { key, record } of node.clients.listings.export("demo", new Uint8Array(0))) {
     seen.push(utf8Text(key)!);
     if (seen.length === 2) await node.put("k0001x", "too late");
     expect(recordFromJson(record).length).toBe(1);
   }
   expect(seen).toEqual(keys);
   const rest: string[] = [];
-  for await (const { key } of node.coordinator.export("demo", utf8("k0697")))
+  for await (const { key } of node.clients.listings.export("demo", utf8("k0697")))
     rest.push(utf8Text(key)!);
   expect(rest).toEqual(["k0698", "k0699"]);
 });
@@ -208,8 +208,8 @@ test("importing an export into an empty node gives byte-equal records", async ()
   const node = await nodeWith(["a", "b", "c"]);
   await node.delete("b");
   const other = await OneNode.start();
-  for await (const exported of node.coordinator.export("demo", new Uint8Array(0)))
-    await other.coordinator.importMerge("demo", exported);
+  for await (const exported of node.clients.listings.export("demo", new Uint8Array(0)))
+    await other.clients.keys.importMerge("demo", exported);
   expect(recordsOf(other)).toEqual(recordsOf(node));
 });
 
@@ -233,7 +233,7 @@ function recordsOf(node: OneNode): Map<string, unknown> {
 test("a bad exported line is bad-request and writes nothing", async () => {
   const node = await OneNode.start();
   expect(
-    await codeOf(node.coordinator.importMerge("demo", { key: utf8("k"), record: { v: 9 } })),
+    await codeOf(node.clients.keys.importMerge("demo", { key: utf8("k"), record: { v: 9 } })),
   ).toBe("bad-request");
   expect(await node.values("k")).toEqual([]);
 });

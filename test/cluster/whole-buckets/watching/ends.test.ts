@@ -78,13 +78,13 @@ test.each([
 });
 
 /** Its own node answers so, and there is nothing under any key. */
-function watchOf({ local, coordinator }, answer) {
+function watchOf({ local, clients }, answer) {
   const feed = {
     answer: async (question) => answer(question),
     clock: { nowMs: () => local.nowMs() },
   };
   const reads = {
-    read: ({ bucket }, request) => coordinator.read(bucket.name, utf8("x"), request),
+    read: ({ bucket }, request) => clients.keys.read(bucket.name, utf8("x"), request),
   };
   const nodes = new WatchedNodes(local, feed, reads);
   const request = { prefix: EMPTY_BYTES, since: "", withValues: false };

@@ -24,7 +24,7 @@ class CountingClock extends ManualClock {
 async function start() {
   const clock = new CountingClock();
   const node = await OneNode.start({ clock });
-  const watch = (request) => node.coordinator.watch("demo", request);
+  const watch = (request) => node.clients.listings.watch("demo", request);
   /** How often somebody waits anew in so many seconds. */
   const waitsIn = async (seconds) => {
     const before = clock.waits;

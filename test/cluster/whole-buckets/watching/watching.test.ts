@@ -14,7 +14,7 @@ test("a time that is too long ago, or still to come, is refused by how far it is
     const since = `${node.clock.wallMs() - agoMs}`;
     const request = { prefix: EMPTY_BYTES, since, withValues: false };
     const error = await errorOf(async () => {
-      const events = await node.coordinator.watch("demo", request);
+      const events = await node.clients.listings.watch("demo", request);
       await events.return();
     });
     return error && `${error.code}: ${error.message}`;

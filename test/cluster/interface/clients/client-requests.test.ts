@@ -160,12 +160,12 @@ test("a full disk is 507, and what the replica thought was stored is stored with
   const { node, slow } = await slowNode();
   slow.failWith = new HutchError("disk-full", "Cannot write: the disk is full", { retry: "safe" });
   expect(await codeOf(node.put("k", "v"))).toBe("disk-full");
-  expect(node.coordinator.bucketNames()).toEqual([]);
+  expect(node.clients.buckets.names()).toEqual([]);
   slow.failWith = undefined;
   await node.put("k", "v");
   // The record, the bucket and the clock's ceiling; from then on the record alone.
   expect(slow.lastCount).toBe(3);
-  expect(node.coordinator.bucketNames()).toEqual(["demo"]);
+  expect(node.clients.buckets.names()).toEqual(["demo"]);
   await node.put("k", "w");
   expect(slow.lastCount).toBe(1);
 });
@@ -194,7 +194,7 @@ test("a level that cannot be reached is 503 before anything is written", async (
   expect(await node.values("k")).toEqual([]);
   expect(
     await codeOf(() =>
-      node.coordinator.read("demo", utf8("k"), { ...GET, consistency: { ...ONE, n: 2, r: 2 } }),
+      node.clients.keys.read("demo", utf8("k"), { ...GET, consistency: { ...ONE, n: 2, r: 2 } }),
     ),
   ).toBe("unavailable");
 });
@@ -205,9 +205,9 @@ test("stopping refuses what comes and waits for what is in flight", async () => 
   const write = node.put("k", "v");
   await settle();
   let isStopped = false;
-  const stopped = node.coordinator.stop().then(() => (isStopped = true));
+  const stopped = node.clients.stop().then(() => (isStopped = true));
   expect(await codeOf(node.put("k", "w"))).toBe("shutting-down");
-  expect(await codeOf(() => node.coordinator.read("demo", utf8("k"), GET))).toBe("shutting-down");
+  expect(await codeOf(() => node.clients.keys.read("demo", utf8("k"), GET))).toBe("shutting-down");
   await settle();
   expect(isStopped).toBe(false);
   slow.go();
@@ -231,52 +231,57 @@ test("a session carries what was written and read; a state that lacks it is sess
 
 test("a context and a session are checked without a read or a write", async () => {
   const node = await OneNode.start();
-  const { coordinator } = node;
+  const { clients } = node;
   const { context, session } = await node.put("k", "v", { session: "new" });
   const codeOfCheck = (check: () => void) => codeOf((async () => check())());
-  coordinator.checkContext("demo", utf8("k"), context);
-  coordinator.checkSession("new");
-  coordinator.checkSession(session);
-  const other = () => coordinator.checkContext("demo", utf8("other"), context);
+  clients.keys.checkContext("demo", utf8("k"), context);
+  clients.keys.checkSession("new");
+  clients.keys.checkSession(session);
+  const other = () => clients.keys.checkContext("demo", utf8("other"), context);
   expect(await codeOfCheck(other)).toBe("context-mismatch");
-  const garbage = () => coordinator.checkContext("demo", utf8("k"), "garbage");
+  const garbage = () => clients.keys.checkContext("demo", utf8("k"), "garbage");
   expect(await codeOfCheck(garbage)).toBe("bad-context");
-  expect(await codeOfCheck(() => coordinator.checkSession("garbage"))).toBe("bad-session");
+  expect(await codeOfCheck(() => clients.keys.checkSession("garbage"))).toBe("bad-session");
 });
 
 test("a merge into a lww bucket answers how many concurrent values it dropped, side by side too", async () => {
   const from = await OneNode.start();
-  await from.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await from.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   for (const value of ["1", "2", "3"]) await from.put("k", value);
   await from.put("l", "1");
   await from.put("l", "2");
   const into = await OneNode.start();
-  await into.coordinator.setBucket("demo", "put", { conflicts: "lww" });
+  await into.clients.buckets.set("demo", "put", { conflicts: "lww" });
   const merges: Promise<number>[] = [];
-  for await (const exported of from.coordinator.export("demo", utf8("")))
-    merges.push(into.coordinator.importMerge("demo", exported));
+  for await (const exported of from.clients.listings.export("demo", utf8("")))
+    merges.push(into.clients.keys.importMerge("demo", exported));
   expect((await Promise.all(merges)).sort()).toEqual([1, 2]);
-  for await (const exported of from.coordinator.export("demo", utf8("")))
-    expect(await into.coordinator.importMerge("demo", exported)).toBe(0);
+  for await (const exported of from.clients.listings.export("demo", utf8("")))
+    expect(await into.clients.keys.importMerge("demo", exported)).toBe(0);
 });
 
 test("explain shows partition, owner, dots and state hash, also of an absent key", async () => {
   const node = await OneNode.start();
-  const absent = await node.coordinator.explain("demo", utf8("k"));
+  const absent = await node.clients.keys.explain("demo", utf8("k"));
   expect(absent.owners).toMatchObject([
     { node: "n1", role: "primary", dots: [], stateHash: "", hlc: "" },
   ]);
   const { state } = await node.put("k", "v");
-  const { owners, partition, equal, fallbacks } = await node.coordinator.explain("demo", utf8("k"));
+  const { owners, partition, equal, fallbacks } = await node.clients.keys.explain(
+    "demo",
+    utf8("k"),
+  );
   expect(owners[0]!.dots).toEqual([state.siblings[0]!.dot]);
   expect(owners[0]!.stateHash).toMatch(/^[0-9a-f]{32}$/);
-  expect(partition).toBe(node.local.placeOf(node.local.bucket("demo"), utf8("k")).partition);
+  expect(partition).toBe(
+    node.local.buckets.placeOf(node.local.buckets.served("demo"), utf8("k")).partition,
+  );
   expect({ equal, fallbacks }).toEqual({ equal: true, fallbacks: [] });
 });
 
 test("a value in an answer is not a view that storage may reuse", async () => {
   const node = await OneNode.start();
-  await node.coordinator.setBucket("demo", "put", { blindPut: "sibling" });
+  await node.clients.buckets.set("demo", "put", { blindPut: "sibling" });
   await node.put("k", "first");
   const { state } = await node.put("k", "second");
   expect(valuesOf(state)).toEqual(["second", "first"]);

@@ -1,0 +1,143 @@
+/**
+ * Assembles what serves the clients of a node, in three parts: `keys`, `listings` and `buckets`. This class is
+ * structurally the REST API's `KvApi`, which this layer does not import.
+ */
+import { defineCounters } from "../../../base/counters.ts";
+import { type Mechanism, MechanismList } from "../../local/node/mechanism.ts";
+import type { Topics } from "../../peers/topics.ts";
+import type { Metrics } from "../../../base/metrics.ts";
+import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
+import { BucketAdmin } from "../../whole-buckets/bucket-changes/bucket-admin.ts";
+import { BucketInventory } from "../../whole-buckets/listing/bucket-inventory.ts";
+import { PrefixDeletions } from "../../whole-buckets/deletion/prefix-deletions.ts";
+import { Listing } from "../../whole-buckets/listing/listing.ts";
+import type { PauseGuard } from "../../membership/pause-guard.ts";
+import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { CacheKeys } from "../../keys/cache/cache-keys.ts";
+import { StrongKeys } from "../../keys/strong/strong-keys.ts";
+import { ChangeFeed } from "../../whole-buckets/watching/change-feed.ts";
+import { Watching } from "../../whole-buckets/watching/watching.ts";
+import { ChunkSweep } from "../../keys/large/chunk-sweep.ts";
+import { ChunkWrites } from "../../keys/large/chunk-writes.ts";
+import { Coordination } from "../../keys/replicated/coordination.ts";
+import { KindVoter } from "../../whole-buckets/bucket-changes/kind-voter.ts";
+import { KeyRestore } from "../../whole-buckets/imports/key-restore.ts";
+import type { ReadRepair } from "../../keys/replicated/read-repair.ts";
+import { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
+import { RequestGate, type WriteCheck } from "../../keys/request/request-gate.ts";
+import { BucketSizes } from "../../whole-buckets/sizes/bucket-sizes.ts";
+import { Quota } from "../../whole-buckets/sizes/quota.ts";
+import { BoundedReads } from "./bounded-reads.ts";
+import { BucketRequests } from "./bucket-requests.ts";
+import { KeyRequests } from "./key-requests.ts";
+import { ListingRequests } from "./listing-requests.ts";
+
+export class ClientRequests implements Mechanism {
+  /** The node's name, as users see it. */
+  readonly nodeId: string;
+  readonly keys: KeyRequests;
+  readonly listings: ListingRequests;
+  readonly buckets: BucketRequests;
+  readonly backups: KeyRestore;
+  readonly deletions: PrefixDeletions;
+  readonly topics: Topics;
+  readonly replicated: ReplicatedKeys;
+  readonly strong: StrongKeys;
+  readonly repairs: ReadRepair;
+  readonly sweep: ChunkSweep;
+  readonly voter: KindVoter;
+  readonly #node: LocalNode;
+  readonly #gate: RequestGate;
+  /** The protocols of all kinds of bucket. */
+  readonly #kinds: MechanismList;
+  readonly #chunkWrites: ChunkWrites;
+  readonly #watching: Watching;
+  readonly #sizes: BucketSizes;
+  readonly #bounded: BoundedReads;
+
+  /**
+   * @param guard checked before each request, because a node that was just paused may have missed writes
+   * @param layouts omitted on a single node, as are `guard` and `lease`
+   */
+  constructor(
+    node: LocalNode,
+    exchange: BucketExchange,
+    guard?: PauseGuard,
+    layouts?: LayoutManager,
+    lease?: WriteCheck,
+  ) {
+    this.#node = node;
+    this.nodeId = node.config.self.name;
+    const gate = (this.#gate = new RequestGate(node, guard, lease));
+    const shared = new Coordination(node);
+    this.repairs = shared.repairs;
+    this.replicated = new ReplicatedKeys(shared);
+
+    const listing = new Listing(node);
+    const inventory = new BucketInventory(node, listing);
+    const feed = new ChangeFeed(node);
+    this.#watching = new Watching(node, feed, this.replicated.reads, listing);
+    this.listings = new ListingRequests(node, gate, listing, this.#watching);
+
+    this.strong = new StrongKeys(node, gate, shared.sessions, this.replicated);
+    const caches = new CacheKeys(node);
+    const protocols = { replicated: this.replicated, strong: this.strong, cache: caches };
+    this.#kinds = new MechanismList(Object.values(protocols));
+    const chunkWrites = (this.#chunkWrites = new ChunkWrites(shared));
+    this.sweep = new ChunkSweep(shared, chunkWrites);
+
+    this.voter = new KindVoter(node, caches.caches);
+    const sizes = (this.#sizes = new BucketSizes(node, caches.caches));
+    const bounded = (this.#bounded = new BoundedReads(node));
+    const bucketAdmin = new BucketAdmin(node, listing, caches, this.voter, exchange, layouts);
+    this.buckets = new BucketRequests(node, gate, {
+      bucketAdmin,
+      inventory,
+      sizes,
+      caches,
+      bounded,
+    });
+
+    const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota: new Quota(sizes) };
+    this.backups = new KeyRestore(parts);
+    this.keys = new KeyRequests({ ...parts, caches, bounded, buckets: this.buckets }, this.backups);
+    this.deletions = new PrefixDeletions(node, this);
+    this.topics = {
+      ...sizes.topics,
+      ...this.#kinds.topics,
+      fence: (body) => this.voter.answer(body),
+      inventory: (body) => inventory.answer(body),
+      changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
+      losses: (body) => feed.losses.answer(body),
+      floors: (body) => this.backups.floors.answer(body),
+    };
+  }
+
+  start(): void {
+    this.#kinds.start();
+    this.voter.start();
+    this.sweep.start();
+    this.deletions.start();
+  }
+
+  defineMetrics(metrics: Metrics): void {
+    this.#kinds.defineMetrics(metrics);
+    this.#sizes.defineMetrics(metrics);
+    this.#bounded.defineMetrics(metrics);
+    defineCounters(metrics, "chunks", "Chunks of large values", () => this.sweep.counters);
+  }
+
+  /** Refuses new requests, and resolves when the writes in flight have ended. */
+  async stop(): Promise<void> {
+    this.#node.work.stages.runListed();
+    this.#gate.isClosed = true;
+    const stopping = Promise.all([this.deletions.stop(), this.#kinds.stop()]);
+    this.voter.stop();
+    this.#chunkWrites.stop();
+    this.sweep.rounds.stop();
+    this.#watching.stop();
+    await Promise.all([stopping, this.#sizes.stop(), this.#node.work.writes.olderEnded()]);
+    this.#node.work.deadlines.close();
+  }
+}

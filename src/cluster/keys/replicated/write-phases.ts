@@ -1,0 +1,118 @@
+/**
+ * The phases that prepare a write at its coordinator, in the order of `coordinate-put.ts`. Nearly always a phase has
+ * nothing to do and returns `undefined`. Otherwise it returns what the write has to wait for.
+ *
+ * Invariant: no phase stores or sends the write, so a failure in one is certain.
+ */
+import { decodeChange, takesAway } from "../../../causality/change.ts";
+import { dependsOnStored } from "../../../quorum/operation.ts";
+import { hintKey } from "../../local/hints/hint-format.ts";
+import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { admitted } from "../../local/node/take-state.ts";
+import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
+import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
+import type { ReplicaSet } from "../../local/view/replica-set.ts";
+import { overloaded, unavailable } from "../request/errors.ts";
+import { type PendingWrite, inTime } from "../request/pending-write.ts";
+import type { FallbackActor } from "./fallback-actor.ts";
+import type { ReadBeforeWrite } from "./read-before-write.ts";
+import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
+
+/** What all writes of one coordinator share. */
+interface Coordinator {
+  readonly node: LocalNode;
+  readonly fallbackActor: FallbackActor;
+  readonly readFirst: ReadBeforeWrite;
+}
+
+export type Wait = Promise<unknown> | undefined;
+export type Phase = (here: Coordinator, write: PendingWrite, set: ReplicaSet) => Wait;
+
+/** A write reads its key, its idempotency entry, and the hints that it adds to. */
+export function fetchColdBlocks({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+  const { store, data } = node;
+  if (!store.cold.shouldAsk()) return undefined;
+  const { internalKey } = write.place;
+  const { idempotencyKey } = write.request;
+  const keys = set.hasSelf ? [internalKey] : [internalKey, ...data.hints.keysOf(internalKey)];
+  if (idempotencyKey !== "") keys.push(idempotencyKeyOf(internalKey, idempotencyKey));
+  for (const replica of set.primaries)
+    if (set.isReplicaDown(replica)) keys.push(hintKey(replica.node, internalKey));
+  return bounded(node, store.cold.whenCached(keys), write);
+}
+
+/** Back-pressure of a store whose flushes or compactions are behind. */
+export function awaitAdmission({ node }: Coordinator, write: PendingWrite): Wait {
+  const pause = admitted(node.store, purposeOfRequest(write.request));
+  return pause && pauseFor(node, pause, write);
+}
+
+async function pauseFor(
+  { clock, work }: LocalNode,
+  pause: Promise<void>,
+  { request, deadlineMonoMs }: PendingWrite,
+): Promise<void> {
+  const startedMs = clock.monoMs();
+  await work.deadlines.within(pause, deadlineMonoMs, overloaded);
+  request.waits?.waited("admission", clock.monoMs() - startedMs, "");
+}
+
+/** A node that has stood aside decides on a stored value only when it has returned (docs/decisions/slow-nodes.md). */
+export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
+  if (!dependsOnStored(write.request)) return undefined;
+  return bounded(node, node.cluster.aside.untilReturned(node.id), write);
+}
+
+/** Raises the store's format for CRDTs. A fallback node cannot remove parts, because it does not know the state. */
+export function prepareForCrdt({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+  const { kind, value, consistency } = write.request;
+  if (kind !== "patch") return undefined;
+  if (!set.hasSelf && takesAway(decodeChange(value))) throw unavailable("write", 0, consistency.w);
+  const { store } = node;
+  if (store.format >= MERGING_FORMAT) return undefined;
+  return bounded(node, store.raiseFormat(MERGING_FORMAT), write);
+}
+
+/** Other replicas may know an earlier attempt of the write, or a state on which it depends. */
+export function askOtherReplicas(here: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+  const { holders, hasSelf } = set;
+  if (holders.length === 1) return undefined;
+  const { request } = write;
+  const mustRead = hasSelf && here.readFirst.isNeeded(write);
+  const isNew = hasSelf && !mustRead && isTakenAsNew(here.node, request);
+  const mustRecall = request.idempotencyKey !== "" && !isNew;
+  return mustRecall || mustRead ? askOthers(here, write, set, mustRecall, mustRead) : undefined;
+}
+
+async function askOthers(
+  { node, readFirst }: Coordinator,
+  write: PendingWrite,
+  set: ReplicaSet,
+  mustRecall: boolean,
+  mustRead: boolean,
+): Promise<void> {
+  if (mustRecall) await recallElsewhere(node, write, set);
+  if (mustRead || (set.hasSelf && isRetriedChange(node, write))) await readFirst.read(write);
+}
+
+/** The idempotency entry may have arrived without the PATCH itself, and the response has to include its effect. */
+function isRetriedChange(node: LocalNode, { request, place }: PendingWrite): boolean {
+  if (request.kind !== "patch" || request.idempotencyKey === "") return false;
+  return isRemembered(node, idempotencyKeyOf(place.internalKey, request.idempotencyKey));
+}
+
+/** Other writes may use up a fallback node's lease of actors, or the turn's time, so this phase repeats. */
+export function awaitOwnTurn(
+  { node, fallbackActor }: Coordinator,
+  write: PendingWrite,
+  set: ReplicaSet,
+): Wait {
+  const lease = set.hasSelf ? undefined : fallbackActor.prepare();
+  if (lease !== undefined) return inTime(node, lease, write);
+  return node.work.mustYield(write.request) ? node.work.turnWork.next(write) : undefined;
+}
+
+function bounded(node: LocalNode, wait: Wait, write: PendingWrite): Wait {
+  return wait && inTime(node, wait, write);
+}

@@ -1,0 +1,85 @@
+/** The cluster as this node knows it: the ring, the replicas of each key, and the condition of the members. */
+import { type NodeId, generationOf } from "../../../gossip/member.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Logger } from "../../../ports/logger.ts";
+import type { Store } from "../../../storage/store.ts";
+import type { Peers } from "../../peers/peer-messages.ts";
+import { StandAside } from "../../peers/stand-aside.ts";
+import type { Buckets, KeyPlace } from "../buckets/bucket-properties.ts";
+import { BucketCopies } from "../view/bucket-copies.ts";
+import { ReplicaSets } from "../view/replica-sets.ts";
+import type { ViewHolder } from "../view/view-holder.ts";
+import { AnnouncedVersions } from "./announced-versions.ts";
+import { LeftOver } from "./left-over.ts";
+import type { NodeEvents } from "./node-events.ts";
+import { Steadiness } from "./steadiness.ts";
+
+interface Parts {
+  readonly id: NodeId;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly store: Store;
+  readonly peers: Peers;
+  readonly events: NodeEvents;
+  readonly buckets: Buckets;
+}
+
+export class KnownCluster {
+  readonly views: ViewHolder;
+  readonly copies: BucketCopies;
+  readonly replicaSets: ReplicaSets;
+  readonly leftOver = new LeftOver();
+  /** The protocol versions of the members. */
+  readonly versions: AnnouncedVersions;
+  readonly aside: StandAside;
+  readonly steadiness: Steadiness;
+  readonly #id: NodeId;
+  readonly #peers: Peers;
+
+  constructor({ id, clock, logger, store, peers, events, buckets }: Parts, views: ViewHolder) {
+    this.#id = id;
+    this.#peers = peers;
+    this.views = views;
+    this.copies = new BucketCopies(buckets, views);
+    this.replicaSets = new ReplicaSets(views, peers);
+    this.versions = new AnnouncedVersions({ store, logger, events, views, peers });
+    this.aside = new StandAside(clock, (node) =>
+      generationOf(views.view.members.get(node)?.record.incarnation ?? 0),
+    );
+    this.steadiness = new Steadiness(clock);
+  }
+
+  /** True if this node is a replica of the key in any active layout, and may store the key now. */
+  isOwner(place: KeyPlace): boolean {
+    if (!this.replicaSets.of(place).hasSelf) return false;
+    if (this.views.view.isChanging && this.#wouldLose(place)) return false;
+    return this.leftOver.mayStore(place.partition, place.bucket.name);
+  }
+
+  /**
+   * A new replica empties its partitions before it acknowledges their layout, and relies on the old replicas to hand
+   * over what it has stored until then. One that was removed never does.
+   */
+  #wouldLose(place: KeyPlace): boolean {
+    const { view } = this.views;
+    const { trackers, removed } = view.state;
+    return (
+      view.holdersOf(place).some((id) => removed.has(id)) &&
+      view.isForeignUpTo(trackers.of(this.#id).ack, place.partition, view.copiesOf(place.bucket))
+    );
+  }
+
+  /** Sorts nodes for reads: this node first, then the reachable serving nodes by latency, then the rest. */
+  quickestFirst(nodes: readonly NodeId[]): readonly NodeId[] {
+    const { view } = this.views;
+    const peers = this.#peers;
+    const costOf = (node: NodeId): number => {
+      if (node === this.#id) return -1;
+      if (!view.isServing(node) || !peers.isReachable(node))
+        return 1_000_000 + peers.latencyMeanMs(node);
+      return peers.latencyMeanMs(node) + (this.aside.has(node) ? 500_000 : 0);
+    };
+    const costs = new Map(nodes.map((node) => [node, costOf(node)]));
+    return nodes.toSorted((a, b) => costs.get(a)! - costs.get(b)!);
+  }
+}
