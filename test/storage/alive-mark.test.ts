@@ -6,7 +6,7 @@ import { SimDisk } from "../../src/simulated-world/disk.ts";
 import type { DiskImage, Inode } from "../../src/simulated-world/disk-image.ts";
 import { ALIVE_EVERY_MS, AliveMark, lastAliveMs } from "../../src/storage/alive-mark.ts";
 import { ALIVE_FILE } from "../../src/storage/file-names.ts";
-import { settle } from "../support/many-nodes.ts";
+import { settle } from "../support/peer-pair.ts";
 import { ManualClock } from "../harness/fakes/manual-clock.ts";
 import { damageOf } from "../support/disk-damage.ts";
 

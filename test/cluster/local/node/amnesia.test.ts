@@ -4,7 +4,7 @@ import { Amnesia } from "../../../../src/cluster/local/node/amnesia.ts";
 import { silentLogger } from "../../../../src/ports/logger.ts";
 import { SimDisk } from "../../../../src/simulated-world/disk.ts";
 import { DataDirectory } from "../../../../src/storage/data-directory.ts";
-import { settle } from "../../../support/many-nodes.ts";
+import { settle } from "../../../support/peer-pair.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 
 const random = { u32: () => 7, bytes: (length) => new Uint8Array(length).fill(7) };

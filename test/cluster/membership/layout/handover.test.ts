@@ -16,7 +16,7 @@ import { assignLayout } from "../../../../src/ring/assignment.ts";
 import { LayoutState } from "../../../../src/ring/layout-state.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
-import { settle } from "../../../support/many-nodes.ts";
+import { settle } from "../../../support/peer-pair.ts";
 
 const SELF = hex(new Uint8Array([1, 2, 3, 4, 5, 6, 7, 8]));
 const RECORD = encodeState([{ actor: joinActor(SELF, 1), counterMax: 1, values: [] }]);

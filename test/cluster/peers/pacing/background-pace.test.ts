@@ -5,7 +5,7 @@ import {
   BackgroundPace,
   SHARE_MIN,
 } from "../../../../src/cluster/peers/pacing/background-pace.ts";
-import { settle } from "../../../support/many-nodes.ts";
+import { settle } from "../../../support/peer-pair.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 
 class LateClock extends ManualClock {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Routine } from "../../../../src/cluster/peers/pacing/routine.ts";
-import { settle } from "../../../support/many-nodes.ts";
+import { settle } from "../../../support/peer-pair.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 
 const PAUSE_MS = 1000;
