@@ -98,7 +98,8 @@ const loopback = (port: number) => ({ host: "127.0.0.1", port });
 // prettier-ignore
 export const SETTINGS = {
   preset: setting("node", choice("local", "lan", "wan"), "lan",
-    "Defaults for the timings between nodes: local (one machine), lan (one site) or wan (several sites)."),
+    "Defaults for the timings between nodes: local (one machine), lan (one site) or wan (several sites). An " +
+    "explicit setting overrides the preset."),
   nodeId: setting("node", label("ID"), "n1",
     "The node's unique name. It appears in X-Node and in /v1/cluster/nodes."),
   cluster: setting("node", label("NAME"), "hutch",
@@ -131,8 +132,9 @@ export const SETTINGS = {
     "The data directory. Only one process can use it at a time. The node creates it if its parent exists. Empty " +
     "means .hutch/NODE-ID in the working directory."),
   cores: setting("node", coreCount, 1,
-    "Nodes to run on this machine, which share the address of listen. Each also takes a client port above that of " +
-    "listen, and a peer port from that of peer upwards. With auto, there is one node for each core, up to 64."),
+    "Nodes to run on this machine. Each uses one core. All accept clients at listen. Each also has its own client " +
+    "port above that of listen, and its own peer port from that of peer upwards. With auto, there is one node for " +
+    "each core, up to 64."),
   seeds: setting("node", addresses(SEEDS_MAX), [],
     "Peer addresses of the cluster. Give all nodes the same list. The first seed creates a new cluster once all " +
     "seeds have responded. Empty means a single-node cluster."),
@@ -144,16 +146,18 @@ export const SETTINGS = {
     "The machine of this node. Replicas of a key are placed on different machines if there are enough. Give all " +
     "nodes on one machine the same name."),
   weight: setting("node", count(1, 1000), 1,
-    "This node's share of the partitions, relative to the other nodes."),
+    "This node's share of the partitions, relative to the other nodes. A higher weight means more data and more " +
+    "requests."),
   partitions: setting("node", powerOfTwo(16, 65_536), 256,
     "The number of partitions, which is fixed when the cluster is created. More partitions balance a large cluster " +
     "better, and cost more bookkeeping."),
   rejoin: setting("node", choice("refuse", "rebuild"), "refuse",
-    "Has no effect. A node catches up after an absence of any length."),
+    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   forkCluster: setting("node", text("NAME", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/,
     "1 to 63 letters, digits, dots, dashes or underscores"), "",
-    "Starts a copied data directory as part of a separate cluster, to rehearse a restore (docs/snapshots.md). " +
-    "Copies with the same NAME find each other through seeds, and never contact the original nodes."),
+    "Starts a copied data directory as part of a separate cluster, for example to rehearse a restore. Copies with " +
+    "the same NAME find each other through seeds, never contact the original nodes, and have no links. It is " +
+    "refused on a directory that is not a copy. Empty keeps the node in the cluster of its data directory."),
   replace: setting("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
     "The dead node whose partitions this new node takes over."),
   joins: setting("node", choice("apply", "stage"), "apply",
@@ -164,14 +168,15 @@ export const SETTINGS = {
     "The number of replicas for which the layout is balanced. It does not set the replication factor, which is the " +
     "bucket property n and 3 by default."),
   r: setting("replication", count(0, 15), 0,
-    "Has no effect, but must not exceed n. Set the read quorum with the bucket property consistency or the header " +
-    "X-Consistency."),
+    "Has no effect, and is accepted so that existing configurations still load. It must not exceed n. Set the read " +
+    "quorum with the bucket property consistency or the header X-Consistency."),
   w: setting("replication", count(0, 15), 0,
-    "Has no effect, but must not exceed n. Set the write quorum with the bucket property consistency or the header " +
-    "X-Consistency."),
+    "Has no effect, and is accepted so that existing configurations still load. It must not exceed n. Set the write " +
+    "quorum with the bucket property consistency or the header X-Consistency."),
 
   requestTimeoutMs: setting("requests", duration("1ms", "10m"), ms("2s"),
-    "The time limit of a request without X-Timeout. It must not exceed request-timeout-max."),
+    "The time limit of a request without X-Timeout. A longer one tolerates slow disks, but delays errors. It must " +
+    "not exceed request-timeout-max."),
   replicaTimeoutMs: setting("requests", duration("1ms", "10m"), ms("500ms"),
     "The time that a replica has for one read or write, per MiB of a larger value. A shorter one makes a stalled " +
     "node cost less, but can make a slow disk look like a failure. The request's own time limit caps it."),
@@ -179,7 +184,7 @@ export const SETTINGS = {
     "The longest time limit of a request. A longer X-Timeout is shortened to it, or refused if it is also above " +
     "one minute. It limits how short gc-delay can be."),
   keyBytesMax: setting("requests", size("1", "1KiB"), 256,
-    "The maximum length of a new key. Existing longer keys stay usable."),
+    "The maximum length of a new key. Existing longer keys stay usable. Longer keys make indexes larger."),
   redisKeyBytesMax: setting("requests", size("1", "1KiB"), 1024,
     "The maximum length of a key that a Redis command or an import writes. If only key-bytes-max is set, that " +
     "limit applies to them too."),
@@ -205,7 +210,7 @@ export const SETTINGS = {
     "files. SIGHUP reloads it. Empty turns authentication off."),
   linkTokens: setting("security", path("FILE"), "",
     "The file of tokens for linked clusters, with one line `HOST:PORT TOKEN` for each. Only its owner may read it. " +
-    "SIGHUP reloads it."),
+    "SIGHUP reloads it. It is not needed for clusters without authentication."),
   tlsCert: setting("security", path("FILE"), "",
     "The certificate chain (PEM) for clients. It needs tls-key, and clients must then use HTTPS. SIGHUP reloads it. " +
     "Empty turns TLS off."),
@@ -213,7 +218,8 @@ export const SETTINGS = {
     "The private key (PEM) of tls-cert. Only its owner may read the file."),
   auditLog: setting("security", path("FILE"), "",
     "A file that gets one JSON line for each administrative action and for requests that are refused as " +
-    "unauthenticated or forbidden, in addition to the log. SIGHUP reopens it."),
+    "unauthenticated or forbidden, in addition to the log. At most ten refusals a second are written, and the rest " +
+    "are counted. SIGHUP reopens it."),
   clusterKeyFile: setting("security", path("FILE"), "",
     "The file of cluster keys from `hutch keys new`, with the same keys on all nodes. Gossip and connections " +
     "between nodes are then encrypted and authenticated. Only its owner may read it. SIGHUP reloads it. Empty " +
@@ -238,7 +244,8 @@ export const SETTINGS = {
     "each batch has its own, which is slower and no safer. With os, nothing waits for an fsync, and a power loss " +
     "can take the last seconds of writes."),
   memtableBytes: setting("storage", size("4KiB", "4GiB"), bytes("64MiB"),
-    "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. A larger one " +
+    "The size at which the memtable is flushed to an SSTable, at most a sixteenth of memory-limit. Each flush " +
+    "begins up to a quarter earlier, so that replicas do not flush together. A larger one " +
     "makes fewer SSTables, uses up to three times this much memory, and lengthens crash recovery."),
   memtableAgeMs: setting("storage", duration("100ms", "7d"), ms("1h"),
     "The age at which a memtable is flushed, whatever its size. A shorter one leaves less write-ahead log to " +
@@ -254,11 +261,11 @@ export const SETTINGS = {
     "with a bucket for large values. A smaller size lowers write amplification, but slows down reads of such " +
     "values."),
   tableVersion: setting("storage", count(1, 2), 2,
-    "The version of the SSTable format that the node writes. Version 1 keeps a downgrade possible " +
-    "(docs/upgrading.md), but makes repair and tombstone collection read whole partitions."),
+    "Version of the SSTable format that the node writes. Set 1 during an upgrade, because the first two releases " +
+    "cannot read version 2; repair and tombstone collection then read whole partitions."),
   tableBytes: setting("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
-    "it, up to 256 MiB."),
+    "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),
   level0Trigger: setting("storage", count(1, 100), 4,
     "The number of level-0 SSTables that starts a compaction. A higher one lowers write amplification, but slows " +
     "down reads. It must be below level0-slowdown."),
@@ -267,13 +274,14 @@ export const SETTINGS = {
   level0Stop: setting("storage", count(3, 400), 20,
     "The number of level-0 SSTables at which writes get HTTP 503 overloaded until compaction catches up."),
   levelBaseBytes: setting("storage", size("64KiB", "1TiB"), bytes("256MiB"),
-    "The largest size of the level that level 0 is merged into. A larger base means fewer levels and larger " +
-    "compactions."),
+    "The largest size of the level that level 0 is merged into. Each level is about a fifth of the next one. A " +
+    "larger base means fewer levels and larger compactions."),
   compactionBytesPerSecond: setting("storage", size("0", "100GiB"), bytes("64MiB"),
-    "The I/O rate limit of compaction and scrub while level 0 is below half of level0-slowdown. 0 removes the " +
-    "limit."),
+    "The I/O rate limit of compaction and scrub while level 0 is below half of level0-slowdown. A lower one " +
+    "disturbs reads less, but compaction catches up more slowly. 0 removes the limit."),
   scrubBytesPerSecond: setting("storage", size("64KiB", "10GiB"), bytes("8MiB"),
-    "The rate at which the scrub reads SSTables to verify them, and at which SSTables of version 1 are upgraded."),
+    "The rate at which the scrub reads SSTables to verify them, and at which SSTables of an earlier version are " +
+    "upgraded. A higher one finds damage sooner and keeps the disk busier."),
   scrubIntervalMs: setting("storage", duration("1s", "365d"), ms("14d"),
     "The period in which the scrub aims to verify every SSTable."),
   blockCacheBytes: setting("storage", size("0", "1TiB"), bytes("32MiB"),
@@ -282,7 +290,7 @@ export const SETTINGS = {
     "cache buckets."),
   cacheBytes: setting("storage", size("0", "1TiB"), bytes("256MiB"),
     "The upper bound for the sizes of all cache buckets on this node. Together they use at most a share of " +
-    "memory-limit (docs/caches.md). 0 allows no caches."),
+    "memory-limit, for example 32 MiB of 256 MiB and 288 MiB of 1 GiB. 0 allows no caches."),
   readMode: setting("storage", choice("map", "read"), "map",
     "How SSTables are read: map uses memory maps, and read uses read calls. The latter is slower, but suits network " +
     "file systems."),
@@ -292,13 +300,15 @@ export const SETTINGS = {
     "is at most half of the disk. Development nodes default to the space for flush and compaction alone.",
     "disk-reserve"),
   syncStuckMs: setting("storage", duration("100ms", "1h"), ms("30s"),
-    "If an fsync takes longer, the node treats its disk as failed and stops with exit code 75.", "sync-stuck"),
+    "If an fsync takes longer, the node treats its disk as failed and stops with exit code 75. A longer time " +
+    "tolerates slow disks, but writes hang meanwhile.", "sync-stuck"),
 
   gossipIntervalMs: setting("cluster", duration("10ms", "1m"), ms("1s"),
-    "The time between two gossip probes."),
+    "The time between two gossip probes. A shorter one detects failures sooner and causes more traffic."),
   hintWindowMs: setting("cluster", duration("0", "30d"), ms("3h"),
     "How long new hints are kept for a node that is down (hinted handoff), counted from its oldest undelivered " +
-    "hint. hint-ttl caps it, so raise both. 0 turns hints off."),
+    "hint. hint-ttl caps it, so raise both. A longer one leaves less for anti-entropy and takes more disk space. 0 " +
+    "turns hints off."),
   hintTtlMs: setting("cluster", duration("1s", "30d"), ms("3h"),
     "The age at which an undelivered hint is dropped, if this node is itself a replica of the key. A hint on a " +
     "fallback node stays until it is delivered. It limits how short gc-delay can be."),
@@ -308,12 +318,14 @@ export const SETTINGS = {
     "How long a serving node must be up again before its hints are sent. A syncing node asks for its hints and gets " +
     "them at once."),
   repairIntervalMs: setting("cluster", duration("1s", "90d"), ms("1h"),
-    "The period in which anti-entropy aims to compare every partition with its other replicas."),
+    "The period in which anti-entropy aims to compare every partition with its other replicas. A shorter one makes " +
+    "replicas converge sooner and causes more background reads."),
   driftMaxMs: setting("cluster", duration("100ms", "1h"), ms("10s"),
     "How far a node's clock may be from the majority's, in either direction. A node whose clock is further off stays " +
     "out of service until it is corrected. It limits how short gc-delay can be."),
   linkCheckMs: setting("cluster", duration("100ms", "1h"), ms("1m"),
-    "The time between two checks for writes that a linked cluster lacks."),
+    "The time between two checks for writes that a linked cluster lacks. A shorter one delivers lost writes sooner " +
+    "and causes more reads."),
   linkTimeoutMs: setting("cluster", duration("1s", "10m"), ms("30s"),
     "How long a message to a linked cluster may be in transit before that cluster refuses it. Raise it for slow " +
     "connections."),
@@ -321,7 +333,7 @@ export const SETTINGS = {
     "The least age at which a tombstone is garbage-collected. A member that is down for longer holds up " +
     "collection. It must exceed request-timeout-max + hint-ttl + drift-max."),
   maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
-    "Has no effect. A node catches up after an absence of any length."),
+    "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),
     "The downtime after which a layout change continues without a member, if that member is not leaving and the " +
     "partitions that move keep a majority of their replicas. 0 means that it always waits."),
