@@ -75,7 +75,8 @@ export class ScriptedCluster {
   constructor(count: number, options: SimClusterOptions = {}) {
     const clocks = Array.from({ length: count }, () => ({}));
     const flags = { ...FLAGS, ...options.flags };
-    this.sim = new SimCluster("scripted", { nodes: count, clocks, ...options, flags }).form();
+    this.sim = new SimCluster("scripted", { nodes: count, clocks, ...options, flags });
+    form(this.sim);
     this.nodes = this.sim.present.map((index) => new ScriptedNode(this, index));
   }
 
@@ -408,6 +409,20 @@ export class ScriptedNode {
     else if (fault === "mute") deliver({ ...outcome, resolve: () => undefined });
     else if (fault !== "lost") deliver({ ...outcome, resolve: () => fail("lost") });
   }
+}
+
+/** As `SimCluster.form`, which asks the REST API of each node. Building its routes would take a quarter of the time. */
+function form(sim: SimCluster): void {
+  const seesAllServing = (index: number): boolean => {
+    const { view } = sim.clusterOf(index);
+    return sim.present.every((other) => view.isServing(sim.clusterOf(other).local.id));
+  };
+  const isFormed = (): boolean =>
+    sim.present.every((index) => sim.isStarted(index)) &&
+    sim.present.every(seesAllServing) &&
+    sim.isOneLayout();
+  for (const index of sim.present) sim.start(index);
+  sim.waitFor("the cluster forms", isFormed, WAIT_MS_MAX);
 }
 
 /** An `intercept` that applies a fault to the requests of one kind, to any node unless `to` is given. */
