@@ -6,29 +6,26 @@
  *   - who stands in for an owner that is down keeps the state for it as a hint
  *   - `explain` always answers: an owner that cannot be heard, or read, is shown as that, and never as equal
  */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { CorruptionError } from "../../../../src/base/errors.ts";
 import { encodeState } from "../../../../src/cluster/local/replica/join-states.ts";
-import type { Store } from "../../../../src/storage/store.ts";
-import { type ManyNode, ManyNodes, type ManyNodesOptions } from "../../../support/many-nodes.ts";
-import { hooksAndWaitsOf } from "../../../harness/parts/open-store.ts";
+import { ScriptedCluster, type ScriptedNode } from "../../../support/scripted-cluster.ts";
 
-let cluster: ManyNodes;
-afterEach(() => cluster.close());
+let cluster: ScriptedCluster;
 
-async function start(count: number, options: ManyNodesOptions = {}): Promise<ManyNode[]> {
-  cluster = await ManyNodes.start(count, options);
+function start(count: number) {
+  cluster = new ScriptedCluster(count);
   return cluster.walk("k");
 }
 
 /** A state that `a` alone has, and how to bring it somewhere. */
-async function lagging(count: number) {
-  const nodes = await start(count);
-  const a = nodes[0]!;
-  await a.mintAlone("k", "v");
+function lagging(count: number) {
+  const nodes = start(count);
+  const a = nodes[0];
+  a.mintAlone("k", "v");
   const value = encodeState(a.recordOf("k"));
   const { repairs } = a.clients;
-  const to = (node: ManyNode, owner = node) =>
+  const to = (node: ScriptedNode, owner = node) =>
     [
       a.local.buckets.locate(cluster.address("k").internalKey),
       { node: node.id, owner: owner.id, role: node === owner ? "primary" : "fallback" },
@@ -37,73 +34,73 @@ async function lagging(count: number) {
   return { nodes, a, repairs, to };
 }
 
-test("a repair is true when the copy has it", async () => {
-  const { nodes, repairs, to } = await lagging(3);
-  expect(await cluster.run(repairs.repair(...to(nodes[1]!)))).toBe(true);
-  expect(nodes[1]!.stored("k")).toEqual(["v"]);
-  expect(await cluster.run(repairs.repair(...to(nodes[0]!)))).toBe(true);
+test("a repair is true when the copy has it", () => {
+  const { nodes, repairs, to } = lagging(3);
+  expect(cluster.run(repairs.repair(...to(nodes[1])))).toBe(true);
+  expect(nodes[1].stored("k")).toEqual(["v"]);
+  expect(cluster.run(repairs.repair(...to(nodes[0])))).toBe(true);
 });
 
-test.each(["refused", "lost", "cut", "garbage", "mute"] as const)(
+test.each(["refused", "lost", "cut", "garbage", "mute"])(
   "a repair of a copy that is %s is false",
-  async (fault) => {
-    const { nodes, repairs, to } = await lagging(3);
-    nodes[1]!.fault = fault;
-    expect(await cluster.run(repairs.repair(...to(nodes[1]!)))).toBe(false);
+  (fault) => {
+    const { nodes, repairs, to } = lagging(3);
+    nodes[1].fault = fault;
+    expect(cluster.run(repairs.repair(...to(nodes[1])))).toBe(false);
   },
 );
 
-test("a repair that its copy refuses is false", async () => {
-  const { nodes, repairs, to } = await lagging(4);
-  expect(await cluster.run(repairs.repair(...to(nodes[3]!)))).toBe(false);
+test("a repair that its copy refuses is false", () => {
+  const { nodes, repairs, to } = lagging(4);
+  expect(cluster.run(repairs.repair(...to(nodes[3])))).toBe(false);
 });
 
-test("a fallback keeps it as a hint, the node itself too", async () => {
-  const { nodes, repairs, to } = await lagging(5);
+test("a fallback keeps it as a hint, the node itself too", () => {
+  const { nodes, repairs, to } = lagging(5);
   const [, b, , d] = nodes;
-  cluster.down(b!);
-  expect(await cluster.run(repairs.repair(...to(d!, b!)))).toBe(true);
-  expect([d!.hinted("k"), d!.hintCount(b!)]).toEqual([["v"], 1]);
-  expect(await cluster.run(repairs.repair(...to(nodes[0]!, b!)))).toBe(true);
-  expect(nodes[0]!.hintCount(b!)).toBe(1);
+  cluster.down(b);
+  expect(cluster.run(repairs.repair(...to(d, b)))).toBe(true);
+  expect([d.hinted("k"), d.hintCount(b)]).toEqual([["v"], 1]);
+  expect(cluster.run(repairs.repair(...to(nodes[0], b)))).toBe(true);
+  expect(nodes[0].hintCount(b)).toBe(1);
 });
 
-test("background repairs are bounded by what is under way", async () => {
-  const { nodes, repairs, to } = await lagging(3);
-  nodes[1]!.fault = "lost";
-  for (let i = 0; i < 300; i++) repairs.repairLater(...to(nodes[1]!));
+test("background repairs are bounded by what is under way", () => {
+  const { nodes, repairs, to } = lagging(3);
+  nodes[1].fault = "lost";
+  for (let i = 0; i < 300; i++) repairs.repairLater(...to(nodes[1]));
   expect(repairs.counters).toMatchObject({ background: 256, skipped: 44 });
-  await cluster.pass(600);
-  repairs.repairLater(...to(nodes[1]!));
+  cluster.pass(600);
+  repairs.repairLater(...to(nodes[1]));
   expect(repairs.counters.background).toBe(257);
 });
 
-test("background repairs are bounded by a rate", async () => {
-  const { nodes, repairs, to } = await lagging(3);
+test("background repairs are bounded by a rate", () => {
+  const { nodes, repairs, to } = lagging(3);
   for (let i = 0; i < 30; i++) {
-    for (let j = 0; j < 100; j++) repairs.repairLater(...to(nodes[1]!));
-    await cluster.pass(1);
+    for (let j = 0; j < 100; j++) repairs.repairLater(...to(nodes[1]));
+    cluster.pass(1);
   }
   expect(repairs.counters.background).toBeGreaterThanOrEqual(1000);
   expect(repairs.counters.background).toBeLessThan(1100);
 });
 
-test("a read with nothing to mend spends nothing", async () => {
-  const [a] = await start(3);
-  await a!.put("k", "v");
-  await cluster.pass(50);
-  await cluster.run(a!.get("k", { level: "ALL" }));
-  expect(a!.clients.repairs.counters).toEqual({ blocking: 0, background: 0, skipped: 0 });
+test("a read with nothing to mend spends nothing", () => {
+  const [a] = start(3);
+  a.put("k", "v");
+  cluster.pass(50);
+  a.get("k", { level: "ALL" });
+  expect(a.clients.repairs.counters).toEqual({ blocking: 0, background: 0, skipped: 0 });
 });
 
-test("explain: every owner with its dots, the same on all nodes when they are equal", async () => {
-  const [a, b, c, d] = await start(4);
-  await cluster.run(a!.put("k", "v"));
-  await cluster.pass(50);
+test("explain: every owner with its dots, the same on all nodes when they are equal", () => {
+  const [a, b, c, d] = start(4);
+  a.put("k", "v");
+  cluster.pass(50);
   for (const node of [a, b, d]) {
-    const { owners, fallbacks, equal, partition } = await cluster.run(node!.explain("k"));
+    const { owners, fallbacks, equal, partition } = node.explain("k");
     expect(partition).toBe(cluster.address("k").partition);
-    expect(owners.map((owner) => owner.node)).toEqual([a!.name, b!.name, c!.name]);
+    expect(owners.map((owner) => owner.node)).toEqual([a.name, b.name, c.name]);
     expect(
       owners.every(
         ({ dots, reachable, state }) => dots.length === 1 && reachable && state === "up",
@@ -113,9 +110,9 @@ test("explain: every owner with its dots, the same on all nodes when they are eq
   }
 });
 
-test("explain: an absent key is equal everywhere, and nothing else", async () => {
-  const [a] = await start(3);
-  const { owners, equal } = await cluster.run(a!.explain("k"));
+test("explain: an absent key is equal everywhere, and nothing else", () => {
+  const [a] = start(3);
+  const { owners, equal } = a.explain("k");
   expect(owners.map(({ dots, hlc, stateHash }) => [dots, hlc, stateHash])).toEqual([
     [[], "", ""],
     [[], "", ""],
@@ -124,12 +121,12 @@ test("explain: an absent key is equal everywhere, and nothing else", async () =>
   expect(equal).toBe(true);
 });
 
-test("explain: owners that differ, that are down, and the fallback that keeps a hint", async () => {
-  const [a, b, c, d] = await start(4);
-  cluster.down(c!);
-  await cluster.run(a!.put("k", "v", { level: "w=3" }));
-  await b!.mintAlone("k", "w");
-  const { owners, fallbacks, equal } = await cluster.run(a!.explain("k"));
+test("explain: owners that differ, that are down, and the fallback that keeps a hint", () => {
+  const [a, b, c, d] = start(4);
+  cluster.down(c);
+  a.put("k", "v", { level: "w=3" });
+  b.mintAlone("k", "w");
+  const { owners, fallbacks, equal } = a.explain("k");
   expect(equal).toBe(false);
   expect(owners.map(({ state, reachable }) => [state, reachable])).toEqual([
     ["up", true],
@@ -137,65 +134,52 @@ test("explain: owners that differ, that are down, and the fallback that keeps a 
     ["down", false],
   ]);
   expect(fallbacks.map(({ node, role, dots }) => [node, role, dots.length])).toEqual([
-    [d!.name, "fallback", 1],
+    [d.name, "fallback", 1],
   ]);
 });
 
-test("explain: a peer that never answers is waited for one second, and shown", async () => {
-  const [a, b] = await start(3);
-  b!.fault = "lost";
-  const startMs = cluster.clock.monoMs();
-  const { owners } = await cluster.run(a!.explain("k"));
-  expect(owners[1]!.reachable).toBe(false);
-  expect(cluster.clock.monoMs() - startMs).toBeLessThan(1100);
+test("explain: a peer that never answers is waited for one second, and shown", () => {
+  const [a, b] = start(3);
+  b.fault = "lost";
+  const startMs = cluster.nowMs;
+  const { owners } = a.explain("k");
+  expect(owners[1].reachable).toBe(false);
+  expect(cluster.nowMs - startMs).toBeLessThan(1100);
 });
 
-test("explain: a syncing owner is shown as that", async () => {
-  const [a, b] = await start(3);
-  cluster.setPhase("syncing", b!);
-  expect((await cluster.run(a!.explain("k"))).owners[1]!.state).toBe("syncing");
+test("explain: a syncing owner is shown as that", () => {
+  const [a, b] = start(3);
+  cluster.syncing(b);
+  expect(a.explain("k").owners[1].state).toBe("syncing");
 });
 
-test("explain answers over a damaged copy, here or there, and does not call it equal", async () => {
-  let damaged = -1;
-  const wrap = (store: Store, index: number): Store => ({
-    get failure() {
-      return store.failure;
-    },
-    admit: (purpose) => store.admit(purpose),
-    hasRoomFor: (purpose) => store.hasRoomFor(purpose),
-    expectRoomFor: (purpose) => store.expectRoomFor(purpose),
-    apply: (batch) => store.apply(batch),
-    ...hooksAndWaitsOf(store),
-    whenDurable: (sequence) => store.whenDurable(sequence),
-    snapshot: () => store.snapshot(),
-    reportDamage: () => undefined,
-    get: (key) => {
-      if (index === damaged && key[2] !== 0) throw new CorruptionError("Cannot read", "1.sst", 0);
-      return store.get(key);
-    },
-  });
-  const [a, b] = await start(3, { wrap });
-  damaged = a!.index;
-  for (const node of [a, b]) expect((await cluster.run(node!.explain("k"))).equal).toBe(false);
+test("explain answers over a damaged copy, here or there, and does not call it equal", () => {
+  const [a, b] = start(3);
+  a.store.reportDamage = () => undefined;
+  const get = a.store.get.bind(a.store);
+  a.store.get = (key) => {
+    if (key[2] !== 0) throw new CorruptionError("Cannot read block", "000001.sst", 0);
+    return get(key);
+  };
+  for (const node of [a, b]) expect(node.explain("k").equal).toBe(false);
 });
 
-test("explain answers over garbage", async () => {
-  const [a, b] = await start(3);
+test("explain answers over garbage", () => {
+  const [a, b] = start(3);
   cluster.tamper = (reply, { to }) =>
     to === b && reply.kind === "record"
       ? { ...reply, state: "present", record: new Uint8Array([9, 9]) }
       : reply;
-  expect((await cluster.run(a!.explain("k"))).equal).toBe(false);
+  expect(a.explain("k").equal).toBe(false);
 });
 
-test("a node that owns the key no more keeps nothing of a read that began when it did", async () => {
-  const { nodes, repairs, to } = await lagging(5);
-  const stranger = nodes[4]!;
+test("a node that owns the key no more keeps nothing of a read that began when it did", () => {
+  const { nodes, repairs, to } = lagging(5);
+  const stranger = nodes[4];
   // The owners of a key are the first three.
   const own = stranger.clients.repairs.repair(...to(stranger));
-  expect(await cluster.run(own)).toBe(false);
+  expect(cluster.run(own)).toBe(false);
   expect(stranger.stored("k")).toEqual([]);
-  expect(await cluster.run(repairs.repair(...to(nodes[1]!)))).toBe(true);
-  expect(nodes[1]!.stored("k")).toEqual(["v"]);
+  expect(cluster.run(repairs.repair(...to(nodes[1])))).toBe(true);
+  expect(nodes[1].stored("k")).toEqual(["v"]);
 });
