@@ -6,13 +6,14 @@
  *   - no name can be one of the node's own copy
  *   - a lease that damage took does not bring names back
  */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { CorruptionError } from "../../../../src/base/errors.ts";
 import { incarnationOf } from "../../../../src/causality/actor.ts";
 import { FallbackActor } from "../../../../src/cluster/keys/replicated/fallback-actor.ts";
 import type { Store } from "../../../../src/storage/store.ts";
-import { type ManyNode, ManyNodes } from "../../../support/many-nodes.ts";
+import { OneNode } from "../../../harness/parts/one-node.ts";
 import { hooksAndWaitsOf } from "../../../harness/parts/open-store.ts";
+import { ScriptedCluster } from "../../../support/scripted-cluster.ts";
 
 const ID = new Uint8Array(8).fill(1);
 const LEASE = 1024;
@@ -25,16 +26,8 @@ function actorsOf(store: Store, removals = (): number => 0): FallbackActor {
   return new FallbackActor({ store, identity: { nodeId: ID }, nowMs, data: { hints } } as never);
 }
 
-let cluster: ManyNodes;
-afterEach(() => cluster.close());
-
-async function start(): Promise<ManyNode> {
-  cluster = await ManyNodes.start(1);
-  return cluster.nodes[0]!;
-}
-
 test("a name stays while no hint goes, and is new after each one that went", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   let removals = 0;
   const actors = actorsOf(store, () => removals);
   await actors.prepare();
@@ -47,14 +40,14 @@ test("a name stays while no hint goes, and is new after each one that went", asy
 });
 
 test("names have the highest bit, which no incarnation of the node itself has", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   const actors = actorsOf(store);
   await actors.prepare();
   expect(incarnationOf(actors.take())).toBeGreaterThanOrEqual(0x80000000);
 });
 
 test("no name comes again after a restart, whatever was used of the lease", async () => {
-  const node = await start();
+  let node = await OneNode.start();
   const seen = new Set<string>();
   for (let life = 0; life < 5; life++) {
     let removals = 0;
@@ -65,12 +58,12 @@ test("no name comes again after a restart, whatever was used of the lease", asyn
       expect(seen.has(actor)).toBe(false);
       seen.add(actor);
     }
-    await node.restart();
+    node = await node.restart();
   }
 });
 
 test("a lease is on disk before the first name of it is used, and only then", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   let release!: () => void;
   const slow: Store = {
     failure: undefined,
@@ -97,7 +90,7 @@ test("a lease is on disk before the first name of it is used, and only then", as
 });
 
 test("a lease that is used up is renewed before the next name", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   let removals = 0;
   const actors = actorsOf(store, () => removals++);
   const seen = new Set<string>();
@@ -113,7 +106,7 @@ test("a lease that is used up is renewed before the next name", async () => {
 });
 
 test("a renewal that the disk refuses is tried again", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   let mustFail = true;
   const faulty: Store = {
     failure: undefined,
@@ -139,7 +132,7 @@ test("a renewal that the disk refuses is tried again", async () => {
 });
 
 test("where the lease is lost with a table, names go on above all that were used", async () => {
-  const { store } = (await start()).opened;
+  const { store } = (await OneNode.start()).opened;
   const before = actorsOf(store);
   await before.prepare();
   const damaged: Store = {
@@ -161,15 +154,15 @@ test("where the lease is lost with a table, names go on above all that were used
   expect(incarnationOf(after.take())).toBeGreaterThan(incarnationOf(before.take()) + LEASE);
 });
 
-test("a fallback node that restarts assigns versions under another name", async () => {
-  cluster = await ManyNodes.start(4);
+test("a fallback node that restarts assigns versions under another name", () => {
+  const cluster = new ScriptedCluster(4);
   const [a, b, c, d] = cluster.walk("k");
-  cluster.down(a!, b!, c!);
-  await cluster.run(d!.put("k", "1", { level: "ONE" }));
-  await cluster.run(d!.restart());
-  cluster.down(a!, b!, c!);
-  await cluster.run(d!.put("k", "2", { level: "ONE" }));
-  const held = d!.hints.read(cluster.address("k").internalKey)!.record;
+  cluster.down(a, b, c);
+  d.put("k", "1", { level: "ONE" });
+  d.restart();
+  cluster.until("it sees the replicas down", () => d.local.view.down.length === 3);
+  d.put("k", "2", { level: "ONE" });
+  const held = d.hints.read(cluster.address("k").internalKey).record;
   expect(held.length).toBe(2);
-  expect(d!.hinted("k")).toEqual(["2"]);
+  expect(d.hinted("k")).toEqual(["2"]);
 });
