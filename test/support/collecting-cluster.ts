@@ -1,87 +1,67 @@
-/** A few nodes that collect deletions: `many-nodes.ts` and what a node needs for that. Sweeps happen when a test says so, or with `start`. */
-import { stateDigest } from "../../src/kernels/kernels.ts";
-import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
-import type { Collected } from "../../src/cluster/repair/tombstones/tombstone-collector.ts";
-import { Tombstones } from "../../src/cluster/repair/tombstones/tombstones.ts";
-import {
-  DRIFT_MAX_MS,
-  HOUR_MS,
-  type ManyNode,
-  ManyNodes,
-  type ManyNodesOptions,
-  type NodeExtension,
-  settle,
-} from "./many-nodes.ts";
+/**
+ * A cluster in which the test decides when tombstones are collected and when the horizon advances. The nodes run no
+ * sweeps of their own, and no rounds of the horizon, which would repair the replicas that a test has left unequal.
+ */
+import { DRIFT_MAX_MS, HOUR_MS, ScriptedCluster } from "./scripted-cluster.ts";
 
 export const GC_DELAY_MS = 24 * HOUR_MS;
+/** By then the nodes have noticed their sleep, and gossip has spread that. */
+const WAKING_MS = 250;
 
-class TombstonePart implements NodeExtension {
-  readonly tombstones: Tombstones;
-  readonly topics;
-
-  constructor({ local }: ManyNode) {
-    this.tombstones = new Tombstones(local);
-    this.topics = this.tombstones.topics;
+export class CollectingCluster extends ScriptedCluster {
+  constructor(count, options = {}) {
+    super(count, { ...options, flags: { gcDelayMs: `${GC_DELAY_MS}ms`, ...options.flags } });
+    for (const node of this.nodes) {
+      const attach = node.attach.bind(node);
+      node.attach = () => {
+        attach();
+        stopSweepsAndRounds(node);
+      };
+      stopSweepsAndRounds(node);
+    }
+    // A replica vouches only for values that were written at least the clock drift after it got their partition.
+    this.pass(DRIFT_MAX_MS + 1);
   }
 
-  async stop(): Promise<void> {
-    this.tombstones.stop();
-    await this.tombstones.facts.saved();
+  get running() {
+    return this.nodes.filter(({ isRunning }) => isRunning);
+  }
+
+  /** All machines are suspended, so hours pass without any event. Returns when the nodes serve again. */
+  sleep(forMs) {
+    for (const { index } of this.running) this.sim.machines[index].sleep(forMs);
+    this.pass(forMs + WAKING_MS);
+    this.serving(...this.running);
+  }
+
+  /** Advances the horizon to the present. */
+  passHorizon() {
+    for (const { local } of this.running) {
+      const { horizon } = local.time;
+      this.run(horizon.learn({ writesMs: local.nowMs(), earlierMs: horizon.times.writesMs }));
+    }
+  }
+
+  /** All nodes collect what is due, with a horizon that holds nothing back. Returns the sums. */
+  collectAll() {
+    this.passHorizon();
+    const sum = { collected: 0, postponed: 0 };
+    for (const { parts } of this.running) {
+      const { collected, postponed } = this.run(parts.tombstones.collector.run());
+      sum.collected += collected;
+      sum.postponed += postponed;
+    }
+    return sum;
+  }
+
+  /** One text for each node of the preference list: its values, "-" for a tombstone, and "" for no record. */
+  copiesOf(key) {
+    return this.walk(key).map((node) => node.stored(key).join(","));
   }
 }
 
-export function tombstonesOf(node: ManyNode): Tombstones {
-  return (node.extension as TombstonePart).tombstones; // `startCollecting` gives every node one
-}
-
-export async function startCollecting(
-  count: number,
-  options: ManyNodesOptions = {},
-): Promise<ManyNodes> {
-  const cluster = await ManyNodes.start(count, {
-    ...options,
-    config: { gcDelayMs: GC_DELAY_MS },
-    extend: (node) => new TombstonePart(node),
-  });
-  for (const node of cluster.nodes) await cluster.run(tombstonesOf(node).ownershipChanged());
-  // Dots of the same instant are not "since then".
-  await cluster.pass(2 * DRIFT_MAX_MS);
-  return cluster;
-}
-
-/** A long time goes by, in steps of half an hour. */
-export async function sleep(cluster: ManyNodes, ms: number): Promise<void> {
-  for (let left = ms; left > 0; left -= HOUR_MS / 2) {
-    cluster.clock.leap(Math.min(left, HOUR_MS / 2));
-    await settle();
-  }
-}
-
-/** These nodes run no rounds of the horizon, so a test says when one has ended. */
-export async function passHorizon(cluster: ManyNodes): Promise<void> {
-  for (const { local, isRunning } of cluster.nodes) {
-    const times = { writesMs: local.nowMs(), earlierMs: local.time.horizon.times.writesMs };
-    if (isRunning) await cluster.run(local.time.horizon.learn(times));
-  }
-}
-
-/** All nodes collect what is due, with a horizon that holds nothing back. Returns the sum. */
-export async function collectAll(cluster: ManyNodes): Promise<Collected> {
-  await passHorizon(cluster);
-  const sum = { collected: 0, postponed: 0 };
-  for (const node of cluster.nodes.filter(({ isRunning }) => isRunning)) {
-    const { collected, postponed } = await cluster.run(tombstonesOf(node).collector.run());
-    sum.collected += collected;
-    sum.postponed += postponed;
-  }
-  return sum;
-}
-
-/** One text for each node: its values, "-" for a deletion, nothing for no record. */
-export function copiesOf(cluster: ManyNodes, key: string): string[] {
-  return cluster.walk(key).map((node) => node.stored(key).join(","));
-}
-
-export function digestOf(node: ManyNode, key: string): Uint8Array {
-  return stateDigest(encodeState(node.recordOf(key)));
+function stopSweepsAndRounds({ parts }) {
+  parts.horizon.stop();
+  // A collector that is stopped would refuse `run` too.
+  parts.tombstones.collector.look = () => undefined;
 }

@@ -9,8 +9,8 @@ import { TreeScan } from "../../../src/cluster/repair/anti-entropy/tree-scan.ts"
 import { PartitionScan } from "../../../src/cluster/local/keyspace/partition-scan.ts";
 import { ChangeScan } from "../../../src/cluster/whole-buckets/watching/change-scan.ts";
 import { EntryHasher } from "../../../src/merkle/entry-hash.ts";
-import { GC_DELAY_MS, collectAll, sleep, startCollecting } from "../collecting-cluster.ts";
-import { HOUR_MS, Q } from "../many-nodes.ts";
+import { CollectingCluster, GC_DELAY_MS } from "../collecting-cluster.ts";
+import { HOUR_MS, Q } from "../scripted-cluster.ts";
 
 const ROUNDS = 5;
 const KEYS = 120;
@@ -63,42 +63,38 @@ async function complaintAbout(node, prng) {
   return "";
 }
 
-async function writeSome(cluster, prng) {
+function writeSome(cluster, prng) {
   for (let count = 0; count < 60; count++) {
     const key = `k${prng.below(KEYS)}`;
     const [first] = cluster.walk(key);
     const ttlMs = prng.pick([0, 0, HOUR_MS, 40 * HOUR_MS]);
     const expiry = ttlMs === 0 ? { kind: "default" } : { kind: "after", ttlMs };
     const value = "v".repeat(prng.between(1, 90));
-    await cluster.run(prng.chance(0.3) ? first.delete(key) : first.put(key, value, { expiry }));
+    if (prng.chance(0.3)) first.delete(key);
+    else first.put(key, value, { expiry });
   }
-  await cluster.pass(100);
+  cluster.pass(100);
 }
 
 /** What is wrong, "" for nothing. */
-export async function runSummaries(seed) {
+export function runSummaries(seed) {
   const prng = new Prng(seed);
-  const cluster = await startCollecting(3);
-  const flush = async () => {
+  const cluster = new CollectingCluster(3);
+  const flush = () => {
     for (const { local } of cluster.nodes)
-      await cluster.run(prng.chance(0.2) ? local.store.compact() : local.store.flush());
+      cluster.run(prng.chance(0.2) ? local.store.compact() : local.store.flush());
   };
-  try {
-    for (let round = 0; round < ROUNDS; round++) {
-      await writeSome(cluster, prng);
-      await flush();
-      await sleep(cluster, prng.pick([10, 26]) * HOUR_MS);
-      const { postponed } = await collectAll(cluster);
-      if (postponed > 0)
-        return `round ${round}: ${postponed} records were found, and not collected`;
-      await flush();
-      for (const { local } of cluster.nodes) {
-        const complaint = await cluster.run(complaintAbout(local, prng));
-        if (complaint !== "") return `round ${round}: ${complaint}`;
-      }
+  for (let round = 0; round < ROUNDS; round++) {
+    writeSome(cluster, prng);
+    flush();
+    cluster.sleep(prng.pick([10, 26]) * HOUR_MS);
+    const { postponed } = cluster.collectAll();
+    if (postponed > 0) return `round ${round}: ${postponed} records were found, and not collected`;
+    flush();
+    for (const { local } of cluster.nodes) {
+      const complaint = cluster.run(complaintAbout(local, prng));
+      if (complaint !== "") return `round ${round}: ${complaint}`;
     }
-    return "";
-  } finally {
-    await cluster.close();
   }
+  return "";
 }

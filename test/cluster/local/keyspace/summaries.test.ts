@@ -1,14 +1,9 @@
 /** Collection, anti-entropy and watches read the blocks that they are about, and miss nothing by that. */
 import { expect, spyOn, test } from "bun:test";
 import { Table } from "../../../../src/storage/table/table.ts";
-import {
-  GC_DELAY_MS,
-  collectAll,
-  sleep,
-  startCollecting,
-} from "../../../support/collecting-cluster.ts";
+import { CollectingCluster, GC_DELAY_MS } from "../../../support/collecting-cluster.ts";
 import { freshSeed } from "../../../support/fresh-seeds.ts";
-import { HOUR_MS, Q } from "../../../support/many-nodes.ts";
+import { HOUR_MS, Q } from "../../../support/scripted-cluster.ts";
 import {
   linesOf,
   runSummaries,
@@ -16,44 +11,40 @@ import {
   scanLeaves,
 } from "../../../support/scenarios/summary-run.ts";
 
-test.each([1, freshSeed()])(
-  "scans by summaries find what whole scans find, seed %d",
-  async (seed) => {
-    expect(await runSummaries(seed)).toBe("");
-  },
-);
+test.each([1, freshSeed()])("scans by summaries find what whole scans find, seed %d", (seed) => {
+  expect(runSummaries(seed)).toBe("");
+});
 
-test("a few keys among many cost less than a tenth of the blocks", async () => {
-  const cluster = await startCollecting(1);
+test("a few keys among many cost less than a tenth of the blocks", () => {
+  const cluster = new CollectingCluster(1);
   const [node] = cluster.nodes;
   const { store } = node.local;
   const keyCount = 1500;
   const writes = Array.from({ length: keyCount }, (_, at) =>
-    node.put(`k${at}`, "v".repeat(200), { level: "ONE" }),
+    node.begin.put(`k${at}`, "v".repeat(200), { level: "ONE" }),
   );
-  await cluster.run(Promise.all(writes));
+  cluster.run(Promise.all(writes));
   const since = store.lastSequence;
   const deleted = ["k5", "k500", "k1000"];
-  for (const key of deleted) await cluster.run(node.delete(key, { level: "ONE" }));
-  await cluster.run(store.compact());
-  await sleep(cluster, GC_DELAY_MS + HOUR_MS);
+  for (const key of deleted) node.delete(key, { level: "ONE" });
+  cluster.run(store.compact());
+  cluster.sleep(GC_DELAY_MS + HOUR_MS);
   using loads = spyOn(Table.prototype, "loadKeys");
-  const costing = async (work) => {
+  const costing = (work) => {
     loads.mockClear();
-    const result = await cluster.run(work());
+    const result = cluster.run(work());
     expect(loads.mock.calls.length).toBeGreaterThan(0);
     expect(loads.mock.calls.length).toBeLessThan(keyCount / 10);
     return result;
   };
   const isNewer = ({ sequence }) => sequence > since;
-  expect(await costing(() => linesOf(scanChanges(node.local, since), isNewer))).toHaveLength(3);
-  const inLeaf = await costing(async () => {
+  expect(costing(() => linesOf(scanChanges(node.local, since), isNewer))).toHaveLength(3);
+  const inLeaf = costing(async () => {
     const lines = [];
     for (let partition = 0; partition < Q; partition++)
       lines.push(...(await linesOf(scanLeaves(node.local, partition, [7]), (at) => at.isWanted)));
     return lines;
   });
   expect(inLeaf.length).toBeGreaterThan(0);
-  expect(await costing(() => collectAll(cluster))).toEqual({ collected: 3, postponed: 0 });
-  await cluster.close();
+  expect(costing(() => cluster.collectAll())).toEqual({ collected: 3, postponed: 0 });
 });
