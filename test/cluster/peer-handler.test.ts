@@ -7,38 +7,32 @@
  *   - nothing that arrives is forwarded again, and nothing is minted but by `coordinate`
  *   - a hint for somebody who has said that it is alive again is not taken
  */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import { makeActor } from "../../src/causality/actor.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs } from "../../src/causality/hlc.ts";
 import { NO_METADATA } from "../../src/causality/payload.ts";
-import type { Record } from "../../src/causality/record.ts";
 import { idempotencyKeyOf } from "../../src/cluster/local/replica/idempotency.ts";
 import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
-import type {
-  HintMessage,
-  MergeMessage,
-  PeerReply,
-} from "../../src/cluster/peers/peer-messages.ts";
 import { systemKey } from "../../src/cluster/local/keyspace/replica-store.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import { stateDigest } from "../../src/kernels/kernels.ts";
-import { DRIFT_MAX_MS, type ManyNode, ManyNodes } from "../support/many-nodes.ts";
+import { replyOf } from "../support/peer-reply.ts";
+import { DRIFT_MAX_MS, ScriptedCluster, codeOf } from "../support/scripted-cluster.ts";
 import { PUT } from "../harness/parts/one-node.ts";
 
-let cluster: ManyNodes;
-afterEach(() => cluster.close());
+let cluster;
 
-async function start(count: number): Promise<ManyNode[]> {
-  cluster = await ManyNodes.start(count);
+function start(count) {
+  cluster = new ScriptedCluster(count);
   return cluster.walk("k");
 }
 
 const STRANGER = makeActor(new Uint8Array(8).fill(0xee), 1);
-const keyOf = (key = "k"): Uint8Array => cluster.address(key).internalKey;
-const nowHlc = (): number => hlcOfWallMs(cluster.clock.wallMs());
+const keyOf = (key = "k") => cluster.address(key).internalKey;
+const nowHlc = () => hlcOfWallMs(cluster.nodes[0].clock.wallMs());
 
-function stateOf(value: string, counter = nowHlc(), actor = STRANGER): Record {
+function stateOf(value, counter = nowHlc(), actor = STRANGER) {
   const payload = {
     isTombstone: false,
     hlc: counter,
@@ -51,7 +45,7 @@ function stateOf(value: string, counter = nowHlc(), actor = STRANGER): Record {
   return [{ actor, counterMax: counter, values: [{ counter, payload }] }];
 }
 
-function mergeOf(record: Record, changes: Partial<MergeMessage> = {}): MergeMessage {
+function mergeOf(record, changes = {}) {
   return {
     kind: "merge",
     internalKey: keyOf(),
@@ -63,11 +57,11 @@ function mergeOf(record: Record, changes: Partial<MergeMessage> = {}): MergeMess
   };
 }
 
-function hintOf(target: ManyNode, record: Record, changes: Partial<HintMessage> = {}): HintMessage {
+function hintOf(target, record, changes = {}) {
   return {
     kind: "hint",
     target: target.id,
-    targetIncarnation: target.incarnation,
+    targetIncarnation: incarnationOf(target),
     internalKey: keyOf(),
     record: encodeState(record),
     side: undefined,
@@ -75,239 +69,234 @@ function hintOf(target: ManyNode, record: Record, changes: Partial<HintMessage> 
   };
 }
 
-const actorOf = (node: ManyNode, incarnation = node.dataIncarnation): Record[0]["actor"] =>
-  makeActor(Uint8Array.fromHex(node.id), incarnation);
+const actorOf = (node) => node.local.data.replica.name.actor;
+const incarnationOf = (node) => node.local.view.incarnationOf(node.id);
 
-const ask = (node: ManyNode, request: Parameters<ManyNode["ask"]>[0]): Promise<PeerReply> =>
-  cluster.run(
-    node.ask(
-      request,
-      cluster.nodes.find((other) => other !== node)!,
-    ),
-  );
+const ask = (node, request, from = cluster.nodes.find((other) => other !== node)) =>
+  replyOf(node, request, from);
 
-const readOf = (knownDigest: Uint8Array = new Uint8Array(0)) =>
-  ({ kind: "read", internalKey: keyOf(), knownDigest }) as const;
+const readOf = (knownDigest = new Uint8Array(0)) => ({
+  kind: "read",
+  internalKey: keyOf(),
+  knownDigest,
+});
 
-test("a state for a partition of others is 409 not-owner with the layout's version, and nothing is written", async () => {
-  const [, , , d] = await start(4);
+test("a state for a partition of others is 409 not-owner with the layout's version, and nothing is written", () => {
+  const [, , , d] = start(4);
   const { partition } = cluster.address("k");
-  expect(await ask(d!, mergeOf(stateOf("v")))).toMatchObject({
+  expect(ask(d, mergeOf(stateOf("v")))).toMatchObject({
     kind: "failed",
     code: "not-owner",
     data: { partition, layoutVersion: 1 },
   });
-  expect(d!.stored("k")).toEqual([]);
+  expect(d.stored("k")).toEqual([]);
 });
 
-test("a state for a partition of others is taken as a hint", async () => {
-  const [a, , , d] = await start(4);
-  cluster.down(a!);
-  expect(await ask(d!, hintOf(a!, stateOf("v")))).toEqual({ kind: "stored", isDurable: true });
-  expect([d!.stored("k"), d!.hinted("k")]).toEqual([[], ["v"]]);
+test("a state for a partition of others is taken as a hint", () => {
+  const [a, , , d] = start(4);
+  cluster.down(a);
+  expect(ask(d, hintOf(a, stateOf("v")))).toEqual({ kind: "stored", isDurable: true });
+  expect([d.stored("k"), d.hinted("k")]).toEqual([[], ["v"]]);
 });
 
-test("a dot of this node that it never gave out is 400 bad-dot, nothing is written and no clock moves", async () => {
-  const [a] = await start(3);
-  await a!.put("other", "v");
-  const { last } = a!.local.data.replica.clock;
-  const future = stateOf("v", last + 100 * HLC_STEPS_PER_MS, actorOf(a!));
-  expect(await ask(a!, mergeOf(future))).toMatchObject({ kind: "failed", code: "bad-dot" });
-  expect(a!.stored("k")).toEqual([]);
-  expect(a!.local.data.replica.clock.last).toBe(last);
-  expect(a!.amnesias).toBe(0);
+test("a dot of this node that it never gave out is 400 bad-dot, nothing is written and no clock moves", () => {
+  const [a] = start(3);
+  a.put("other", "v");
+  const { last } = a.local.data.replica.clock;
+  const actor = actorOf(a);
+  const future = stateOf("v", last + 100 * HLC_STEPS_PER_MS, actor);
+  expect(ask(a, mergeOf(future))).toMatchObject({ kind: "failed", code: "bad-dot" });
+  expect(a.stored("k")).toEqual([]);
+  expect(a.local.data.replica.clock.last).toBe(last);
+  expect(actorOf(a)).toBe(actor);
 });
 
-test("a state from beyond the drift is 409 clock-skew; nothing is written and no clock moves", async () => {
-  const [a, , , d] = await start(4);
-  await a!.put("other", "v");
-  const { last } = a!.local.data.replica.clock;
+test("a state from beyond the drift is 409 clock-skew; nothing is written and no clock moves", () => {
+  const [a, , , d] = start(4);
+  a.put("other", "v");
+  const { last } = a.local.data.replica.clock;
+  // A node whose clock a majority has confirmed accepts such a state from a peer.
+  for (const { local } of [a, d]) local.time.trusted.isVerified = false;
   const ahead = stateOf("v", nowHlc() + (DRIFT_MAX_MS + 50) * HLC_STEPS_PER_MS);
-  expect(await ask(a!, mergeOf(ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
-  expect(await ask(d!, hintOf(a!, ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
-  expect([a!.stored("k"), d!.hinted("k")]).toEqual([[], []]);
-  expect(a!.local.data.replica.clock.last).toBe(last);
+  expect(ask(a, mergeOf(ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
+  expect(ask(d, hintOf(a, ahead))).toMatchObject({ kind: "failed", code: "clock-skew" });
+  expect([a.stored("k"), d.hinted("k")]).toEqual([[], []]);
+  expect(a.local.data.replica.clock.last).toBe(last);
 });
 
-test("a state within the drift is taken, and the next write is stamped after it", async () => {
-  const [a] = await start(3);
+test("a state within the drift is taken, and the next write is stamped after it", () => {
+  const [a] = start(3);
   const ahead = nowHlc() + (DRIFT_MAX_MS - 50) * HLC_STEPS_PER_MS;
-  expect(await ask(a!, mergeOf(stateOf("v", ahead)))).toMatchObject({ kind: "stored" });
-  await cluster.run(a!.put("k", "w"));
-  expect(a!.stored("k")).toEqual(["w"]);
-  expect(a!.recordOf("k").every(({ counterMax }) => counterMax >= ahead)).toBe(true);
+  expect(ask(a, mergeOf(stateOf("v", ahead)))).toMatchObject({ kind: "stored" });
+  a.put("k", "w");
+  expect(a.stored("k")).toEqual(["w"]);
+  expect(a.recordOf("k").every(({ counterMax }) => counterMax >= ahead)).toBe(true);
 });
 
-test("a write of this node's own name under a key that it never wrote is merged like any other: clients can import any state", async () => {
-  const [a, ...others] = await start(3);
-  await a!.put("seen", "v");
-  const copied = (value: string): Record =>
-    stateOf(value, a!.local.data.replica.clock.last, actorOf(a!));
-  expect(await ask(a!, mergeOf(copied("sent")))).toMatchObject({ kind: "stored" });
-  expect(a!.stored("k")).toEqual(["sent"]);
+test("a write of this node's own name under a key that it never wrote is merged like any other: clients can import any state", () => {
+  const [a, ...others] = start(3);
+  a.put("seen", "v");
+  const actor = actorOf(a);
+  const copied = (value) => stateOf(value, a.local.data.replica.clock.last, actor);
+  expect(ask(a, mergeOf(copied("sent")))).toMatchObject({ kind: "stored" });
+  expect(a.stored("k")).toEqual(["sent"]);
 
   const repaired = mergeOf(copied("repaired"), { internalKey: keyOf("r") });
-  for (const node of others) await ask(node, repaired);
-  await cluster.run(a!.get("r", { level: "ALL" }));
-  await cluster.pass(50);
-  expect(a!.stored("r")).toEqual(["repaired"]);
+  for (const node of others) ask(node, repaired);
+  a.get("r", { level: "ALL" });
+  cluster.pass(50);
+  expect(a.stored("r")).toEqual(["repaired"]);
 
   const read = mergeOf(copied("read before a write"), { internalKey: keyOf("w") });
-  for (const node of others) await ask(node, read);
-  const condition = { kind: "if-none-match", etags: "*" } as const;
-  await cluster.run(a!.put("w", "v", { condition }).catch(() => undefined));
-  expect(a!.stored("w")).toEqual(["read before a write"]);
-  expect(a!.amnesias).toBe(0);
+  for (const node of others) ask(node, read);
+  const condition = { kind: "if-none-match", etags: "*" };
+  expect(codeOf(() => a.put("w", "v", { condition }))).toBe("precondition-failed");
+  expect(a.stored("w")).toEqual(["read before a write"]);
+  expect(actorOf(a)).toBe(actor);
 });
 
-test("a conditional merge is refused, with nothing written, by who holds something else", async () => {
-  const [a] = await start(3);
-  await ask(a!, mergeOf(stateOf("here")));
+test("a conditional merge is refused, with nothing written, by who holds something else", () => {
+  const [a] = start(3);
+  ask(a, mergeOf(stateOf("here")));
   const other = stateOf("new", nowHlc(), makeActor(new Uint8Array(8).fill(0xdd), 1));
-  expect(await ask(a!, mergeOf(other, { isConditional: true }))).toMatchObject({
+  expect(ask(a, mergeOf(other, { isConditional: true }))).toMatchObject({
     kind: "failed",
     code: "precondition-failed",
   });
-  expect(a!.stored("k")).toEqual(["here"]);
-  expect(await ask(a!, mergeOf(stateOf("here"), { isConditional: true }))).toMatchObject({
+  expect(a.stored("k")).toEqual(["here"]);
+  expect(ask(a, mergeOf(stateOf("here"), { isConditional: true }))).toMatchObject({
     kind: "stored",
   });
 });
 
-test("an absence is authoritative from an owner that serves, and from nobody else", async () => {
-  const [a, b, , d] = await start(4);
-  cluster.setPhase("syncing", b!);
-  const said = async (node: ManyNode): Promise<unknown> => ask(node, readOf());
-  expect(await said(a!)).toMatchObject({ state: "absent", isServing: true });
-  expect(await said(b!)).toMatchObject({ state: "absent", isServing: false });
-  expect(await said(d!)).toMatchObject({ state: "absent", isServing: false });
+test("an absence is authoritative from an owner that serves, and from nobody else", () => {
+  const [a, b, , d] = start(4);
+  cluster.syncing(b);
+  const said = (node) => ask(node, readOf());
+  expect(said(a)).toMatchObject({ state: "absent", isServing: true });
+  expect(said(b)).toMatchObject({ state: "absent", isServing: false });
+  expect(said(d)).toMatchObject({ state: "absent", isServing: false });
 });
 
-test("a fallback shows what it keeps for others, joined over all of them", async () => {
-  const [a, b, , d] = await start(4);
-  cluster.down(a!, b!);
-  await ask(d!, hintOf(a!, stateOf("1")));
-  await ask(d!, hintOf(b!, stateOf("2", nowHlc(), makeActor(new Uint8Array(8).fill(0xdd), 1))));
-  expect(await ask(d!, readOf())).toMatchObject({ state: "present", isServing: false });
-  expect(d!.hinted("k")).toEqual(["1", "2"]);
+test("a fallback shows what it keeps for others, joined over all of them", () => {
+  const [a, b, , d] = start(4);
+  cluster.down(a, b);
+  ask(d, hintOf(a, stateOf("1")));
+  ask(d, hintOf(b, stateOf("2", nowHlc(), makeActor(new Uint8Array(8).fill(0xdd), 1))));
+  expect(ask(d, readOf())).toMatchObject({ state: "present", isServing: false });
+  expect(d.hinted("k")).toEqual(["1", "2"]);
 });
 
-test("an equal state is answered without its bytes", async () => {
-  const [a] = await start(3);
-  await ask(a!, mergeOf(stateOf("v")));
-  const digest = stateDigest(encodeState(a!.recordOf("k")));
-  expect(await ask(a!, readOf(digest))).toMatchObject({ state: "same" });
-  expect(await ask(a!, readOf(new Uint8Array(16)))).toMatchObject({ state: "present" });
+test("an equal state is answered without its bytes", () => {
+  const [a] = start(3);
+  ask(a, mergeOf(stateOf("v")));
+  const digest = stateDigest(encodeState(a.recordOf("k")));
+  expect(ask(a, readOf(digest))).toMatchObject({ state: "same" });
+  expect(ask(a, readOf(new Uint8Array(16)))).toMatchObject({ state: "present" });
 });
 
-test("a hint for a node that has said since then that it is alive is refused", async () => {
-  const [a, b, , d] = await start(4);
-  cluster.down(a!);
-  const late = hintOf(a!, stateOf("v"));
-  cluster.up("syncing", a!);
-  const asked = { kind: "hints-held", incarnation: a!.incarnation, isRepaired: false } as const;
-  expect(await cluster.run(d!.ask(asked, a!))).toMatchObject({ count: 0, isIncomplete: false });
-  expect(await ask(d!, late)).toMatchObject({ kind: "failed", code: "unavailable" });
-  expect(await ask(d!, hintOf(b!, stateOf("v")))).toMatchObject({ kind: "stored" });
+test("a hint for a node that has said since then that it is alive is refused", () => {
+  const [a, b, , d] = start(4);
+  cluster.down(a);
+  const late = hintOf(a, stateOf("v"));
+  cluster.up(a);
+  const asked = { kind: "hints-held", incarnation: incarnationOf(a), isRepaired: false };
+  expect(ask(d, asked, a)).toMatchObject({ count: 0, isIncomplete: false });
+  expect(ask(d, late)).toMatchObject({ kind: "failed", code: "unavailable" });
+  expect(ask(d, hintOf(b, stateOf("v")))).toMatchObject({ kind: "stored" });
 });
 
-test("hints-held tells how many there are", async () => {
-  const [a, , , d] = await start(4);
-  cluster.down(a!);
-  await ask(d!, hintOf(a!, stateOf("v")));
-  await ask(d!, hintOf(a!, stateOf("v"), { internalKey: keyOf("other") }));
-  const asked = { kind: "hints-held", incarnation: a!.incarnation, isRepaired: false } as const;
-  expect(await cluster.run(d!.ask(asked, a!))).toMatchObject({ count: 2 });
+test("hints-held tells how many there are", () => {
+  const [a, , , d] = start(4);
+  cluster.down(a);
+  ask(d, hintOf(a, stateOf("v")));
+  ask(d, hintOf(a, stateOf("v"), { internalKey: keyOf("other") }));
+  const asked = { kind: "hints-held", incarnation: incarnationOf(a), isRepaired: false };
+  expect(ask(d, asked, a)).toMatchObject({ count: 2 });
 });
 
-test("a node that has been repaired is told again of hints that were lost meanwhile", async () => {
-  const [a, , , d] = await start(4);
-  const { needsRepair } = d!.local.data.hints;
-  const held = (isRepaired: boolean) => {
-    const { incarnation } = a!;
-    return cluster.run(d!.ask({ kind: "hints-held", incarnation, isRepaired }, a!));
+test("a node that has been repaired is told again of hints that were lost meanwhile", () => {
+  const [a, , , d] = start(4);
+  const { needsRepair } = d.local.data.hints;
+  const held = (isRepaired) => {
+    const incarnation = incarnationOf(a);
+    return ask(d, { kind: "hints-held", incarnation, isRepaired }, a);
   };
-  needsRepair.mark(a!.id, "window");
-  expect(await held(false)).toMatchObject({ isIncomplete: true });
-  needsRepair.mark(a!.id, "unacknowledged");
-  expect(await held(true)).toMatchObject({ isIncomplete: true });
-  expect(await held(true)).toMatchObject({ isIncomplete: false });
+  needsRepair.mark(a.id, "window");
+  expect(held(false)).toMatchObject({ isIncomplete: true });
+  needsRepair.mark(a.id, "unacknowledged");
+  expect(held(true)).toMatchObject({ isIncomplete: true });
+  expect(held(true)).toMatchObject({ isIncomplete: false });
 });
 
-test("a record, a key or a bucket that cannot be is 400, and nothing is written", async () => {
-  const [a, , , d] = await start(4);
+test("a record, a key or a bucket that cannot be is 400, and nothing is written", () => {
+  const [a, , , d] = start(4);
   const garbage = new Uint8Array([9, 9]);
   const key = keyOf();
   const elsewhere = key.slice();
-  elsewhere[1] = (elsewhere[1]! + 1) % 16;
-  expect(await ask(a!, mergeOf(stateOf("v"), { record: garbage }))).toMatchObject({
+  elsewhere[1] = (elsewhere[1] + 1) % 16;
+  expect(ask(a, mergeOf(stateOf("v"), { record: garbage }))).toMatchObject({
     code: "bad-request",
   });
-  expect(await ask(d!, hintOf(a!, stateOf("v"), { record: garbage }))).toMatchObject({
+  expect(ask(d, hintOf(a, stateOf("v"), { record: garbage }))).toMatchObject({
     code: "bad-request",
   });
-  const keys: Uint8Array[] = [
-    garbage,
-    new Uint8Array(0),
-    systemKey("fallback-incarnation"),
-    elsewhere,
-  ];
+  const keys = [garbage, new Uint8Array(0), systemKey("fallback-incarnation"), elsewhere];
   keys.push(idempotencyKeyOf(key, "order"));
   for (const internalKey of keys) {
-    expect(await ask(a!, mergeOf(stateOf("v"), { internalKey }))).toMatchObject({
+    expect(ask(a, mergeOf(stateOf("v"), { internalKey }))).toMatchObject({
       kind: "failed",
       code: "bad-request",
     });
-    expect(await ask(d!, hintOf(a!, stateOf("v"), { internalKey }))).toMatchObject({
+    expect(ask(d, hintOf(a, stateOf("v"), { internalKey }))).toMatchObject({
       kind: "failed",
       code: "bad-request",
     });
   }
-  expect(a!.stored("k")).toEqual([]);
+  expect(a.stored("k")).toEqual([]);
 });
 
-test("the memory of a write comes with it, and is told to any node that asks", async () => {
-  const [a, b] = await start(3);
-  await cluster.run(a!.put("k", "v", { idempotencyKey: "order" }));
-  await cluster.pass(50);
+test("the memory of a write comes with it, and is told to any node that asks", () => {
+  const [a, b] = start(3);
+  a.put("k", "v", { idempotencyKey: "order" });
+  cluster.pass(50);
   const internalKey = idempotencyKeyOf(keyOf(), "order");
-  const message = { kind: "read", internalKey, knownDigest: new Uint8Array(0) } as const;
-  expect(await ask(b!, message)).toMatchObject({ kind: "record", state: "present" });
+  const message = { kind: "read", internalKey, knownDigest: new Uint8Array(0) };
+  expect(ask(b, message)).toMatchObject({ kind: "record", state: "present" });
 });
 
-test("coordinate assigns one version here and does not forward; a node that may not coordinate refuses", async () => {
-  const [a, b, , d] = await start(4);
-  cluster.setPhase("syncing", b!);
+test("coordinate assigns one version here and does not forward; a node that may not coordinate refuses", () => {
+  const [a, b, , d] = start(4);
+  cluster.syncing(b);
   const message = {
     kind: "coordinate",
     bucket: "demo",
     key: utf8("k"),
     request: { ...PUT, value: utf8("v"), consistency: levelConsistency("QUORUM", 3, false) },
-  } as const;
+  };
   for (const node of [b, d])
-    expect(await ask(node!, message)).toMatchObject({ kind: "failed", code: "unavailable" });
-  const reply = await ask(a!, message);
+    expect(ask(node, message)).toMatchObject({ kind: "failed", code: "unavailable" });
+  const reply = ask(a, message);
   expect(reply).toMatchObject({ kind: "coordinated", isReplay: false, acks: { n: 3 } });
-  expect(a!.clients.keys.counters.minted).toBe(1);
+  expect(a.clients.keys.counters.minted).toBe(1);
   expect(cluster.countSent("coordinate")).toBe(0);
 });
 
-test("handoff, repair and merge assign no versions", async () => {
-  const [a] = await start(3);
-  for (const purpose of ["write", "repair", "handoff"] as const)
-    await ask(a!, mergeOf(stateOf("v"), { purpose }));
-  expect(a!.clients.keys.counters.minted).toBe(0);
-  expect(a!.recordOf("k")).toEqual(stateOf("v", a!.recordOf("k")[0]!.counterMax));
+test("handoff, repair and merge assign no versions", () => {
+  const [a] = start(3);
+  for (const purpose of ["write", "repair", "handoff"]) ask(a, mergeOf(stateOf("v"), { purpose }));
+  expect(a.clients.keys.counters.minted).toBe(0);
+  expect(a.recordOf("k")).toEqual(stateOf("v", a.recordOf("k")[0].counterMax));
 });
 
-test("a node that is stopping takes no client's write from others", async () => {
-  const [a] = await start(3);
-  await a!.clients.stop();
+test("a node that is stopping takes no client's write from others", () => {
+  const [a] = start(3);
+  cluster.run(a.clients.stop());
   const message = {
     kind: "coordinate",
     bucket: "demo",
     key: utf8("k"),
     request: { ...PUT, consistency: levelConsistency("QUORUM", 3, false) },
-  } as const;
-  expect(await ask(a!, message)).toMatchObject({ kind: "failed", code: "shutting-down" });
+  };
+  expect(ask(a, message)).toMatchObject({ kind: "failed", code: "shutting-down" });
 });

@@ -1,37 +1,34 @@
 /** A node whose disk hangs answers for strong keys in time, be it that it cannot tell. */
-import { afterEach, expect, test } from "bun:test";
-import { type ManyNode, ManyNodes } from "../support/many-nodes.ts";
-import { codeOf } from "../harness/parts/one-node.ts";
-
-let cluster: ManyNodes;
-afterEach(() => {
-  for (const { disk } of cluster.nodes) disk.faults.syncDelayMs = { min: 0, max: 0 };
-});
+import { expect, test } from "bun:test";
+import { valuesOf } from "../harness/parts/one-node.ts";
+import { ScriptedCluster, codeOf } from "../support/scripted-cluster.ts";
 
 const KEY = { bucket: "s", level: "STRONG", timeoutMs: 1000 };
 
-/** The owners of `k` in a strong bucket, the first to lead it first. */
-async function start(): Promise<ManyNode[]> {
-  cluster = await ManyNodes.start(3, {
-    config: { gcDelayMs: 86_400_000 },
-  });
-  const nodes = cluster.walk("k", "s");
-  await cluster.run(nodes[0]!.clients.buckets.set("s", "put", { strong: true }));
-  return nodes;
+/** Three nodes with a strong bucket, and the one that is the first to lead `k`. */
+function start() {
+  const cluster = new ScriptedCluster(3);
+  const [leader] = cluster.walk("k", "s");
+  leader.setBucket("s", { strong: true });
+  return { cluster, leader };
 }
 
-test("a leader writes with the disks of the others, and reads from them", async () => {
-  const [leader] = await start();
-  await cluster.run(leader!.put("k", "before", KEY));
-  leader!.disk.faults.syncDelayMs = "never";
-  await cluster.run(leader!.put("k", "v", KEY), KEY.timeoutMs);
-  expect(await cluster.run(leader!.values("k", KEY), KEY.timeoutMs)).toEqual(["v"]);
+test("a leader writes with the disks of the others, and reads from them", () => {
+  const { cluster, leader } = start();
+  leader.put("k", "before", KEY);
+  leader.disk.faults.syncDelayMs = "never";
+  cluster.run(leader.begin.put("k", "v", KEY), KEY.timeoutMs);
+  expect(valuesOf(cluster.run(leader.begin.get("k", KEY), KEY.timeoutMs))).toEqual(["v"]);
 });
 
-test("where it is to lead first, nobody waits for longer than the request allows", async () => {
-  const [leader] = await start();
-  leader!.disk.faults.syncDelayMs = "never";
+test("where it is to lead first, nobody waits for longer than the request allows", () => {
+  const { cluster, leader } = start();
+  leader.disk.faults.syncDelayMs = "never";
   const late = KEY.timeoutMs + 150;
-  expect(await codeOf(cluster.run(leader!.put("k", "v", KEY), late))).toBe("write-indeterminate");
-  expect(await codeOf(cluster.run(leader!.put("k", "v", KEY), late))).toBe("write-indeterminate");
+  expect(codeOf(() => cluster.run(leader.begin.put("k", "v", KEY), late))).toBe(
+    "write-indeterminate",
+  );
+  expect(codeOf(() => cluster.run(leader.begin.put("k", "v", KEY), late))).toBe(
+    "write-indeterminate",
+  );
 });

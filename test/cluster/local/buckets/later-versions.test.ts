@@ -5,21 +5,17 @@
  *   - their bucket alone is refused, with the reason; every other one, listed before or behind it or not at all, goes on
  *   - copies of its keys go on following those of others
  */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { ByteReader } from "../../../../src/base/byte-reader.ts";
 import { ByteWriter } from "../../../../src/base/byte-writer.ts";
 import { concatBytes, hex, utf8 } from "../../../../src/base/bytes.ts";
 import { BUCKET_ENTRIES } from "../../../../src/cluster/local/buckets/bucket-entry.ts";
 import { systemKey } from "../../../../src/cluster/local/keyspace/replica-store.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
-import { type ManyNode, ManyNodes } from "../../../support/many-nodes.ts";
-import { OneNode, codeOf, errorOf } from "../../../harness/parts/one-node.ts";
+import { OneNode } from "../../../harness/parts/one-node.ts";
+import { ScriptedCluster, codeOf, errorOf, every } from "../../../support/scripted-cluster.ts";
 
-let cluster: ManyNodes | undefined;
-afterEach(async () => {
-  await cluster?.close();
-  cluster = undefined;
-});
+let cluster;
 
 /** u8 version | hlc u64 | node id 8 | deleted u8 | n u8 | since varint | properties */
 function entry(properties: string, { version = 3, n = 0, hlc = 7 } = {}): Uint8Array {
@@ -65,27 +61,26 @@ const FUTURES: readonly [string, Uint8Array, string][] = [
 
 const LIMITED = entry('{"ttl":60}');
 
-async function told(future: Uint8Array): Promise<{ nodes: ManyNode[]; message: Uint8Array }> {
-  cluster = await ManyNodes.start(3);
+function told(future) {
+  cluster = new ScriptedCluster(3);
   const { nodes } = cluster;
   const message = messageOf({ before: LIMITED, later: future, zebra: LIMITED });
   const body = concatBytes(new Uint8Array([1]), message);
-  const reply = nodes[0]!.ask({ kind: "exchange", topic: "buckets", body }, nodes[1]!);
-  expect(await cluster.run(reply)).toMatchObject({ kind: "exchange" });
+  const reply = nodes[0].ask({ kind: "exchange", topic: "buckets", body }, nodes[1]);
+  expect(reply).toMatchObject({ kind: "exchange" });
   return { nodes, message };
 }
 
 test.each(FUTURES)(
   "one bucket with %s of a later version is refused with the reason, and takes no other along",
-  async (_, future, reason) => {
-    const { nodes } = await told(future);
-    const node = nodes[0]!;
+  (_, future, reason) => {
+    const { nodes } = told(future);
+    const node = nodes[0];
     for (let life = 0; life < 2; life++) {
       expect(node.clients.buckets.names()).toContain("later");
       for (const bucket of ["before", "zebra"])
         expect(node.clients.buckets.properties(bucket)).toMatchObject({ ttl: 60 });
-      for (const bucket of ["before", "zebra", "new"])
-        await cluster!.run(node.put("k", "v", { bucket }));
+      for (const bucket of ["before", "zebra", "new"]) node.put("k", "v", { bucket });
       const key = utf8("k");
       for (const refused of [
         () => node.clients.buckets.properties("later"),
@@ -94,53 +89,59 @@ test.each(FUTURES)(
         () => node.clients.buckets.delete("later"),
         () => node.clients.keys.explain("later", key),
       ]) {
-        const error = await errorOf(refused);
+        const error = errorOf(() => cluster.run(refused()));
         expect([error?.code, error?.retry]).toEqual(["unavailable", "safe"]);
         expect(error?.message).toContain(reason);
       }
-      await cluster!.run(node.restart());
+      node.restart();
     }
   },
 );
 
-test.each(FUTURES)("%s of a later version is passed on as it came", async (_, future) => {
-  const { nodes, message } = await told(future);
+test.each(FUTURES)("%s of a later version is passed on as it came", (_, future) => {
+  const { nodes, message } = told(future);
   const [first, second, third] = nodes;
-  await cluster!.run(first!.restart());
-  second!.exchange.differs(first!.id);
-  await cluster!.pass(50);
-  await cluster!.run(second!.restart());
-  expect(entriesIn(BUCKET_ENTRIES.encode(second!.local.buckets.all()))).toEqual(entriesIn(message));
-  third!.exchange.differs(second!.id);
-  await cluster!.pass(50);
+  const agrees = ({ local }) => local.buckets.hash === first.local.buckets.hash;
+  expect([second, third].some(agrees)).toBe(false);
+  cluster.down(second, third);
+  first.restart();
+  cluster.up(second);
+  cluster.until("the second node has the entries", () => agrees(second));
+  cluster.down(first);
+  second.restart();
+  expect(entriesIn(BUCKET_ENTRIES.encode(second.local.buckets.all()))).toEqual(entriesIn(message));
+  cluster.up(third);
+  cluster.until("the third node has the entries", () => agrees(third));
   expect(new Set(nodes.map(({ local }) => local.buckets.hash)).size).toBe(1);
   expect(BUCKET_ENTRIES.decode(message)).toHaveLength(3);
 });
 
-test("what is known again later stands, and a later change of what is not known too", async () => {
-  const { nodes } = await told(entry('{"conflicts":"crdt:set"}'));
-  const { buckets } = nodes[0]!.local;
-  const hear = (bytes: Uint8Array): Promise<void> =>
-    cluster!.run(buckets.merge(BUCKET_ENTRIES.decode(messageOf({ later: bytes }))));
-  await hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
-  expect(nodes[0]!.clients.buckets.properties("later").conflicts).toBe("lww");
-  await hear(entry('{"conflicts":"crdt:map"}', { hlc: 9 }));
-  await hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
-  expect(await codeOf(() => nodes[0]!.clients.buckets.properties("later"))).toBe("unavailable");
+test("what is known again later stands, and a later change of what is not known too", () => {
+  const { nodes } = told(entry('{"conflicts":"crdt:set"}'));
+  const { buckets } = nodes[0].local;
+  const hear = (bytes) =>
+    cluster.run(buckets.merge(BUCKET_ENTRIES.decode(messageOf({ later: bytes }))));
+  hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
+  expect(nodes[0].clients.buckets.properties("later").conflicts).toBe("lww");
+  hear(entry('{"conflicts":"crdt:map"}', { hlc: 9 }));
+  hear(entry('{"conflicts":"lww"}', { hlc: 8 }));
+  expect(codeOf(() => nodes[0].clients.buckets.properties("later"))).toBe("unavailable");
 });
 
-test("a node that does not know a setting of a bucket goes on keeping its copies for those who do", async () => {
-  cluster = await ManyNodes.start(3);
+test("a node that does not know a setting of a bucket goes on keeping its copies for those who do", () => {
+  cluster = new ScriptedCluster(3);
   const [first, second, third] = cluster.walk("k", "later");
+  // The other nodes stand for a later version that understands the entry, so they must not learn it in this form.
+  cluster.intercept = every("exchange", "lost");
   const entries = BUCKET_ENTRIES.decode(messageOf({ later: entry('{"conflicts":"crdt:set"}') }));
-  await cluster.run(third!.local.buckets.merge(entries));
-  await cluster.run(first!.put("k", "v", { bucket: "later", level: "ALL" }));
-  expect(third!.stored("k", "later")).toEqual(["v"]);
+  cluster.run(third.local.buckets.merge(entries));
+  first.put("k", "v", { bucket: "later", level: "ALL" });
+  expect(third.stored("k", "later")).toEqual(["v"]);
   // It mints nothing: the next owner does.
-  await cluster.run(second!.put("k", "w", { bucket: "later", level: "ALL" }));
-  expect(third!.clients.keys.counters.minted).toBe(0);
-  expect(await codeOf(cluster.run(third!.put("k", "x", { bucket: "later" })))).toBe("unavailable");
-  expect(await cluster.run(first!.values("k", { bucket: "later" }))).toEqual(["w"]);
+  second.put("k", "w", { bucket: "later", level: "ALL" });
+  expect(third.clients.keys.counters.minted).toBe(0);
+  expect(codeOf(() => third.put("k", "x", { bucket: "later" }))).toBe("unavailable");
+  expect(first.values("k", { bucket: "later" })).toEqual(["w"]);
 });
 
 test("an entry on the own disk that nobody can read refuses its bucket, and neither those behind it nor new ones", async () => {
@@ -149,7 +150,7 @@ test("an entry on the own disk that nobody can read refuses its bucket, and neit
   const broken = new WriteBatch().put(systemKey("bucket/b"), entry('{"ttl":'));
   await node.opened.store.apply(broken);
   node = await node.restart();
-  expect(await codeOf(node.get("k", {}, "b"))).toBe("data-corrupt");
+  await expect(node.get("k", {}, "b")).rejects.toMatchObject({ code: "data-corrupt" });
   for (const bucket of ["a", "c"]) expect(node.clients.buckets.properties(bucket).ttl).toBe(9);
   await node.put("k", "v", {}, "new");
   await node.close();

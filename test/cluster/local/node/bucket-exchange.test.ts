@@ -6,7 +6,7 @@
  *   - equal hashes mean equal entries, in any number of buckets: nodes with the same hash never exchange
  *   - what is exchanged survives a restart; what cannot be read changes nothing
  */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import * as fc from "fast-check";
 import { DecodeError } from "../../../../src/base/byte-reader.ts";
 import { concatBytes } from "../../../../src/base/bytes.ts";
@@ -16,171 +16,147 @@ import {
   BUCKET_ENTRIES,
   entryHash,
 } from "../../../../src/cluster/local/buckets/bucket-entry.ts";
-import type { BucketProperties } from "../../../../src/quorum/operation.ts";
-import { type ManyNode, ManyNodes } from "../../../support/many-nodes.ts";
-import { codeOf } from "../../../harness/parts/one-node.ts";
+import { ScriptedCluster, codeOf } from "../../../support/scripted-cluster.ts";
 
-let cluster: ManyNodes;
-afterEach(async () => {
-  await cluster?.close();
-});
+let cluster;
 
-async function start(count: number): Promise<ManyNode[]> {
-  cluster = await ManyNodes.start(count);
+function start(count) {
+  cluster = new ScriptedCluster(count);
   return cluster.nodes;
 }
 
-const set = (
-  node: ManyNode,
-  properties: Partial<BucketProperties>,
-  mode: "put" | "patch" = "put",
-  bucket = "b",
-): Promise<BucketProperties> => cluster.run(node.clients.buckets.set(bucket, mode, properties));
+const set = (node, changes, mode = "put") =>
+  cluster.run(node.clients.buckets.set("b", mode, changes));
+const properties = () => cluster.nodes.map((node) => node.clients.buckets.properties("b"));
+const hashes = () => new Set(cluster.nodes.map((node) => node.local.buckets.hash));
+const gossip = () => cluster.until("all nodes have the same buckets", () => hashes().size === 1);
 
-/** As gossip would, until all agree. */
-async function gossip(): Promise<void> {
-  const { nodes } = cluster;
-  for (let round = 0; round < 3; round++)
-    for (const node of nodes)
-      for (const other of nodes)
-        if (other.local.buckets.hash !== node.local.buckets.hash) {
-          node.exchange.differs(other.id);
-          await cluster.pass(5);
-        }
-}
-
-function properties(bucket = "b"): BucketProperties[] {
-  return cluster.nodes.map((node) => node.clients.buckets.properties(bucket));
-}
-
-function hashes(): Set<number> {
-  return new Set(cluster.nodes.map((node) => node.local.buckets.hash));
-}
-
-test("a change is everywhere when its answer comes", async () => {
-  const [a, b, c] = await start(3);
-  await set(a!, { ttl: 60, conflicts: "lww" });
+test("a change is everywhere when its answer comes", () => {
+  const [a, b, c] = start(3);
+  set(a, { ttl: 60, conflicts: "lww" });
   for (const node of [b, c])
-    expect(node!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, conflicts: "lww" });
+    expect(node.clients.buckets.properties("b")).toMatchObject({ ttl: 60, conflicts: "lww" });
   expect(hashes().size).toBe(1);
 });
 
-test("changes on both sides of a partition come to the later one on all nodes", async () => {
-  const [a, b, c] = await start(3);
-  cluster.partition([a!], [b!, c!]);
-  await set(a!, { ttl: 1 });
-  cluster.clock.advance(10);
-  await set(b!, { ttl: 2 });
-  cluster.heal();
+test("changes on both sides of a partition come to the later one on all nodes", () => {
+  const [a, b, c] = start(3);
+  cluster.partition([a], [b, c]);
+  set(a, { ttl: 1 });
+  cluster.pass(10);
+  set(b, { ttl: 2 });
   expect(hashes().size).toBe(2);
-  await gossip();
+  cluster.heal();
+  gossip();
   expect(properties().map(({ ttl }) => ttl)).toEqual([2, 2, 2]);
   expect(hashes().size).toBe(1);
 });
 
-test("changes at the same instant come to one of them on all nodes", async () => {
-  const [a, b] = await start(2);
-  cluster.partition([a!], [b!]);
-  await Promise.all([set(a!, { ttl: 1 }), set(b!, { ttl: 2 })]);
+test("changes at the same instant come to one of them on all nodes", () => {
+  const [a, b] = start(2);
+  cluster.partition([a], [b]);
+  cluster.run(
+    Promise.all([a, b].map(({ clients }, i) => clients.buckets.set("b", "put", { ttl: i + 1 }))),
+  );
   cluster.heal();
-  await gossip();
+  gossip();
   const [first, second] = properties();
-  expect(first).toEqual(second!);
+  expect(first).toEqual(second);
 });
 
-test("a patch changes what it names and keeps what was exchanged", async () => {
-  const [a, b, c] = await start(3);
-  await set(a!, { ttl: 60 });
-  await set(b!, { siblingsMax: 7 }, "patch");
-  expect(c!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, siblingsMax: 7 });
+test("a patch changes what it names and keeps what was exchanged", () => {
+  const [a, b, c] = start(3);
+  set(a, { ttl: 60 });
+  set(b, { siblingsMax: 7 }, "patch");
+  expect(c.clients.buckets.properties("b")).toMatchObject({ ttl: 60, siblingsMax: 7 });
 });
 
-test("a change follows what its node has seen, even of a clock that was ahead", async () => {
-  const [a, b] = await start(2);
-  a!.clock.skewMs = 400;
-  cluster.clock.advance(10);
-  await set(a!, { ttl: 1 });
-  await set(b!, { ttl: 2 });
-  await gossip();
+test("a change follows what its node has seen, even of a clock that was ahead", () => {
+  const [a, b] = start(2);
+  a.clock.step(400);
+  cluster.pass(10);
+  set(a, { ttl: 1 });
+  set(b, { ttl: 2 });
+  gossip();
   expect(properties().map(({ ttl }) => ttl)).toEqual([2, 2]);
-  await set(a!, { ttl: 3 }, "patch");
+  set(a, { ttl: 3 }, "patch");
   expect(properties().map(({ ttl }) => ttl)).toEqual([3, 3]);
 });
 
-test("the same for a deletion, and for the first write that lists a deleted bucket again", async () => {
-  const [a, b] = await start(2);
-  a!.clock.skewMs = 400;
-  cluster.clock.advance(10);
-  await set(a!, { ttl: 1 });
-  await cluster.run(b!.clients.buckets.delete("b"));
-  await gossip();
-  for (const node of [a, b]) expect(node!.clients.buckets.names()).toEqual([]);
+test("the same for a deletion, and for the first write that lists a deleted bucket again", () => {
+  const [a, b] = start(2);
+  a.clock.step(400);
+  cluster.pass(10);
+  set(a, { ttl: 1 });
+  cluster.run(b.clients.buckets.delete("b"));
+  gossip();
+  for (const node of [a, b]) expect(node.clients.buckets.names()).toEqual([]);
   expect(properties().map(({ ttl }) => ttl)).toEqual([0, 0]);
-  await cluster.run(b!.put("k", "v", { bucket: "b" }));
-  await gossip();
-  for (const node of [a, b]) expect(node!.clients.buckets.names()).toEqual(["b"]);
+  b.put("k", "v", { bucket: "b" });
+  gossip();
+  for (const node of [a, b]) expect(node.clients.buckets.names()).toEqual(["b"]);
 });
 
-test("a deletion reaches a node that was away, and is not undone by it", async () => {
-  const [a, b, c] = await start(3);
-  await set(a!, { ttl: 60 });
-  cluster.down(c!);
-  cluster.clock.advance(10);
-  await cluster.run(a!.clients.buckets.delete("other"));
-  await set(a!, {});
-  await b!.local.buckets.delete("b");
-  cluster.up("serving", c!);
-  await gossip();
-  for (const node of [a, b, c]) expect(node!.clients.buckets.names()).toEqual([]);
+test("a deletion reaches a node that was away, and is not undone by it", () => {
+  const [a, b, c] = start(3);
+  set(a, { ttl: 60 });
+  cluster.down(c);
+  cluster.pass(10);
+  cluster.run(a.clients.buckets.delete("other"));
+  set(a, {});
+  cluster.run(b.local.buckets.delete("b"));
+  cluster.up(c);
+  gossip();
+  for (const node of [a, b, c]) expect(node.clients.buckets.names()).toEqual([]);
   expect(properties().map(({ ttl }) => ttl)).toEqual([0, 0, 0]);
 });
 
-test("DELETE of a bucket that holds keys anywhere is 409", async () => {
-  const [a, b, c] = await start(3);
-  await cluster.run(a!.put("k", "v", { bucket: "b" }));
-  await cluster.pass(50);
+test("DELETE of a bucket that holds keys anywhere is 409", () => {
+  const [a, b, c] = start(3);
+  a.put("k", "v", { bucket: "b" });
+  cluster.pass(50);
   for (const node of [a, b, c])
-    expect(await codeOf(cluster.run(node!.clients.buckets.delete("b")))).toBe("bucket-not-empty");
+    expect(codeOf(() => cluster.run(node.clients.buckets.delete("b")))).toBe("bucket-not-empty");
 });
 
-test("a first write lists its bucket everywhere, and all nodes agree", async () => {
-  const [a, b, c] = await start(3);
-  await cluster.run(a!.put("k", "v", { bucket: "new" }));
-  await cluster.pass(50);
-  await gossip();
-  for (const node of [a, b, c]) expect(node!.clients.buckets.names()).toEqual(["new"]);
+test("a first write lists its bucket everywhere, and all nodes agree", () => {
+  const [a, b, c] = start(3);
+  a.put("k", "v", { bucket: "new" });
+  cluster.pass(50);
+  gossip();
+  for (const node of [a, b, c]) expect(node.clients.buckets.names()).toEqual(["new"]);
   expect(hashes().size).toBe(1);
 });
 
-test("what was exchanged survives a restart", async () => {
-  const [a, b] = await start(2);
-  await set(a!, { ttl: 60, n: 2 });
-  const { hash } = b!.local.buckets;
-  await cluster.run(b!.restart());
-  expect(b!.clients.buckets.properties("b")).toMatchObject({ ttl: 60, n: 2 });
-  expect(b!.local.buckets.hash).toBe(hash);
+test("what was exchanged survives a restart", () => {
+  const [a, b] = start(2);
+  set(a, { ttl: 60, n: 2 });
+  const { hash } = b.local.buckets;
+  b.restart();
+  expect(b.clients.buckets.properties("b")).toMatchObject({ ttl: 60, n: 2 });
+  expect(b.local.buckets.hash).toBe(hash);
 });
 
-test("a node that is alone for a change is told by gossip later; the change does not fail", async () => {
-  const [a, b, c] = await start(3);
-  for (const node of [b, c]) node!.fault = "lost";
-  const startMs = cluster.clock.monoMs();
-  await set(a!, { ttl: 60 });
-  expect(cluster.clock.monoMs() - startMs).toBeLessThan(600);
-  for (const node of [b, c]) node!.fault = undefined;
-  await gossip();
+test("a node that is alone for a change is told by gossip later; the change does not fail", () => {
+  const [a, b, c] = start(3);
+  for (const node of [b, c]) node.fault = "lost";
+  const startMs = cluster.nowMs;
+  set(a, { ttl: 60 });
+  expect(cluster.nowMs - startMs).toBeLessThan(600);
+  for (const node of [b, c]) node.fault = undefined;
+  gossip();
   expect(properties().map(({ ttl }) => ttl)).toEqual([60, 60, 60]);
 });
 
-test("garbage for entries is refused cleanly, every prefix of a message too", async () => {
-  const [a, b] = await start(2);
+test("garbage for entries is refused cleanly, every prefix of a message too", () => {
+  const [a, b] = start(2);
   const entries = [
     { ...FIRST_STAMP, name: "b", explicit: { ttl: 5 }, isDeleted: false, copiesSince: 0 },
   ];
   const whole = concatBytes(new Uint8Array([1]), BUCKET_ENTRIES.encode(entries));
   for (let end = 0; end < whole.length; end++) {
-    const message = { kind: "exchange", topic: "buckets", body: whole.slice(0, end) } as const;
-    expect(await a!.ask(message, b!)).toMatchObject({ kind: "failed", code: "bad-request" });
+    const message = { kind: "exchange", topic: "buckets", body: whole.slice(0, end) };
+    expect(a.ask(message, b)).toMatchObject({ kind: "failed", code: "bad-request" });
   }
   expect(() => BUCKET_ENTRIES.decode(new Uint8Array([255, 255, 255, 255, 15]))).toThrow(
     DecodeError,
