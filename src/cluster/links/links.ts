@@ -74,11 +74,11 @@ export class Links implements Mechanism, LinkedClusters, OtherClusters {
     const away = this.#table.of(name).filter(({ far }) => !far.isUp);
     if (away.length === 0 && this.#table.of(name).length > 0) return;
     const clusters = away.map(({ far }) => far.name);
-    throw new HutchError(
-      "unavailable",
-      `Cannot ask each cluster: ${clusters.join(", ") || "none"} cannot be reached now`,
-      { data: { clusters } },
-    );
+    const why =
+      away.length === 0
+        ? "this node has no running link for the bucket"
+        : `${clusters.join(", ")} cannot be reached now`;
+    throw new HutchError("unavailable", `Cannot ask each cluster: ${why}`, { data: { clusters } });
   }
 
   tell(

@@ -109,7 +109,6 @@ export class TestDirectory implements NodeDirectory {
   readonly wasClean = true;
   identity: NodeIdentity;
   previousGeneration = 0;
-  renewals = 0;
 
   constructor(changes: Partial<NodeIdentity> = {}) {
     this.identity = {
@@ -124,7 +123,6 @@ export class TestDirectory implements NodeDirectory {
   }
 
   renewIncarnation(): void {
-    this.renewals++;
     this.identity = { ...this.identity, incarnation: this.identity.incarnation + 1 };
   }
 
