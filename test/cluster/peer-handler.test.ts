@@ -300,3 +300,12 @@ test("a node that is stopping takes no client's write from others", () => {
   };
   expect(ask(a, message)).toMatchObject({ kind: "failed", code: "shutting-down" });
 });
+
+test("a forwarded write that is refused leaves the gate of both nodes", () => {
+  const cluster = new ScriptedCluster(3);
+  const [coordinator, entry] = cluster.walk("k");
+  const condition = { kind: "if-match", etags: ["0123456789abcdef"] };
+  expect(codeOf(() => entry.put("k", "v", { condition }))).toBe("precondition-failed");
+  expect(cluster.countSent("coordinate", coordinator)).toBe(1);
+  expect([entry, coordinator].map(({ local }) => local.work.foreground.inFlight)).toEqual([0, 0]);
+});

@@ -172,9 +172,9 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 9,
     edits: [
       {
-        file: "cluster/keys/request/request-gate.ts",
-        find: "    this.#leave();\n    this.#waiter.reject(thrown);",
-        replace: "    this.#waiter.reject(thrown);",
+        file: "cluster/interface/clients/write-entry.ts",
+        find: "return this.#end().reject(thrown);",
+        replace: "return this.#waiter.reject(thrown);",
       },
     ],
   },
