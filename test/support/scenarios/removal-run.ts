@@ -166,7 +166,7 @@ function oneCutOff(run: RemovalRun): void {
   run.keepsAll(AFTER_MS);
   run.removes([victim]);
   const { local } = cluster.clusterOf(victim);
-  const keys = cluster.world.runUntil(local.status()).keys;
+  const keys = cluster.world.runUntil(local.data.status()).keys;
   const partitions = local.view.held(3);
   let kept = Promise.resolve(-1);
   local.events.gone.on(() => void (kept = local.data.keyCount.in([...partitions])));
