@@ -22,9 +22,7 @@ export function printReport(results: readonly Result[], skips: readonly string[]
       name,
       results.map((result) => phaseRow(result, name)),
     );
-    for (const { store, phases } of results)
-      for (const [code, { first }] of Object.entries(phases[name]!.errors))
-        console.log(`${store}, first ${code}: ${first}`);
+    for (const { store, phases } of results) printFirstErrors(store, phases[name]!);
   }
   printTable(
     "all faults (goals: of at least 200,000 calls, 99.99 % succeed, and 99.9 % within a second)",
@@ -36,6 +34,7 @@ export function printReport(results: readonly Result[], skips: readonly string[]
       "other calls of hutch, in all faults",
       others.map(([call, phase]) => ({ call, ...countsOf([phase]), errors: errorsOf(phase) })),
     );
+  for (const [, phase] of others) printFirstErrors("hutch", phase);
   for (const skip of skips) console.log(skip);
   printTable(
     "writes (goal: none is lost)",
@@ -48,6 +47,11 @@ export function printReport(results: readonly Result[], skips: readonly string[]
   );
   for (const { store, lostKeys } of results)
     for (const key of lostKeys.slice(0, LOST_KEYS_SHOWN)) console.log(`${store} LOST ${key}`);
+}
+
+function printFirstErrors(store: string, { errors }: Phase): void {
+  for (const [code, { first }] of Object.entries(errors))
+    console.log(`${store}, first ${code}: ${first}`);
 }
 
 function phaseRow({ store, phases, courses }: Result, name: string): object {
