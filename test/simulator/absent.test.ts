@@ -3,9 +3,13 @@ import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
 
-test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
-  expect(runAbsentScenarios(1)).toBe("");
-}, 60_000);
+test.each([1, 1003226605])(
+  "a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing, seed %d",
+  (seed) => {
+    expect(runAbsentScenarios(seed)).toBe("");
+  },
+  60_000,
+);
 
 test("a layout change completes while a member is away, and all checkers hold", () => {
   const plan = drawOutagePlan(4);

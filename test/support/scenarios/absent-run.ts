@@ -173,6 +173,12 @@ function missedReplicationFactor(seed: number): void {
   cluster.waitFor("the absence ends", hasEnded, CHANGE_MS_MAX);
   const { n } = cluster.json<{ n: number }>(away, "/v1/buckets/b");
   if (n !== 3) throw new Error(`the member that has returned uses n = ${n}`);
+  // The absence waits for the keys that the member has given up. Repair brings the others, which one replica wrote.
+  const givenUp = KEYS.filter((key) => !cluster.ownersOf("b", key).includes(away));
+  for (const key of givenUp) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
+  const kept = KEYS.filter((key) => !givenUp.includes(key));
+  const isEqual = (key: string): boolean => new Set(cluster.stateOf(near, "b", key)).size === 1;
+  cluster.waitFor("all replicas have the writes", () => kept.every(isEqual), CHANGE_MS_MAX);
   for (const key of KEYS) expectStatus(read(cluster, near, key, "QUORUM"), 200, key);
 }
 
