@@ -75,7 +75,15 @@ export class ClusterNode {
     this.ring = new RingChange(node, antiEntropy, buckets);
     const { layouts } = this.ring;
     this.removal = new AutomaticRemoval(node, peers, layouts);
-    const membership = new NodeMembership(node, peers, datagrams, antiEntropy, layouts, buckets);
+    const membership = new NodeMembership(
+      node,
+      peers,
+      datagrams,
+      antiEntropy,
+      layouts,
+      buckets,
+      clocks,
+    );
     node.work.stages.checkPause = () => membership.guard.check();
     const lease = new WriteLease(node);
     const clients = new ClientRequests(node, buckets, membership.guard, layouts, lease);

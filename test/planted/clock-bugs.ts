@@ -17,6 +17,19 @@ function bug(
 }
 
 export const CLOCKS: readonly PlantedBug[] = [
+  {
+    ...bug(
+      "disputed-clock-serves",
+      "A node serves before it has compared its disputed clock with the members that it hears by now.",
+      [
+        "cluster/membership/syncing.ts",
+        "if (this.clocks.isDisputed) await this.clocks.compare();",
+        "",
+      ],
+      "strains",
+    ),
+    firstSeed: 597512222,
+  },
   bug("delay-taken-for-skew", "A reading of a clock counts as exact, however long it took.", [
     MESSAGES,
     "errorMs: roundTripMs / 2",

@@ -69,3 +69,7 @@ test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
   (seed) => expect(runPlan(drawShapedPlan(seed)).story).toBe(""),
   120_000,
 );
+
+test("a node whose wrong clock only one member has heard at its start stores no wrong expiry", () => {
+  expect(runPlan(drawStrainedPlan(597512222)).story).toBe("");
+}, 120_000);

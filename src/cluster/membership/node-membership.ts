@@ -14,6 +14,7 @@ import type { Datagrams } from "../../ports/transport.ts";
 import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";
 import type { LayoutManager } from "./layout/layout-manager.ts";
 import type { BucketExchange } from "../local/node/bucket-exchange.ts";
+import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
 import { ABSENCE_VERSION } from "../peers/peer-protocol.ts";
@@ -52,6 +53,7 @@ export class NodeMembership implements Mechanism {
     antiEntropy: AntiEntropy,
     layouts: LayoutManager,
     buckets: BucketExchange,
+    clocks: ClockCheck,
   ) {
     const { clock, events } = node;
     this.node = node;
@@ -68,7 +70,7 @@ export class NodeMembership implements Mechanism {
     this.slowNodes = new SlowNodes(node, this.delay);
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
-    this.syncing = new Syncing(node, peers, antiEntropy, this.gossip);
+    this.syncing = new Syncing(node, peers, antiEntropy, this.gossip, clocks);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
     this.lives = new MemberLives(node);
     events.staleState.on(({ holder, topic }) =>

@@ -34,6 +34,7 @@ import type { Timer } from "../../ports/clock.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";
 import { askForHorizon, checkDisk } from "../repair/horizon/rollback-check.ts";
+import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
@@ -96,17 +97,25 @@ export class Syncing {
   private readonly peers: PeerClient;
   private readonly antiEntropy: AntiEntropy;
   private readonly gossip: GossipService;
+  private readonly clocks: ClockCheck;
   private session: SyncSession | undefined;
   private wasAlone = false;
   /** The newest layout version that is known to have passed over this node. */
   private passedOverIn: number;
   private isStopped = false;
 
-  constructor(node: LocalNode, peers: PeerClient, antiEntropy: AntiEntropy, gossip: GossipService) {
+  constructor(
+    node: LocalNode,
+    peers: PeerClient,
+    antiEntropy: AntiEntropy,
+    gossip: GossipService,
+    clocks: ClockCheck,
+  ) {
     this.node = node;
     this.peers = peers;
     this.antiEntropy = antiEntropy;
     this.gossip = gossip;
+    this.clocks = clocks;
     this.knownGeneration = node.ports.directory.previousGeneration;
     node.events.declaredDown.on(() => this.enter("declared_down"));
     node.events.accused.on((accuser) => this.accused(accuser));
@@ -226,6 +235,8 @@ export class Syncing {
       !session.isOver &&
       (this.isTooFull(session) || (await this.pullIfNeeded(session)));
     if (!isThrough) return this.askAgain(session);
+    // This round may have reached members that the last comparison has missed. A verdict ends the session.
+    if (this.clocks.isDisputed) await this.clocks.compare();
     if (session.isOver) return;
     if (session.accuser === undefined) this.leave(session.lastGeneration);
     else this.session = undefined;

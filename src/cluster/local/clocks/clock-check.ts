@@ -170,6 +170,11 @@ export class ClockCheck implements Mechanism {
     return furthest;
   }
 
+  /** A member has contradicted this clock, and too few others were heard for a verdict. */
+  get isDisputed(): boolean {
+    return this.#majorityBaseMs === undefined && this.skewed().length > 0;
+  }
+
   /** Compares the clocks now. It takes one round trip if a majority agrees, and at most `ROUND_TRIP_MS_MAX`. */
   async compare(): Promise<void> {
     const { clock } = this.#node;
