@@ -10,27 +10,37 @@
  */
 import { closeSync, openSync, readFileSync, readdirSync } from "node:fs";
 import { attempt } from "../../base/errors.ts";
+import { Watchdog } from "./watchdog.ts";
 
 const LOOK_MS = 100;
 const LINGER_MS = 2000;
 /** In the environment of the command: it identifies a process whose parent has ended. */
-const MARK = `_HUTCH_LEASE_${process.pid}`;
+const MARK_NAME = `_HUTCH_LEASE_${process.pid}`;
+/** A daemon may still have the name from an earlier process with this id. */
+const MARK_VALUE = crypto.randomUUID();
+const MARK = `${MARK_NAME}=${MARK_VALUE}`;
 
 export class CommandProcesses {
   /** The terminal sends its signals, such as that of Ctrl-C, to the command too. */
   readonly sharesTerminal: boolean = hasTerminal();
   readonly #first: Bun.Subprocess;
-  /** Kills the command's group when this process dies; a signal to this process group no longer reaches it. */
-  readonly #watchdog: Bun.Subprocess | undefined;
+  /** Kills the command when this process dies; a signal to this process group no longer reaches it. */
+  readonly #watchdog: Watchdog | undefined;
 
   /** @throws where the command cannot be started */
   constructor(command: readonly string[], variables: Readonly<Record<string, string>>) {
-    this.#first = Bun.spawn([...command], {
-      stdio: ["inherit", "inherit", "inherit"],
-      env: { ...process.env, ...variables, [MARK]: "1" },
-      detached: !this.sharesTerminal,
-    });
-    this.#watchdog = this.sharesTerminal ? undefined : startWatchdog(this.#first.pid);
+    this.#watchdog = this.sharesTerminal ? undefined : Watchdog.start(MARK);
+    try {
+      this.#first = Bun.spawn([...command], {
+        stdio: ["inherit", "inherit", "inherit"],
+        env: { ...process.env, ...variables, [MARK_NAME]: MARK_VALUE },
+        detached: !this.sharesTerminal,
+      });
+    } catch (thrown) {
+      this.#watchdog?.dismiss();
+      throw thrown;
+    }
+    this.#watchdog?.guard(this.#first.pid);
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -48,8 +58,7 @@ export class CommandProcesses {
     const lingering = setTimeout(onLingering, LINGER_MS);
     while (this.#targets().length > 0) await Bun.sleep(LOOK_MS);
     clearTimeout(lingering);
-    this.#watchdog?.kill("SIGKILL");
-    await this.#watchdog?.exited;
+    this.#watchdog?.dismiss();
     return exitCode;
   }
 
@@ -72,15 +81,6 @@ function hasTerminal(): boolean {
   const terminal = attempt(Error, () => openSync("/dev/tty", "r"));
   if (terminal !== undefined) closeSync(terminal);
   return terminal !== undefined;
-}
-
-/** Its input ends when this process does. `undefined` on a system without a shell. */
-function startWatchdog(group: number): Bun.Subprocess | undefined {
-  if (Bun.which("/bin/sh") === null) return undefined;
-  return Bun.spawn(["/bin/sh", "-c", `read _; kill -s KILL -- -${group}`], {
-    stdio: ["pipe", "ignore", "ignore"],
-    detached: true,
-  });
 }
 
 function isThere(target: number): boolean {
@@ -115,7 +115,7 @@ function livingProcesses(): LivingProcess[] | undefined {
 function descendantsAmong(living: readonly LivingProcess[], first: readonly number[]): number[] {
   const own = living.find(({ pid }) => pid === process.pid)?.session;
   const near = living.filter(({ session }) => session === own);
-  const marked = near.filter(({ pid }) => procFile(pid, "environ")?.includes(`${MARK}=`));
+  const marked = near.filter(({ pid }) => procFile(pid, "environ")?.includes(MARK));
   const found = new Set([...first, ...marked.map(({ pid }) => pid)]);
   for (const ancestor of found)
     for (const { pid, parent } of near) if (parent === ancestor) found.add(pid);

@@ -37,6 +37,16 @@ test("hutch lease exits as its command did, also where the key cannot be given b
   });
 });
 
+test("hutch lease ends, and says why, where its command cannot start", async () => {
+  await withDirectory(async (directory) => {
+    await using node = giver();
+    const line = ["lease", "locks/job", "--url", node.url.origin, "--", "./absent"];
+    const { exitCode, stderr } = await hutch(line, { directory });
+    expect(exitCode).toBe(64);
+    expect(stderr).toContain(`Cannot run "./absent"`);
+  });
+});
+
 test("on a terminal, which tells the command of Ctrl-C itself, hutch lease does not tell it again", async () => {
   await using node = giver();
   const url = `http://127.0.0.1:${node.port}`;
@@ -140,12 +150,40 @@ function isRunning(pid: string): boolean {
   return !stat.includes(") Z ") && attempt(Error, () => process.kill(Number(pid), 0)) === true;
 }
 
-test("the command does not outlive a hutch lease that is killed", () =>
-  withDirectory(async (directory) => {
-    await using run = leased(directory, WITH_WORKER, false);
-    const pid = await run.worker();
-    expect(isRunning(pid)).toBe(true);
-    run.child.kill("SIGKILL");
-    await until("the worker ends", () => !isRunning(pid));
-    expect(run.log()).toBe("");
-  }));
+describe("the command does not outlive a hutch lease that is killed", () => {
+  const covered = testUnless(lackingProc());
+
+  const killLater = (script: string) => () =>
+    withDirectory(async (directory) => {
+      await using run = leased(directory, script, false);
+      const pid = await run.worker();
+      expect(isRunning(pid)).toBe(true);
+      run.child.kill("SIGKILL");
+      await until("the worker ends", () => !isRunning(pid));
+      expect(run.log()).toBe("");
+    });
+
+  test("while the command runs", killLater(WITH_WORKER));
+  covered("with a worker in a process group of its own", killLater(`timeout 100 ${WITH_WORKER}`));
+
+  covered("but a daemon with a session of its own does", () =>
+    withDirectory(async (directory) => {
+      const daemon = `setsid sh -c 'echo $$ > pid; sleep 3; echo alive > log'`;
+      await using run = leased(directory, `sleep 1; ${daemon} & sleep 100`, false);
+      await run.worker();
+      run.child.kill("SIGKILL");
+      await until("the daemon goes on", run.log, (log) => log === "alive\n");
+    }),
+  );
+
+  covered("at the moment when the command starts", async () => {
+    for (let round = 0; round < 10; round++)
+      await withDirectory(async (directory) => {
+        const script = `echo $$ > pid; kill -s KILL $PPID; exec sleep 100`;
+        await using run = leased(directory, script, false);
+        const pid = await run.worker();
+        await run.child.exited;
+        await until("the command ends", () => !isRunning(pid));
+      });
+  });
+});
