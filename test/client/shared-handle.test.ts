@@ -135,6 +135,35 @@ describe.each(["ordinary", "strong", "cache"])("in the bucket %s", (name) => {
   });
 });
 
+describe.each(Object.keys(READS))("after %s has found a strong key absent", (read) => {
+  const handle = (): Bucket<string> => clientOf().bucket("strong", { codec: text() });
+  const miss = (bucket: Bucket<string>, key: string) =>
+    read === "download" ? bucket.download(key) : READS[read]!(bucket, key);
+
+  test.each(WRITES)("%s is refused if another client has created it", async (_, write) => {
+    const [bucket, key] = [handle(), `k${keyCount++}`];
+    await miss(bucket, key);
+    await handle().put(key, "a");
+    await expect(write(bucket, key)).rejects.toMatchObject({ code: "precondition-failed" });
+    expect(await handle().get(key)).toBe("a");
+  });
+
+  test.each(WRITES)("%s follows the handle's own put", async (_, write, value) => {
+    const [bucket, key] = [handle(), `k${keyCount++}`];
+    await miss(bucket, key);
+    await Promise.all([bucket.put(key, "a"), write(bucket, key)]);
+    expect(await handle().get(key)).toBe(value);
+  });
+
+  test("only one of two tasks creates it", async () => {
+    const [bucket, key] = [handle(), `k${keyCount++}`];
+    await Promise.all([miss(bucket, key), miss(bucket, key)]);
+    const ends = await Promise.allSettled([bucket.put(key, "a"), bucket.put(key, "b")]);
+    expect(ends.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);
+    expect(await handle().get(key)).toBe("a");
+  });
+});
+
 test("the write-back of a read does not hide it from the count", async () => {
   const other = clientOf().bucket("ordinary", { codec: text() });
   const { context } = await other.put("resolved", "0");

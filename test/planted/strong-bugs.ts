@@ -234,4 +234,16 @@ export const STRONG: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "absent-context-overwrites",
+    what: "The context of an absent key lets a write replace the value that another client has created since.",
+    foundBy: "strong scenarios",
+    edits: [
+      {
+        file: "cluster/keys/request/exact-write.ts",
+        find: "dots.length === 0 && !current.isLive;",
+        replace: "dots.length === 0;",
+      },
+    ],
+  },
 ];

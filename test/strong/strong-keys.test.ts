@@ -1,6 +1,8 @@
 /** What a strong bucket promises, in simulated clusters: through any node, while nodes die, and on a node alone. */
 import { describe, expect, test } from "bun:test";
+import { ABSENT_CONTEXT_VERSION } from "../../src/cluster/peers/peer-protocol.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { announceRelease } from "../support/announce-release.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 import { STRONG_SCENARIOS, strongScenario } from "../support/scenarios/strong-scenarios.ts";
@@ -63,6 +65,31 @@ describe("strong keys", () => {
     const context = { "X-Causal-Context": seen.headers.get("x-causal-context")! };
     expect(put(2, "stock", "4", context).status).toBe(204);
     expect(put(2, "stock", "3", context).status).toBe(412);
+  });
+
+  test.each(["STRONG", "QUORUM", "ONE"])(
+    "the context of a read at %s that found no key lets one writer create it",
+    (level) => {
+      const { send, put } = strongCluster("absent");
+      const missed = send(1, "name", { headers: { "X-Consistency": level } });
+      expect([missed.status, missed.headers.get("x-tombstone")]).toEqual([404, null]);
+      const context = { "X-Causal-Context": missed.headers.get("x-causal-context") ?? "" };
+      const statuses = [0, 1, 2].map((node) => put(node, "name", `${node}`, context).status);
+      expect([statuses, send(2, "name").text]).toEqual([[204, 412, 412], "0"]);
+      expect(send(2, "name", { method: "DELETE", headers: context }).status).toBe(412);
+      expect(put(2, "other", "x", context).status).toBe(400);
+      // A tombstone may be collected at any time, so it counts as absent.
+      send(0, "name", { method: "DELETE" });
+      expect(put(2, "name", "again", context).status).toBe(204);
+    },
+  );
+
+  test("an absent key has no context while a replica runs a release that would refuse it", () => {
+    const { cluster, send } = strongCluster("older");
+    const upgrade = announceRelease(cluster, 2, ABSENT_CONTEXT_VERSION - 1);
+    expect(send(0, "name").headers.has("x-causal-context")).toBe(false);
+    upgrade();
+    expect(send(0, "name").headers.has("x-causal-context")).toBe(true);
   });
 
   test("a repetition gets the first answer, also of a number that nobody else gets", () => {

@@ -85,6 +85,8 @@ export const TRIMMING_VERSION = 8;
 export const TOUCH_VERSION = 9;
 /** The first protocol version whose change feed reports expiries. The batch format is unchanged. */
 export const EXPIRY_EVENTS_VERSION = 9;
+/** The first protocol version that takes the context of an absent strong key. The batch format is unchanged. */
+export const ABSENT_CONTEXT_VERSION = 9;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

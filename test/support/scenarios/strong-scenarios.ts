@@ -117,6 +117,15 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const word = scene.ask(scene.leader, owner, { kind: "accept", internalKey, record });
     return word.isYes ? "it has accepted the version" : "";
   },
+  "of two clients that have found a key absent, only one creates it": (name) => {
+    const scene = new Scene(name);
+    const reads = [0, 1].map((node) => scene.cluster.request(node, "/v1/kv/s/new"));
+    const statuses = reads.map(({ headers }, node) => {
+      const context = { "X-Causal-Context": headers.get("x-causal-context") ?? "" };
+      return scene.put(node, `${node}`, context, "new").status;
+    });
+    return statuses.join() === "204,412" ? "" : `their writes get ${statuses.join(" and ")}`;
+  },
   "a promise is told when it is on disk": (name) => {
     const scene = new Scene(name);
     const [owner, other] = scene.others;

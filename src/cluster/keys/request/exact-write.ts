@@ -32,15 +32,18 @@ export class ExactWrites {
     this.node = node;
   }
 
-  /** A causal context acts like an ETag here, and must match exactly. Throws `bad-context` for an invalid one. */
+  /**
+   * A causal context acts like an ETag here, and must match exactly. One that covers nothing was read of an absent key,
+   * and acts like `If-None-Match: *`. Throws `bad-context` for an invalid one.
+   */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
     if (savedHlc !== undefined)
       return current.siblings.every((held) => isBefore(held, savedHlc, request.expiry));
     const { condition, context } = request;
     if ("etags" in condition && !holds(condition, current)) return false;
     if (context === "" || context === current.context) return true;
-    this.node.data.tokens.decode(place.fingerprint, context);
-    return false;
+    const { entries, dots } = this.node.data.tokens.decode(place.fingerprint, context);
+    return entries.length === 0 && dots.length === 0 && !current.isLive;
   }
 
   /** The write to apply. A Redis command computes it from the current value. */

@@ -17,8 +17,10 @@ import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";
 import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { KeyAnswer } from "../../local/replica/key-state.ts";
 import { readTimeout } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
+import { ABSENT_CONTEXT_VERSION } from "../../peers/peer-protocol.ts";
 import { refusalOf } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
 import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
@@ -102,9 +104,25 @@ export class StrongKeys implements KeyProtocol {
   }
 
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
-    if (request.consistency.level !== "STRONG") return this.weaker.read(place, key, request);
     // A linearizable read may write, so a layout change waits for it.
-    return this.gate.counted(() => this.readLinearizable(place, request));
+    if (request.consistency.level === "STRONG")
+      return this.gate.counted(() => this.readLinearizable(place, request));
+    const reading = this.weaker.read(place, key, request);
+    return reading instanceof Promise
+      ? reading.then((result) => this.#withContext(place, result))
+      : this.#withContext(place, reading);
+  }
+
+  /**
+   * An absent key gets a context too, so that the write after this read is a compare-and-swap. A leader of an older
+   * release would refuse that write, so all replicas must know the context.
+   */
+  #withContext(place: KeyPlace, result: ReadResult): ReadResult {
+    if (result.siblings.length > 0 || !(result instanceof KeyAnswer)) return result;
+    const { versions } = this.node.cluster;
+    const knows = (owner: NodeId): boolean => (versions.of(owner) ?? 0) >= ABSENT_CONTEXT_VERSION;
+    if (this.owners.setsOf(place).flat().every(knows)) result.useEmptyContext();
+    return result;
   }
 
   private async readLinearizable(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
@@ -127,7 +145,7 @@ export class StrongKeys implements KeyProtocol {
       const record = single && encodedSingle(single);
       answer.session = this.sessions.afterRead(request.session, place, record);
     }
-    return answer;
+    return this.#withContext(place, answer);
   }
 
   /** The replicas of the key, and the leader that they name. */

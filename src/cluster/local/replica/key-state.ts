@@ -7,6 +7,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Actor, dotText } from "../../../causality/actor.ts";
+import { EMPTY_CONTEXT } from "../../../causality/causal-context.ts";
 import type { ContextTokens } from "../../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../../causality/distinct.ts";
 import { shownValues } from "../../../causality/fold.ts";
@@ -109,6 +110,11 @@ export class KeyAnswer implements ReadResult {
   get context(): string {
     if (this.madeContext === "") this.madeContext = this.makeContext();
     return this.madeContext;
+  }
+
+  /** Gives a key without any version a context, which covers nothing. */
+  useEmptyContext(): void {
+    this.madeContext = this.tokens.encode(this.fingerprint, EMPTY_CONTEXT, 0);
   }
 
   private makeContext(): string {
