@@ -61,6 +61,10 @@ class Scene {
     for (let ms = 0; ms < LIMIT_MS && !isOver; ms += 100) this.world.run(100);
   }
 
+  wait(ms: number): void {
+    this.world.run(ms);
+  }
+
   /** Does `work`, in which the `nth` call of `kind` finds no space. False where there were not so many. */
   failNth(kind: DiskCallKind, nth: number, work: (scene: Scene) => Promise<unknown>): boolean {
     const { node } = this;
@@ -198,5 +202,44 @@ describe("no space", () => {
     expect((file as Inode).pending).toEqual([]);
     await append(3);
     expect(loadManifest(disk.powerLoss("strict"), OWNER)?.state.flushedSequence).toBe(3);
+  });
+});
+
+describe("a disk that fills before the manifest lists a new log segment", () => {
+  /** Keeps the disk full for `fullMs`, and returns how the writes have ended. */
+  function fillFor(scene: Scene, fullMs: number): string {
+    const { faults } = scene.node.disk;
+    const { quotaBytes } = faults;
+    scene.run(scene.opened.store.flush());
+    scene.node.onDiskCall = ({ kind }) => {
+      if (kind === "syncDirectory") faults.quotaBytes = 1;
+    };
+    let outcome = "waiting";
+    scene.write(100, 104, 300).then(
+      () => (outcome = "acknowledged"),
+      ({ code }) => (outcome = code),
+    );
+    scene.wait(fullMs);
+    scene.node.onDiskCall = () => undefined;
+    faults.quotaBytes = quotaBytes;
+    scene.wait(LIMIT_MS);
+    return outcome;
+  }
+
+  test("delays the writes until there is space", () => {
+    const scene = new Scene("full for a while");
+    expect([fillFor(scene, 55_000), scene.opened.store.failure]).toEqual([
+      "acknowledged",
+      undefined,
+    ]);
+    scene.expectAllAfterwards(true);
+  });
+
+  test("stops the store after a minute, and what it acknowledged is there", () => {
+    const scene = new Scene("full for long");
+    expect(fillFor(scene, 65_000)).toBe("write-indeterminate");
+    expect(scene.opened.store.failure?.code).toBe("io-error");
+    expect(scene.opened.store.failure?.message).toContain(".manifest");
+    scene.expectAllAfterwards(true);
   });
 });

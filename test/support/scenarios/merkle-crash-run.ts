@@ -49,7 +49,7 @@ export class MerkleCrashRun {
         await this.live();
       } catch (thrown) {
         if (thrown instanceof WrongTrees) return `life ${life}: ${thrown.message}`;
-        if (!this.disk.isDead || !isOfDisk(thrown)) throw thrown;
+        if (!(this.disk.isDead ? isOfDisk(thrown) : hasOutwaitedDisk(thrown))) throw thrown;
         this.tally.crashes++;
       }
       if (!this.disk.isDead) this.disk.die("the run ends this life");
@@ -139,4 +139,18 @@ class WrongTrees extends Error {}
 /** All that a disk can make the code above it throw. */
 function isOfDisk(thrown: unknown): boolean {
   return thrown instanceof SimCrash || thrown instanceof DiskError || thrown instanceof HutchError;
+}
+
+/**
+ * A store stops when its disk stays full for a minute while a new log segment waits for the manifest
+ * (docs/decisions/disk-reserve.md). That minute passes in microtasks here. The next life checks the trees all the same.
+ */
+function hasOutwaitedDisk(thrown: unknown): boolean {
+  let cause = thrown;
+  while (cause instanceof HutchError) cause = cause.cause;
+  return (
+    cause instanceof DiskError &&
+    cause.kind === "no-space" &&
+    /keep the store going: Cannot append to "\d+\.manifest"/.test(String(thrown))
+  );
 }
