@@ -46,7 +46,10 @@ test("Ingestion.begin() refuses an overlapping range, and more tables than its m
   expect(begin(100)).toBeDefined();
 });
 
-test.each([freshSeed(), freshSeed() + 1])(
+/** A full disk rolls back the batch of a table in the call that applies it. */
+const ROLLED_BACK_SEED = 503809999;
+
+test.each([freshSeed(), freshSeed() + 1, ROLLED_BACK_SEED])(
   "ingestion beside writes, compactions, snapshots, a full disk and crashes (seed %d)",
   (seed) => expect(runIngestion(seed)).toBe(""),
   60_000,

@@ -204,6 +204,8 @@ export class Ingestion {
     const before = this.writePath.lastSequence;
     const durable = installer.reserve();
     const sequence = this.writePath.lastSequence;
+    // A full disk may roll the batch back at once, when it starts the next log segment. `durable` then rejects.
+    if (sequence <= before) await durable;
     assert(sequence > before, "the sequence of a table is that of a new batch");
     const { superseded, count } = table.entries;
     const leftOut = superseded.slice(0, count);
