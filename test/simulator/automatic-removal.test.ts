@@ -6,3 +6,7 @@ test.each(REMOVAL_SCENARIOS.map(([name], at) => [name, at + 1] as const))(
   (_, seed) => expect(runRemoval(seed)).toBe(""),
   120_000,
 );
+
+test("automatic removal: a change whose vote has waited for the dead node", () => {
+  expect(runRemoval(105771664)).toBe("");
+}, 120_000);

@@ -412,7 +412,9 @@ function diesDuringChange(run: RemovalRun): void {
   const { cluster, victim, others } = run;
   cluster.powerLoss(victim);
   run.keepsAll(NOTICE_MS);
-  void new SimOperator(cluster).reweigh(others[0], 2);
+  // The vote may wait for the timeout of a call to the dead node.
+  const applying = new SimOperator(cluster).reweigh(others[0], 2);
+  run.expect(cluster.world.runUntil(applying, WAIT_MS_MAX), "the change is accepted");
   run.keepsAll(2000);
   run.expect(cluster.clusterOf(others[0]).view.isChanging, "the change waits for the node");
   run.removes([victim]);
