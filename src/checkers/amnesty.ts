@@ -90,8 +90,24 @@ export class Amnesty {
     const assignedMs = this.timeOf(dot);
     return this.options.losses.some(
       ({ atMs, removedMs = atMs, known }) =>
-        atMs >= assignedMs && removedMs <= byMs && !knows(known.get(place), dot),
+        atMs >= assignedMs &&
+        removedMs <= byMs &&
+        (!knows(known.get(place), dot) || byMs < this.broughtBackMs(place, dot, removedMs)),
     );
+  }
+
+  /**
+   * A client may read a dot from a key's only replica after its forced removal, and bring it to another disk in the
+   * context of a write. Returns the end of the first such write, before which that disk lacked the dot.
+   */
+  private broughtBackMs(place: string, dot: string, removedMs: number): number {
+    const since = (this.byKey.get(place) ?? []).filter(
+      ({ bucket, outcome, endMs }) => bucket.n === 1 && outcome === "ok" && endMs >= removedMs,
+    );
+    const read = since.find((own) => !isWrite(own) && own.primary === 0 && covers(own.seen, dot));
+    if (read === undefined) return -Infinity;
+    const write = since.find(({ primary, given }) => primary > 0 && knows(given, dot));
+    return write !== undefined && write.startMs >= read.endMs ? write.endMs : -Infinity;
   }
 
   /**

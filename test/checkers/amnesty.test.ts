@@ -4,7 +4,7 @@ import { checkAcknowledged } from "../../src/checkers/acknowledged.ts";
 import { Amnesty, type AmnestyOptions, checkQuarantine } from "../../src/checkers/amnesty.ts";
 import { checkQuorumReads, checkSessions } from "../../src/checkers/order.ts";
 import type { Operation, Seen } from "../../src/checkers/history.ts";
-import { A, B, LWW, Story, seen, version } from "../support/story.ts";
+import { A, B, LWW, PLAIN, Story, seen, version } from "../support/story.ts";
 
 /** Counters of these stories are the virtual milliseconds at which they were given out. */
 function amnestyOf(story: Story, options: Partial<AmnestyOptions> = {}): Amnesty {
@@ -212,6 +212,20 @@ describe("where the amnesty draws its lines", () => {
     expect(burnt(149, seen({}))).toBe(false);
     expect(burnt(150, seen({}))).toBe(true);
     expect(burnt(150, seen({ [A]: 100 }))).toBe(false);
+  });
+
+  test("what a client brings back from the only replica, after its forced removal, is lost until that write", () => {
+    const dots = seen({ [A]: 100 });
+    const burnt = (byMs: number, { n = 1, primary = 0, given = dots } = {}): boolean => {
+      const story = new Story({ ...PLAIN, n });
+      story.add({ kind: "get", seen: dots, primary, startMs: 200 });
+      story.put("y", `${B}.250`, seen({ [A]: 100, [B]: 250 }), { given, startMs: 250 });
+      const losses = [{ atMs: 300, removedMs: 150, known: new Map([["b/k", dots]]) }];
+      return amnestyOf(story, { losses }).covers("b/k", `${A}.100`, byMs);
+    };
+    expect([149, 150, 259, 260].map((byMs) => burnt(byMs))).toEqual([false, true, true, false]);
+    const others = [{ n: 3 }, { primary: 1 }, { given: seen({}) }];
+    expect(others.map((other) => burnt(180, other))).toEqual([false, false, false]);
   });
 
   test("a disk that was put back in silence breaks quorums from the first operation to the end of the last", () => {

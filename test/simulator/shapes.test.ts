@@ -73,3 +73,7 @@ test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
 test("a node whose wrong clock only one member has heard at its start stores no wrong expiry", () => {
   expect(runPlan(drawStrainedPlan(597512222)).story).toBe("");
 }, 120_000);
+
+test("a client brings back the context of an only replica that was removed by force", () => {
+  expect(runPlan(drawStrainedPlan(691412231)).story).toBe("");
+}, 120_000);
