@@ -22,8 +22,10 @@ export interface Step {
 }
 
 /** Changes with every write of the key, and when its value expires. */
-export function versionOf({ siblings, context }: Pick<KeyState, "siblings" | "context">): string {
-  return siblings.some(({ isDeleted }) => !isDeleted) ? liveVersion(context) : `-${context}`;
+export function versionOf(state: Pick<KeyState, "siblings" | "context" | "etag">): string {
+  if (state.siblings.some(({ isDeleted }) => !isDeleted)) return liveVersion(state.context);
+  // A strong key without any version has a context in a read, but none at its leader.
+  return state.etag === "" ? "-" : `-${state.context}`;
 }
 
 export const liveVersion = (context: string): string => `+${context}`;

@@ -103,6 +103,13 @@ for (const [kind, properties] of Object.entries(KINDS))
       world.runUntil(Promise.all([writing(), reading(b), reading(c)]));
     });
 
+    test("WATCH: a key that has never existed is unchanged until somebody creates it", () => {
+      a.ask("WATCH unborn");
+      b.ask("WATCH unborn");
+      expect(world.runUntil(a.exec("SET unborn a"))).toEqual(["OK"]);
+      expect(world.runUntil(b.exec("SET unborn b"))).toBeNull();
+    });
+
     test("WATCH: read, add one and write back counts every client", () => {
       let conflicts = 0;
       const adding = async (client: SimRedis) => {
