@@ -189,6 +189,9 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     const other = { "X-Causal-Context": before };
     expect((await put(cluster.key(0, "demo", "list"), "elsewhere", other)).status).toBe(204);
     await panel().getByRole("button", { name: "Save" }).click();
+    // The page has shown two siblings before the write too.
+    await panel().getByText("Saved: ").waitFor();
+    await panel().getByRole("article").getByText("elsewhere").waitFor();
     await panel().getByText("2 siblings.").waitFor();
     const read = await fetch(cluster.key(2, "demo", "list"), {
       headers: { Accept: SIBLINGS_TYPE },

@@ -55,7 +55,9 @@ export const scenes = {
       assert.equal(value, 1);
     });
     assert.deepEqual(counts(), [0, 0, 0]);
-    const lost = held.filter(({ signal }) => signal.aborted).map(({ key }) => key);
+    const lost = held
+      .filter(({ signal }) => signal.aborted)
+      .map(({ signal: { reason } }) => `${reason.message}; last failure: ${reason.cause?.message}`);
     await times(KEYS, (i) => held[i].release());
 
     process.kill(pid, "SIGCONT");

@@ -140,7 +140,8 @@ export const scenes = {
       await until("ten increments are in flight", () => sentCount >= 10);
       return fetch(url, init);
     };
-    const held = bucketOf(given, { fetch: together, retries: 0 });
+    // Without a timeout, only a response causes a retry, so no retry is among the first ten.
+    const held = bucketOf(given, { fetch: together, timeoutMs: 0 });
     await allSucceed(10, () => held.patch("count", { increment: 1 }));
     const bucket = bucketOf(given);
     await times(30, (id) => bucket.patch("map", { set: { id } }));
