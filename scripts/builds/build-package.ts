@@ -7,9 +7,8 @@
  * The manifest of the package is made here from that of the checkout: nothing of the checkout's scripts and development is in it, and no dependencies.
  */
 
-import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { BunPlugin } from "bun";
 import manifest from "../../package.json" with { type: "json" };
 import { LOADED_BY_ADDRESS, MAIN } from "../../src/bun/own-files.ts";
 import { packageManual } from "../manual/package-manual.ts";
@@ -29,28 +28,11 @@ export async function buildPackage(folder: string): Promise<void> {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "THIRD-PARTY-LICENSES.txt"), await licenceTexts());
   await buildProgram(join(folder, "program"));
-  await buildPlain(join(folder, PLAIN_FOLDER), true);
+  await buildPlain(join(folder, PLAIN_FOLDER));
   for (const file of ["hutch", "LICENSE"]) copyFileSync(join(root, file), join(folder, file));
   packageManual(root, folder);
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(packageManifest(), null, 2)}\n`);
 }
-
-/** The largest libraries lose the names of their local variables. None of them reads such a name. */
-const shortLibraryNames: BunPlugin = {
-  name: "short names in libraries",
-  setup(build) {
-    // The types of Bun lack the option `minify`. The test of the package's size fails if it loses its effect.
-    const options = { loader: "js", target: "bun", minify: { identifiers: true } } as const;
-    const transpiler = new Bun.Transpiler(options);
-    build.onLoad(
-      { filter: /node_modules\/(?:zod|luaparse|hono|hash-wasm|@logtape|csv-parse)\/.*\.m?js$/ },
-      ({ path }) => ({
-        contents: transpiler.transformSync(readFileSync(path, "utf8")),
-        loader: "js",
-      }),
-    );
-  },
-};
 
 /** The program alone, with `cli/main.js` to start it by. */
 async function buildProgram(outdir: string): Promise<void> {
@@ -62,8 +44,7 @@ async function buildProgram(outdir: string): Promise<void> {
     // Commands are loaded when they run, as in the checkout. Chunks lie one folder deep, which `own-files.ts` counts on.
     splitting: true,
     naming: { chunk: "chunks/[name]-[hash].[ext]" },
-    plugins: [shortLibraryNames],
-    // Our own names stay: what goes wrong is told in words of the source.
+    // Names stay: what goes wrong is told in words of the source.
     minify: { whitespace: true, syntax: true, identifiers: false },
   });
 }

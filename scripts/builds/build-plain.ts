@@ -59,27 +59,19 @@ const sources = new BundleSources("plain");
 
 export const isPlainCurrent = (): boolean => sources.areUnchanged();
 
-/**
- * Fills `folder`, which is emptied first, and returns the files that it has read. Rejects with what the bundler complains of.
- *
- * @param isCompact without white space, like the program in the package
- */
-export async function buildPlain(folder: string, isCompact = false): Promise<string[]> {
+/** Fills `folder`, which is emptied first, and returns the files that it has read. Rejects if the bundler fails. */
+export async function buildPlain(folder: string): Promise<string[]> {
   const inputs = [import.meta.path];
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   for (const [name, [entry, target]] of Object.entries(ENTRIES))
-    writeFileSync(
-      join(folder, `${name}.js`),
-      await bundled(join(source, entry), target, isCompact, inputs),
-    );
+    writeFileSync(join(folder, `${name}.js`), await bundled(join(source, entry), target, inputs));
   return [...inputs, ...writeDeclarations(join(folder, "types"))];
 }
 
 async function bundled(
   entry: string,
   target: "browser" | "node",
-  isCompact: boolean,
   inputs: string[],
 ): Promise<string> {
   const { outputs, metafile } = await Bun.build({
@@ -87,7 +79,6 @@ async function bundled(
     target,
     format: "esm",
     plugins: [besideClient],
-    minify: { whitespace: isCompact },
     metafile: true,
   });
   inputs.push(...Object.keys(metafile!.inputs)); // asked for above

@@ -2727,6 +2727,8 @@ var BEAT_MS = 20;
 var DROPPED_MS = 1000;
 
 class WriteOrder {
+  platform;
+  mayDrop;
   lines = new Map;
   constructor(platform, mayDrop) {
     this.platform = platform;
@@ -3735,6 +3737,8 @@ var WAIT_STEP_MS_MAX = 2500;
 var UPLOAD_STEP_MS = 50;
 
 class Transport {
+  options;
+  attempts;
   #budget;
   #outages;
   #movedMs = -Infinity;

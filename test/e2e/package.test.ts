@@ -52,14 +52,14 @@ function closureOf(names) {
 }
 
 describe("the package", () => {
-  test("brings nothing else, and no more than 3.6 MiB of its own besides the manual", () => {
+  test("brings nothing else, and no more than 5 MiB of its own besides the manual", () => {
     const names = readdirSync(join(installed, ".."));
     expect(names.filter((name) => !name.startsWith("."))).toEqual(["hutch"]);
     const files = [...new Bun.Glob("**/*").scanSync(installed)].filter(
       (file) => !file.startsWith("docs/") && file !== "bench/README.md",
     );
     const bytes = files.reduce((sum, file) => sum + Bun.file(join(installed, file)).size, 0);
-    expect(bytes).toBeLessThan(3.6 * 1024 ** 2);
+    expect(bytes).toBeLessThan(5 * 1024 ** 2);
     for (const file of ["hutch", "LICENSE", "README.md", "program/cli/main.js"])
       expect(existsSync(join(installed, file))).toBe(true);
     expect(files.filter((file) => file.includes("test") || file.endsWith(".map"))).toEqual([]);

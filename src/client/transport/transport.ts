@@ -61,8 +61,8 @@ const WAIT_STEP_MS_MAX = 2500;
 const UPLOAD_STEP_MS = 50;
 
 export class Transport {
-  declare readonly options: TransportOptions;
-  declare readonly attempts: Attempts;
+  readonly options: TransportOptions;
+  readonly attempts: Attempts;
   readonly #budget: RetryBudget;
   readonly #outages: Outages;
   /** The latest `movedMs` of all queues. The request that holds a session's lane may wait in any of them. */

@@ -38,9 +38,9 @@ interface Line {
 }
 
 export class WriteOrder {
-  declare readonly platform: Platform;
+  readonly platform: Platform;
   /** The runtime may drop a call without ending it, as Workers do. */
-  declare readonly mayDrop: boolean;
+  readonly mayDrop: boolean;
   /** Only keys with a pending write have a line. */
   readonly lines: Map<string, Line> = new Map();
 
