@@ -2,8 +2,8 @@
  * Chooses the coordinator of one client write, and hands the write to it. The code calls the coordinator, which assigns
  * the version, the minter.
  *
- *   coordinator   for a write without a context: the first serving replica in ring order
- *                 with a context: this node if it is a serving replica, and otherwise the first
+ *   coordinator   the first serving replica in ring order, so that one node decides all conditions on a key
+ *                 with a context and no condition: this node if it is a serving replica, and otherwise the first
  *                 if no replica is reachable and the level is sloppy: the first healthy fallback node
  *   another node  forward the whole write; that node coordinates it and never forwards it (at-most-once versioning)
  *   this node     coordinate it (`coordinate-put.ts`)
@@ -214,7 +214,8 @@ function mintersOf(set: ReplicaSet, aside: StandAside, request: WriteRequest): r
   if (request.condition.kind === "command") return commandMinters(set, aside);
   const { self } = set.view;
   const minters = set.minters(aside);
-  if (request.context !== "" && minters.includes(self) && !aside.has(self))
+  const mayStayHere = request.context !== "" && !dependsOnStored(request);
+  if (mayStayHere && minters.includes(self) && !aside.has(self))
     return [self, ...minters.toSpliced(minters.indexOf(self), 1)];
   return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
 }
