@@ -12,7 +12,7 @@ import { attempt } from "../base/errors.ts";
 import type { Timer } from "../ports/clock.ts";
 import { DiskError } from "../ports/disk.ts";
 import type { StoreOptions } from "./options.ts";
-import { keepSpareRoom } from "./spare-room.ts";
+import { keepSpareRoom, useSpareRoom } from "./spare-room.ts";
 import type { StorePorts } from "./store-ports.ts";
 
 const CHECK_INTERVAL_MS = 1000;
@@ -66,6 +66,12 @@ export class SpaceGuard {
     return Math.max(0, this.freeBytes - reserveBytes(this.options, this.totalBytes));
   }
 
+  /** Frees a little space on a disk that has none. If that fails, the caller goes on waiting for space. */
+  useSpareRoom(): void {
+    attempt(DiskError, () => useSpareRoom(this.ports.disk));
+    this.hasSpareRoom = false;
+  }
+
   start(): void {
     this.check();
     this.timer = this.ports.clock.after(CHECK_INTERVAL_MS, () => this.start());
@@ -88,7 +94,6 @@ export class SpaceGuard {
     // A byte may be in the log, in a flushed table and in the output of a compaction at once.
     this.bytesUntilCheck = Math.max(reserve * CHECK_EVERY_SHARE, (freeBytes - reserve) / 4);
     const next = nextState(this.state, freeBytes, totalBytes, reserve);
-    // Only a start uses up the spare file, and `next` then says when there is space to recreate it.
     if (next === "ok" && !this.hasSpareRoom) {
       keepSpareRoom(this.ports.disk, reserve);
       this.hasSpareRoom = true;

@@ -3,7 +3,7 @@
  * node truncates it: IDENTITY, a log segment and a manifest edit need a few KiB, and without them the data could not be
  * read. It is recreated when the disk has space.
  *
- * It is only for the start. Flush and compaction use the reserve (`space-guard.ts`).
+ * A log segment that the manifest cannot list uses it too. Flush and compaction use the reserve (`space-guard.ts`).
  */
 import { Prng } from "../base/prng.ts";
 import { type Disk, DiskError } from "../ports/disk.ts";
@@ -33,7 +33,7 @@ export function keepSpareRoom(disk: Disk, reserveBytes: number): void {
   }
 }
 
-/** Frees disk space for a start if there is none. The caller holds the lock. */
+/** Frees disk space if there is none. The caller holds the lock. */
 export function useSpareRoom(disk: Disk): void {
   const leftBytes = disk.sizeOf(SPARE_FILE) - START_BYTES;
   if (leftBytes < 0 || disk.space().freeBytes >= START_BYTES) return;

@@ -276,8 +276,9 @@ export class Store {
   /** Why writes are refused; "" if they are not. */
   get refusal(): string {
     const { shortage } = this.space;
-    const { lastRefusal } = this.writePath;
+    const { lastRefusal, obstacle } = this.writePath;
     if (shortage !== "") return shortage;
+    if (obstacle !== "") return obstacle;
     if (lastRefusal !== undefined) return messageOf(lastRefusal);
     return this.admission.stall(this.flusher.lastFailure);
   }

@@ -29,8 +29,8 @@ import { type WriteBatch, encodedBatchBytes } from "./write-batch.ts";
 import { fileName } from "./file-names.ts";
 import { removeUnused } from "./remove-unused.ts";
 
-/** Longer than any request waits; then the store gives up. */
-const REGISTER_ATTEMPTS_MAX = 60;
+/** A start fails after so many attempts to list its segment. A running store tries until it is closed. */
+const START_ATTEMPTS_MAX = 60;
 const REGISTER_RETRY_MS = 1000;
 /** Large values of this share of `memtableBytes` in one segment give the next segment a blob. */
 const STREAM_SHARE = 1 / 16;
@@ -40,6 +40,8 @@ export class WritePath {
   readonly log: WriteAheadLog;
   /** See `Store.onRollback`. */
   readonly rollbackListeners: (() => void)[] = [];
+  /** Why the manifest cannot list a log segment yet, by its id. New writes are refused meanwhile. */
+  private readonly unlisted = new Map<number, unknown>();
   private readonly tables: TableSet;
   private readonly options: StoreOptions;
   private readonly views: ViewOwner;
@@ -69,7 +71,12 @@ export class WritePath {
     this.flusher = flusher;
     this.space = space;
     this.lastSequence = lastSequence;
-    this.segment = this.newSegment(views.current.active.walId, lastSequence, false);
+    this.segment = this.newSegment(
+      views.current.active.walId,
+      lastSequence,
+      false,
+      START_ATTEMPTS_MAX,
+    );
     this.log = new WriteAheadLog(this.segment, lastSequence, {
       fsync: options.fsync,
       syncStuckMs: options.syncStuckMs,
@@ -89,6 +96,11 @@ export class WritePath {
     return refused !== undefined && this.log.durableSequence <= refused.sequence
       ? refused.cause
       : undefined;
+  }
+
+  /** Why the log cannot acknowledge anything; "" if it can. */
+  get obstacle(): string {
+    return this.unlisted.size === 0 ? "" : messageOf(this.unlisted.values().next().value);
   }
 
   get isMemtableFull(): boolean {
@@ -140,6 +152,7 @@ export class WritePath {
 
   /** See `Store.apply`. Throws `disk-full` when a full memtable cannot be continued, or a blob cannot grow. */
   apply(applied: WriteBatch): Promise<void> {
+    if (this.unlisted.size > 0) throw this.refusal(this.unlisted.values().next().value);
     const bytes = this.openBlob?.separatedBytes(applied) ?? encodedBatchBytes(applied);
     if (!this.views.current.active.hasRoomFor(applied.count, bytes))
       // The next segment may or may not have a blob, and a reference can be longer than a tiny value.
@@ -267,7 +280,12 @@ export class WritePath {
    * the header is synced, the name is on disk and the manifest lists the segment, in this order, and nothing is
    * acknowledged before that.
    */
-  private newSegment(id: number, syncedSequence: number, wantsBlob: boolean): LogSegment {
+  private newSegment(
+    id: number,
+    syncedSequence: number,
+    wantsBlob: boolean,
+    attemptsMax = Infinity,
+  ): LogSegment {
     const { disk, random } = this.tables.ports;
     const salt = random.u32();
     const name = fileName("wal", id);
@@ -281,7 +299,7 @@ export class WritePath {
       removeUnused(disk, name);
       throw error;
     }
-    const registered = file.sync().then(() => this.register(id, blob !== undefined));
+    const registered = file.sync().then(() => this.register(id, blob !== undefined, attemptsMax));
     registered.catch((error: unknown) => this.tables.failStop.fail(error));
     return { id, salt, file, blob, registered };
   }
@@ -300,16 +318,21 @@ export class WritePath {
   }
 
   /** A full disk is waited out. The writes in the segment are not acknowledged until then. */
-  private async register(id: number, hasBlob: boolean): Promise<void> {
-    const { ports, manifest } = this.tables;
+  private async register(id: number, hasBlob: boolean, attemptsMax: number): Promise<void> {
+    const { ports, manifest, failStop } = this.tables;
     for (let attempt = 1; ; attempt++) {
       try {
         await ports.disk.syncDirectorySoon("");
         await manifest.append({ addedWalIds: [id], blobWalIds: hasBlob ? [id] : [] });
+        this.unlisted.delete(id);
         return;
       } catch (error) {
-        if (!isPassing(error) || attempt === REGISTER_ATTEMPTS_MAX) throw error;
-        ports.logger.warn("segment_not_registered_yet", { reason: messageOf(error) });
+        const hasStopped = failStop.isClosing || failStop.failure !== undefined;
+        if (!isPassing(error) || hasStopped || attempt === attemptsMax) throw error;
+        if (attempt === 1) {
+          ports.logger.warn("segment_not_registered_yet", { reason: messageOf(error) });
+          this.space.useSpareRoom();
+        } else this.unlisted.set(id, error);
         await ports.clock.sleep(REGISTER_RETRY_MS);
       }
     }

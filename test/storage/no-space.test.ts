@@ -207,7 +207,7 @@ describe("no space", () => {
 
 describe("a disk that fills before the manifest lists a new log segment", () => {
   /** Keeps the disk full for `fullMs`, and returns how the writes have ended. */
-  function fillFor(scene: Scene, fullMs: number): string {
+  function fillFor(scene: Scene, fullMs: number, meanwhile = () => {}): string {
     const { faults } = scene.node.disk;
     const { quotaBytes } = faults;
     scene.run(scene.opened.store.flush());
@@ -220,6 +220,7 @@ describe("a disk that fills before the manifest lists a new log segment", () => 
       ({ code }) => (outcome = code),
     );
     scene.wait(fullMs);
+    meanwhile();
     scene.node.onDiskCall = () => undefined;
     faults.quotaBytes = quotaBytes;
     scene.wait(LIMIT_MS);
@@ -235,11 +236,25 @@ describe("a disk that fills before the manifest lists a new log segment", () => 
     scene.expectAllAfterwards(true);
   });
 
-  test("stops the store after a minute, and what it acknowledged is there", () => {
+  test("serves reads for an hour, refuses further writes, and takes them once there is room", () => {
     const scene = new Scene("full for long");
-    expect(fillFor(scene, 65_000)).toBe("write-indeterminate");
-    expect(scene.opened.store.failure?.code).toBe("io-error");
-    expect(scene.opened.store.failure?.message).toContain(".manifest");
+    const { store } = scene.opened;
+    const write = () => store.apply(new WriteBatch().put(utf8("other"), utf8("x")));
+    const outcome = fillFor(scene, 3_600_000, () => {
+      scene.expectAll();
+      expect(store.whenDurable(store.get(utf8("key-1"))!.sequence)).toBeUndefined();
+      expect(write).toThrow(expect.objectContaining({ code: "disk-full" }));
+    });
+    scene.run(write());
+    expect([outcome, store.failure, store.refusal]).toEqual(["acknowledged", undefined, ""]);
+    scene.expectAllAfterwards(true);
+  });
+
+  test("does not hold up a stop, and what it acknowledged is there", () => {
+    const scene = new Scene("stopped while full");
+    let isClean;
+    const close = () => scene.run(scene.opened.store.close().then((is) => (isClean = is)));
+    expect([fillFor(scene, 65_000, close), isClean]).toEqual(["write-indeterminate", false]);
     scene.expectAllAfterwards(true);
   });
 });

@@ -17,6 +17,7 @@ const LIVES = 8;
 const STEPS = 120;
 const SMALL = { memtableBytes: 8192, level0Trigger: 2 };
 const QUOTA_BYTES = 2 ** 40;
+const FULL_MICROTASKS_MAX = 2000;
 const WRITTEN = [0, 5, 10, 15];
 
 export interface MerkleTally {
@@ -49,7 +50,7 @@ export class MerkleCrashRun {
         await this.live();
       } catch (thrown) {
         if (thrown instanceof WrongTrees) return `life ${life}: ${thrown.message}`;
-        if (!(this.disk.isDead ? isOfDisk(thrown) : hasOutwaitedDisk(thrown))) throw thrown;
+        if (!this.disk.isDead || !isOfDisk(thrown)) throw thrown;
         this.tally.crashes++;
       }
       if (!this.disk.isDead) this.disk.die("the run ends this life");
@@ -120,8 +121,10 @@ export class MerkleCrashRun {
       if (prng.chance(0.1)) this.startUpkeep(world);
       await undefined;
     }
-    await Promise.all(writes);
+    // The writes of a segment that the manifest cannot list end only when there is space.
+    await Promise.race([Promise.all(writes), microtasks(FULL_MICROTASKS_MAX)]);
     disk.faults.quotaBytes = QUOTA_BYTES;
+    await Promise.all(writes);
   }
 
   private async check(world: MerkleWorld): Promise<void> {
@@ -141,16 +144,6 @@ function isOfDisk(thrown: unknown): boolean {
   return thrown instanceof SimCrash || thrown instanceof DiskError || thrown instanceof HutchError;
 }
 
-/**
- * A store stops when its disk stays full for a minute while a new log segment waits for the manifest
- * (docs/decisions/disk-reserve.md). That minute passes in microtasks here. The next life checks the trees all the same.
- */
-function hasOutwaitedDisk(thrown: unknown): boolean {
-  let cause = thrown;
-  while (cause instanceof HutchError) cause = cause.cause;
-  return (
-    cause instanceof DiskError &&
-    cause.kind === "no-space" &&
-    /keep the store going: Cannot append to "\d+\.manifest"/.test(String(thrown))
-  );
+async function microtasks(count: number): Promise<void> {
+  for (let left = count; left > 0; left--) await undefined;
 }

@@ -17,6 +17,6 @@ test("no tree that a crash leaves is taken for right and is not", async () => {
   expect(total.refused).toBeGreaterThan(20);
 });
 
-test("the trees are right after a store has stopped because its disk stayed full", async () => {
+test("the trees are right after the manifest has had no space for a long time", async () => {
   expect(await new MerkleCrashRun(743730406).run()).toBe("");
 });
