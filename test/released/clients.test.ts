@@ -6,6 +6,8 @@ import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts
 import { checkOut, hasHistoryOf } from "./program.ts";
 import { RELEASES } from "./releases.ts";
 
+const BEFORE_TOUCHES = ["97ae4f1", "1f0a7ed", "27fe801", "f7d7dc4", "63d81f5"];
+
 const times = (count: number, call: (index: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, index) => call(index)));
 
@@ -42,7 +44,7 @@ for (const release of RELEASES.map((path) => basename(path)))
           await times(20, (value) => bucket.put("ordered", value));
           expect(await bucket.getOrSet("ordered", () => -1)).toBe(19);
           expect(await bucket.touch("1", { ttl: 900 }).catch((error) => error.code)).toBe(
-            "not-implemented",
+            BEFORE_TOUCHES.includes(release) ? "not-implemented" : true,
           );
         } finally {
           await node.end("SIGKILL");

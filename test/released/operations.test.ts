@@ -24,7 +24,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected, recovered, trimmed } = JSON.parse(
+  const { absent, collected, recovered, trimmed, touched } = JSON.parse(
     textOf(release, "operations.json"),
   ) as Operations;
 
@@ -107,6 +107,19 @@ describe.each(releases)("release $name", ({ release }) => {
       cluster.world.run(2 * EXPIRING_TTL_MS);
       expect(ask("/v1/kv/pages/live").status).toBe(404);
       expect(hasPayloads()).toEqual([false]);
+    });
+
+  if (touched !== undefined)
+    test("a touched value lives until its later expiry, and its bucket keeps its expiry events", () => {
+      const cluster = new OpenedCluster(release, touched.atMs);
+      cluster.start("touched");
+      cluster.waitFor("touched", "/readyz");
+      const ask = (path: string) => cluster.ask("touched", path);
+      expect(ask("/v1/buckets/sessions").text).toContain('"expiryEvents":true');
+      cluster.world.run(2 * EXPIRING_TTL_MS);
+      expect(ask("/v1/kv/sessions/a").text).toBe("x");
+      cluster.world.run(2 * EXPIRING_TTL_MS);
+      expect(ask("/v1/kv/sessions/a").status).toBe(404);
     });
 
   test("hutch init adds a machine to its folders, and keeps their secrets", () =>

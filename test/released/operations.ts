@@ -6,6 +6,7 @@
  *   collected   a node that has collected a tombstone, with a quota and the time of a backup
  *   recovered   three nodes with a horizon that were all restored from copies, since `f7d7dc4`
  *   trimmed     a node with a trimmed value, and with a live one in the index of expiries, since `63d81f5`
+ *   touched     a node with a touched value in a bucket with expiry events, since `7176083`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -47,6 +48,7 @@ export interface Operations {
     readonly lostToken: number;
   };
   readonly trimmed?: { readonly atMs: number };
+  readonly touched?: { readonly atMs: number };
 }
 
 export async function makeOperations(checkout: string, directory: string): Promise<void> {
@@ -57,6 +59,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
     absent: await makeAbsent(checkout, join(directory, "absent")),
     recovered: await makeRecovered(checkout, join(directory, "recovered")),
     trimmed: await makeTrimmed(checkout, directory),
+    touched: await makeTouched(checkout, directory),
   };
   writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
 }
@@ -106,6 +109,24 @@ async function makeTrimmed(
     await put("expired", "1");
     await untilAnswer(ask, "/metrics", (text) => /^hutch_trim_records_total 1$/m.test(text));
     await put("live", `${EXPIRING_TTL_MS / 1000}`);
+    return { atMs: Date.now() };
+  } finally {
+    await node.end("SIGKILL");
+  }
+}
+
+async function makeTouched(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["touched"]> {
+  const args = ["--disk-reserve", SMALL_FILES["disk-reserve"]];
+  const node = await NodeProcess.start("touched", { checkout, directory, args });
+  const ask = askWith(sendTo(node.url));
+  const ttl = (factor: number) => ({ "X-TTL": `${(factor * EXPIRING_TTL_MS) / 1000}` });
+  try {
+    await ask("PUT /v1/buckets/sessions", jsonBody({ expiryEvents: true }));
+    await ask("PUT /v1/kv/sessions/a", { headers: ttl(1), body: "x" });
+    await ask("POST /v1/touch/sessions/a", { headers: ttl(3) });
     return { atMs: Date.now() };
   } finally {
     await node.end("SIGKILL");
