@@ -246,4 +246,16 @@ export const STRONG: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "silent-leader-asked-again",
+    what: "Each replica forwards a request to the leader for which its sender has already waited.",
+    foundBy: "strong scenarios",
+    edits: [
+      {
+        file: "cluster/keys/strong/leader-route.ts",
+        find: '"client" || this.isInDoubt',
+        replace: '"client"',
+      },
+    ],
+  },
 ];

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { Lease } from "../../src/client/operations/lease.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { clientBeside } from "../support/client-beside.ts";
 
 /** Three nodes with a strong bucket, and one client. */
 function leaseCluster(seed: string, options: { readonly timeoutMs: number }) {
@@ -96,3 +97,27 @@ test("a holder whose machine has slept for longer than the TTL sees at once that
   network.sleptMs = 60_000;
   expect(lease.signal.reason).toMatchObject({ code: "lease-lost" });
 });
+
+test.each([0, 400, 800, 1200, 1600])(
+  "leases of 5 s outlast a leader that hangs after %d ms, at replicas and at other nodes",
+  (afterMs) => {
+    const cluster = new SimCluster(`hang/${afterMs}`, {
+      nodes: 5,
+      flags: { preset: "lan" },
+    }).form();
+    cluster.request(0, "/v1/buckets/locks", { method: "PUT", body: `{"strong":true}` });
+    const keys = Array.from({ length: 100 }, (_, at) => `job${at}`);
+    const leases = [1, 2, 3, 4].map((node) => {
+      const key = keys.find((each, at) => {
+        const owners = cluster.ownersOf("locks", each);
+        return at % 4 === node - 1 && owners[0] === 0;
+      })!;
+      const locks = clientBeside(cluster, node).bucket("locks");
+      return cluster.world.runUntil(locks.lease(key, { ttl: "5s" }))!;
+    });
+    cluster.world.run(afterMs);
+    cluster.machines[0]!.pause(20_000);
+    cluster.world.run(30_000);
+    expect(leases.filter(({ signal }) => signal.aborted).map(({ key }) => key)).toEqual([]);
+  },
+);

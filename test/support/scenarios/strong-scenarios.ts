@@ -106,7 +106,32 @@ class Scene {
 const termIn = ({ headers }: { headers: Headers }): number =>
   termOf(Number(headers.get("x-fencing-token")));
 
+/** The request goes to a node that is no replica. The value has expired, so a read needs the leader too. */
+function besideHungLeader(name: string, init: RequestInit, wanted: number): string {
+  const cluster = new SimCluster(name, { nodes: 4, flags: { preset: "lan" } }).form();
+  cluster.request(0, "/v1/buckets/s", { method: "PUT", body: `{"strong":true}` });
+  cluster.request(0, "/v1/kv/s/key", { method: "PUT", body: "one", headers: { "X-TTL": "1" } });
+  cluster.world.run(2000);
+  const owners = cluster.ownersOf("s", "key");
+  const through = cluster.present.find((node) => !owners.includes(node))!;
+  cluster.machines[owners[0]!]!.pause(10_000);
+  const startMs = cluster.nowMs;
+  const { status } = cluster.request(through, "/v1/kv/s/key", init);
+  const waits = Math.floor((cluster.nowMs - startMs) / cluster.config.replicaTimeoutMs);
+  // A read may first wait for the leader as one of its majority.
+  const waitsMax = init.method === "GET" ? 2 : 1;
+  return status === wanted && waits <= waitsMax ? "" : `HTTP ${status} after ${waits} timeouts`;
+}
+
 const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
+  "a write waits only once for a leader that hangs": (name) =>
+    besideHungLeader(
+      name,
+      { method: "PUT", body: "two", headers: { "Idempotency-Key": "k" } },
+      204,
+    ),
+  "a read waits only once for a leader that hangs": (name) =>
+    besideHungLeader(name, { method: "GET" }, 404),
   "an owner stores nothing of a term below its promise": (name) => {
     const scene = new Scene(name);
     const [owner, other] = scene.others;

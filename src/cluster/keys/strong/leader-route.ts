@@ -19,11 +19,12 @@ const LEADERS_MAX = 3;
 /** A grace period after the deadline, because a late error is more informative than a timeout. */
 export const LAST_WORD_MS = 100;
 
-/** The sender of a request: a client, a node that a client has asked, or a replica that has promised this node. */
+/** The sender of a request: a client, a node that a client has asked, or a node that wants this one to lead. */
 export type RequestSource = "client" | "node" | "owner";
 
 export class LeaderRoute {
   private readonly node: NodeWith<"clock">;
+  private readonly source: RequestSource;
   private readonly deadlineMonoMs: number;
   private readonly request: WriteRequest | undefined;
   private readonly attemptMs: number;
@@ -41,6 +42,7 @@ export class LeaderRoute {
   ) {
     const { node } = copies;
     this.node = node;
+    this.source = source;
     this.deadlineMonoMs = deadlineMonoMs;
     this.request = request;
     const { replicaTimeoutMs } = node.config;
@@ -72,6 +74,11 @@ export class LeaderRoute {
   /** Returns `undefined` if no candidate or no time is left. */
   next(): NodeId | undefined {
     return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
+  }
+
+  /** True if the next candidate has to lead. After a silent one, it would only wait for the same leader again. */
+  get isPassedOn(): boolean {
+    return this.source !== "client" || this.isInDoubt;
   }
 
   private get isRetryable(): boolean {

@@ -72,15 +72,14 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
     const leader = route.next();
     if (leader === undefined) return this.#end()?.reject(route.failure);
     if (leader === id) return deciding.add(new LeaderWrite(this.#writes, write, this));
-    const { timeoutMs } = route;
-    const body = STRONG_QUESTION.encode(this.#questionWithin(Math.ceil(timeoutMs)));
+    const { timeoutMs, isPassedOn } = route;
+    const body = STRONG_QUESTION.encode(this.#questionWithin(Math.ceil(timeoutMs), isPassedOn));
     const reply = new LeaderReply(copies, write, this);
     peers.send(leader, { kind: "strong", body }, timeoutMs, "replica", reply);
   }
 
-  #questionWithin(timeoutMs: number): StrongQuestion {
+  #questionWithin(timeoutMs: number, isPassedOn: boolean): StrongQuestion {
     const { place, key, savedHlc } = this.#write;
-    const isPassedOn = this.#source !== "client";
     const request = { ...this.#write.request, timeoutMs };
     const question = {
       kind: "write",

@@ -61,7 +61,7 @@ export class StrongReads {
     return route.follow((node, timeoutMs) =>
       node === this.node.id
         ? this.settleHere(place, deadlineMonoMs)
-        : this.askLeader(place, node, source, timeoutMs),
+        : this.askLeader(place, node, route.isPassedOn, timeoutMs),
     );
   }
 
@@ -73,10 +73,9 @@ export class StrongReads {
   private async askLeader(
     place: KeyPlace,
     node: NodeId,
-    source: RequestSource,
+    isPassedOn: boolean,
     timeoutMs: number,
   ): Promise<Dotted | undefined> {
-    const isPassedOn = source !== "client";
     const { internalKey } = place;
     const question = STRONG_QUESTION.encode({ kind: "settle", isPassedOn, internalKey });
     const { record } = REPLICA_REPLY.decode(await this.owners.call(node, question, timeoutMs));
