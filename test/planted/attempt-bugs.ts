@@ -38,4 +38,28 @@ export const ATTEMPTS: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "spared-node-coordinates",
+    what: "A node that stands aside coordinates a PATCH while retries at other replicas still skip it.",
+    foundBy: "first attempts",
+    edits: [
+      {
+        file: "cluster/peers/stand-aside.ts",
+        find: "sleep(leftMs).then(",
+        replace: "sleep(0).then(",
+      },
+    ],
+  },
+  {
+    name: "last-resort-without-doubt",
+    what: "A node that stands aside lets the others go on skipping it, although it has to coordinate.",
+    foundBy: "first attempts",
+    edits: [
+      {
+        file: "cluster/peers/stand-aside.ts",
+        find: "this.noteDoubt();\n    const leftMs",
+        replace: "const leftMs",
+      },
+    ],
+  },
 ];

@@ -3,6 +3,7 @@ import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../src/administration/reports.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { clientBeside } from "../support/client-beside.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { TROUBLES, runSlowNode } from "../support/scenarios/slow-node-run.ts";
 
@@ -122,20 +123,20 @@ test("a command that outlasts the drain of its node is coordinated by the next r
   expect([aside.has(id), mint.mock.calls.length]).toEqual([true, 0]);
 });
 
-test("a node that others spare the question for an earlier attempt refuses a PATCH with a key", () => {
+test("a node that others spare the question for an earlier attempt takes no PATCH with a key until that ends", () => {
   const cluster = new SimCluster("spared", { nodes: 3 }).form();
-  const untilMs = cluster.nowMs + 3000;
+  const untilMs = cluster.nowMs + 10_000;
   for (const index of [0, 1, 2]) {
     const { clock, id } = cluster.clusterOf(index).local;
     const { aside } = cluster.clusterOf(index).local.cluster;
     aside.set(id, { untilMs: Infinity, hasDoubts: false });
-    aside.spareUntil(clock.monoMs() + 3000);
+    aside.spareUntil(clock.monoMs() + 10_000);
   }
   const init = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "once" } };
   const patch = (node: number) => cluster.request(node, "/v1/kv/counts/k", init);
-  expect([0, 1, 2].map((node) => patch(node).status)).toEqual([503, 503, 503]);
+  for (const node of [0, 1, 2]) expect(patch(node).status).toBeOneOf([503, 504]);
   expect(cluster.request(0, "/v1/kv/counts/k").status).toBe(404);
-  cluster.world.run(untilMs - cluster.nowMs + 100);
+  cluster.world.run(untilMs - cluster.nowMs - 1000);
   expect([0, 1, 2].map((node) => JSON.parse(patch(node).text))).toEqual([1, 1, 1]);
 });
 
@@ -170,5 +171,32 @@ test.each([
     cluster.machines[silent].pause(5000);
     const through = cluster.present.find((index) => !owners.includes(index));
     expect(cluster.request(through, "/v1/kv/b/k", { method, body }).status).toBe(status);
+  },
+);
+
+test.each([{}, { strict: true }, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
+  "while four disks of five are slow, every increment and update of two clients counts once: %j",
+  (properties) => {
+    const cluster = new SimCluster("four slow", { nodes: 5, flags: { preset: "lan" } }).form();
+    cluster.request(0, "/v1/buckets/b", { method: "PUT", body: JSON.stringify(properties) });
+    const buckets = [0, 1].map((node) => clientBeside(cluster, node).bucket<number>("b"));
+    const setSyncs = (ms: number): void => {
+      for (const { disk } of cluster.machines.slice(1))
+        disk.faults.syncDelayMs = { min: ms, max: ms };
+    };
+    cluster.after(1000, () => setSyncs(100));
+    cluster.after(6000, () => setSyncs(1));
+    const calls = Array.from({ length: 300 }, async (_, at) => {
+      const bucket = buckets[at % 2]!;
+      await cluster.sleep(50 * at);
+      await cluster.send(0, `/v1/kv/plain/k${at}`, { method: "PUT", body: "load" });
+      if (at % 4 < 2) await bucket.patch(`k${at}`, { increment: 1 });
+      else await bucket.update(`k${at}`, (count = 0) => count + 1);
+      return bucket.get(`k${at}`);
+    });
+    const counts = Promise.all(calls.map((call) => call.catch(String)));
+    cluster.world.run(8000);
+    expect(cluster.clusterOf(0).local.cluster.aside.all).toHaveLength(4);
+    expect(new Set(cluster.world.runUntil(counts))).toEqual(new Set([1]));
   },
 );

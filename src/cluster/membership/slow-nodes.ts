@@ -24,6 +24,8 @@ const SLOW_RATIO = 4;
 const LEASE_MS = 15_000;
 /** The interval between two requests to one node. */
 const ASK_EVERY_MS = 1000;
+/** A caller has its next answer within this time, unless it would miss the answer to a lookup of a retry too. */
+const RENEWED_MS = ASK_EVERY_MS + 500;
 const ASK_TIMEOUT_MS = 3000;
 /**
  * A very slow node often has its circuit breaker open. The request is then retried, this often and at this interval.
@@ -131,7 +133,7 @@ export class SlowNodes implements Mechanism {
     const nowMs = clock.monoMs();
     const untilMs = aside.leaseOf(id)?.untilMs ?? nowMs;
     const hasDoubts = aside.hasDoubtsWithin(IDEMPOTENCY_WINDOW_MS);
-    if (!hasDoubts) aside.spareUntil(untilMs);
+    if (!hasDoubts) aside.spareUntil(Math.min(untilMs, nowMs + RENEWED_MS));
     return ASIDE_ANSWER.encode({ leaseMs: Math.floor(untilMs - nowMs), hasDoubts });
   }
 

@@ -105,6 +105,15 @@ export class StandAside {
     this.#sparedUntilMs = untilMs;
   }
 
+  /** Withdraws that promise from further leases. Returns the wait until they have replaced the present ones. */
+  endSparing(): Promise<void> | undefined {
+    this.noteDoubt();
+    const leftMs = this.#sparedUntilMs - this.#clock.monoMs();
+    if (leftMs <= 0) return undefined;
+    // A timer may ring slightly early.
+    return this.#clock.sleep(leftMs).then(() => this.spareUntil(-Infinity));
+  }
+
   /**
    * Throws if coordinating a write that must not be applied twice would violate the lease that this node has granted.
    *
@@ -115,10 +124,8 @@ export class StandAside {
     // The write has outlasted the drain, and the next replica may already be coordinating.
     if (!wasAside && this.#draining === undefined && dependsOnStored(request))
       throw standingAside();
-    if (request.idempotencyKey === "" || this.#clock.monoMs() >= this.#sparedUntilMs) return;
-    // Further leases do not exempt this node from the lookup of retries.
-    if (wasAside) this.noteDoubt();
-    throw standingAside();
+    if (request.idempotencyKey !== "" && this.#clock.monoMs() < this.#sparedUntilMs)
+      throw standingAside();
   }
 }
 

@@ -90,6 +90,11 @@ function duplicatedCondition(seed: number): string {
   const old = cluster.request(a, PATH, put("old", { "X-Consistency": "ALL" }));
   const init = put("x", { ...FIRST, ...contextOf(old), "If-Match": old.headers.get("ETag")! });
   block(a, b);
+  // The second replica decides a condition only in place of the first.
+  cluster.clusterOf(b).local.cluster.aside.set(cluster.clusterOf(a).local.id, {
+    untilMs: Infinity,
+    hasDoubts: false,
+  });
   const statuses = [a, b].map((node) => cluster.request(node, PATH, init).status);
   const versions = assignedBy(a, b, c);
   return unless(statuses.join() === "204,204" && versions === 2, { statuses, versions });
@@ -118,6 +123,38 @@ function forwarderDies(seed: number): string {
   return unless(status === 204 && text === "x" && versions === 1, { status, text, versions });
 }
 
+/** A slow node takes all replicas for slow, and coordinates a PATCH that reaches no other. The retry goes to a fast one. */
+function attemptAtSlowNode(seed: number): string {
+  const { cluster, a, b, c, assignedBy } = steady(seed);
+  const [slow, fast] = [cluster.clusterOf(a).local, cluster.clusterOf(b).local];
+  const increment = { method: "PATCH", body: `{"increment":1}` };
+  cluster.machines[a]!.disk.faults.syncDelayMs = { min: 100, max: 100 };
+  for (let at = 0; at < 50; at++) {
+    cluster.request(b, `/v1/kv/b/load${at}`, increment);
+    cluster.world.run(100);
+  }
+  if (!fast.cluster.aside.has(slow.id)) return "the slow node does not stand aside";
+  for (const other of slow.view.others)
+    slow.cluster.aside.set(other, { untilMs: Infinity, hasDoubts: false });
+  const send = slow.peers.send.bind(slow.peers);
+  slow.peers.send = (node, request, ...rest) => {
+    if (request.kind !== "merge") send(node, request, ...rest);
+  };
+  const before = assignedBy(a, b, c);
+  void cluster.send(a, PATH, { ...increment, headers: FIRST });
+  for (let ms = 0; ms < 2000 && assignedBy(a, b, c) === before; ms++) cluster.world.run(1);
+  const first = assignedBy(a, b, c) - before;
+  const { status } = cluster.request(b, PATH, { ...increment, headers: RETRY });
+  slow.peers.send = send;
+  const { text } = cluster.request(c, PATH, { headers: { "X-Consistency": "ALL" } });
+  // The retry gets HTTP 504 if it finds the attempt, and its quorum lacks the value.
+  return unless(first === 1 && [200, 504].includes(status) && text === "1", {
+    first,
+    status,
+    text,
+  });
+}
+
 export const FIRST_ATTEMPT_SCENARIOS: Readonly<Record<string, (seed: number) => string>> = {
   "a first attempt saves a round trip, unless its timeout is short": roundTrips,
   "a first attempt that its retry has overtaken does not come back": overtaken,
@@ -127,6 +164,7 @@ export const FIRST_ATTEMPT_SCENARIOS: Readonly<Record<string, (seed: number) => 
   "a duplicate of a marked conditional write gets the first response": duplicatedCondition,
   "a second coordinator looks for the attempt of the first": lateReply,
   "the retry after the death of the forwarding node is the same write": forwarderDies,
+  "a retry finds the attempt that only a node which stands aside knows": attemptAtSlowNode,
 };
 
 export function runFirstAttempts(seed: number): string {

@@ -34,6 +34,7 @@ import {
   type Wait,
   askOtherReplicas,
   awaitAdmission,
+  awaitLookups,
   awaitOwnTurn,
   awaitReturn,
   fetchColdBlocks,
@@ -44,6 +45,7 @@ import {
 const PHASES: readonly Phase[] = [
   fetchColdBlocks,
   awaitAdmission,
+  awaitLookups,
   awaitReturn,
   prepareForCrdt,
   askOtherReplicas,

@@ -14,7 +14,7 @@ import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
-import { type PendingWrite, inTime } from "../request/pending-write.ts";
+import { type PendingWrite, inTime, mayBeMintedTwice } from "../request/pending-write.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
@@ -62,6 +62,15 @@ async function pauseFor(
 export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
   if (!dependsOnStored(write.request)) return undefined;
   return bounded(node, node.cluster.aside.untilReturned(node.id), write);
+}
+
+/** A node that coordinates while it stands aside first waits until a retry at another replica would ask it. */
+export function awaitLookups({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+  const { aside } = node.cluster;
+  const { request } = write;
+  if (!aside.has(node.id) || set.holders.length === 1) return undefined;
+  if (request.idempotencyKey === "" || mayBeMintedTwice(request)) return undefined;
+  return bounded(node, aside.endSparing(), write);
 }
 
 /** Raises the store's format for CRDTs. A fallback node cannot remove parts, because it does not know the state. */
