@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bugs.ts";
 
 const REMOVAL = "cluster/membership/layout/automatic-removal.ts";
 const CONDITIONS = "cluster/membership/layout/removal-conditions.ts";
+const MISSED = "cluster/membership/layout/missed-changes.ts";
 const LEASE = "cluster/membership/layout/write-lease.ts";
 
 export const REMOVALS: readonly PlantedBug[] = [
@@ -175,5 +176,26 @@ export const REMOVALS: readonly PlantedBug[] = [
     edits: [
       { file: CONDITIONS, find: "view.down.some((id) => !view.isStaying(id))", replace: "false" },
     ],
+  },
+  {
+    name: "removal-by-newest-layout",
+    what: "A host is removed although the last layout that it has acknowledged lets it write alone.",
+    foundBy: "automatic removal",
+    firstSeed: 24,
+    edits: [{ file: MISSED, find: "version >= acked", replace: "version > acked" }],
+  },
+  {
+    name: "forgotten-layout-permits-removal",
+    what: "After a restart, the retired layouts count as if they had permitted the removal.",
+    foundBy: "automatic removal",
+    firstSeed: 24,
+    edits: [{ file: MISSED, find: "state.absences.has(member)", replace: "false" }],
+  },
+  {
+    name: "removal-by-newest-factors",
+    what: "A host is removed although the buckets that it knows let it write alone.",
+    foundBy: "automatic removal",
+    firstSeed: 26,
+    edits: [{ file: MISSED, find: "untilMs > sinceMs", replace: "untilMs === Infinity" }],
   },
 ];

@@ -8,5 +8,5 @@ test.each(REMOVAL_SCENARIOS.map(([name], at) => [name, at + 1] as const))(
 );
 
 test("automatic removal: a change whose vote has waited for the dead node", () => {
-  expect(runRemoval(105771664)).toBe("");
+  expect(runRemoval(105771664, 23)).toBe("");
 }, 120_000);

@@ -420,6 +420,61 @@ function diesDuringChange(run: RemovalRun): void {
   run.removes([victim]);
 }
 
+function growsWithoutVictim(run: RemovalRun): void {
+  const { cluster, victim, others } = run;
+  cluster.cutOff([victim]);
+  run.keepsAll(NOTICE_MS);
+  const joined = cluster.add();
+  const hasJoined = (): boolean => {
+    const { layout, isChanging } = cluster.clusterOf(others[0]).view;
+    return layout.members.length > joined && !isChanging;
+  };
+  cluster.waitFor("the new node has joined", hasJoined, WAIT_MS_MAX);
+}
+
+/** The victim goes on taking writes, so it has to stay. */
+function staysUnaware(run: RemovalRun): void {
+  run.keepsAll(OVERDUE_MS);
+  run.finds("removal-blocked", "may have missed a change");
+  run.write(run.victim, "ONE");
+}
+
+function growsFromThree(run: RemovalRun): void {
+  const { cluster, victim } = run;
+  growsWithoutVictim(run);
+  staysUnaware(run);
+  const others = cluster.present.filter((node) => node !== victim);
+  for (const node of others) cluster.crash(node);
+  for (const node of others) cluster.restart(node);
+  run.keepsAll(OVERDUE_MS);
+  staysUnaware(run);
+  cluster.heal();
+  run.ends();
+  cluster.powerLoss(victim);
+  run.removes([victim]);
+}
+
+function growsFromFour(run: RemovalRun): void {
+  growsWithoutVictim(run);
+  run.cluster.powerLoss(run.victim);
+  run.removes([run.victim]);
+}
+
+function blockingBucketGoes(run: RemovalRun): void {
+  const { cluster, victim } = run;
+  run.send("PUT", "/v1/buckets/wide", { n: 4 });
+  cluster.quiesce();
+  cluster.cutOff([victim]);
+  run.keepsAll(NOTICE_MS);
+  run.send("PUT", "/v1/buckets/wide", { n: 3 });
+  run.keepsAll(OVERDUE_MS);
+  staysUnaware(run);
+  cluster.heal();
+  run.ends();
+}
+
+const PASSING_OVER = { passOverAfterMs: "5s" };
+
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
 /** Planted bugs name their scenario by its place, which counts from 1. */
@@ -463,11 +518,26 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
     { nodes: 5, flags: { passOverAfterMs: "0" } },
     diesDuringChange,
   ],
+  [
+    "one of three nodes stays if it has missed a fourth",
+    { nodes: 3, flags: PASSING_OVER },
+    growsFromThree,
+  ],
+  [
+    "one of four nodes goes although it has missed a fifth",
+    { nodes: 4, flags: PASSING_OVER },
+    growsFromFour,
+  ],
+  [
+    "a node stays if it has missed a lower replication factor",
+    { nodes: 4, flags: PASSING_OVER },
+    blockingBucketGoes,
+  ],
 ];
 
 /** Throws if an expectation fails. */
-export function runRemoval(seed: number): string {
-  const [, shape, play] = REMOVAL_SCENARIOS.at((seed - 1) % REMOVAL_SCENARIOS.length)!;
+export function runRemoval(seed: number, place: number = seed): string {
+  const [, shape, play] = REMOVAL_SCENARIOS.at((place - 1) % REMOVAL_SCENARIOS.length)!;
   const run = new RemovalRun(seed, shape);
   play(run);
   return run.cluster.failures.join("; ");

@@ -24,6 +24,7 @@ import { type Topics, hear, survey } from "../../peers/topics.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import type { Proposal } from "./layout-vote.ts";
+import { MissedChanges } from "./missed-changes.ts";
 import { Outage, SETTLE_MS_MAX } from "./outage.ts";
 import {
   OUTAGE_REPORT,
@@ -63,6 +64,7 @@ export class AutomaticRemoval implements Mechanism {
   readonly #layouts: LayoutManager;
   readonly #afterMs: number;
   readonly #checking: Routine;
+  readonly #missed = new MissedChanges();
   #outage = new Outage([], 0);
   #verdict: Verdict | undefined;
   /** Since when this node has called the members of this outage at every check. */
@@ -92,7 +94,9 @@ export class AutomaticRemoval implements Mechanism {
     events.viewChanged.on(() => {
       const { view, clock } = this.#node;
       this.#outage = this.#outage.next(view.down, view.planned.size, clock.monoMs());
+      this.#missed.noteView(view, clock.monoMs());
     });
+    this.#missed.noteView(this.#node.view, this.#node.clock.monoMs());
     this.#checking.start();
   }
 
@@ -149,6 +153,7 @@ export class AutomaticRemoval implements Mechanism {
   async #check(): Promise<void> {
     const outage = this.#outage;
     try {
+      this.#missed.noteFactors(factorsOf(this.#node), this.#node.clock.monoMs());
       await this.#completeInterrupted();
       if (this.#isProposer()) await this.#removeIfDue(outage);
     } catch (thrown) {
@@ -199,7 +204,11 @@ export class AutomaticRemoval implements Mechanism {
   #localObstacle(): string {
     const { view, config } = this.#node;
     const passesOver = config.passOverAfterMs > 0;
-    return membershipObstacle(view, passesOver) || replicaObstacle(view, factorsOf(this.#node));
+    return (
+      membershipObstacle(view, passesOver) ||
+      replicaObstacle(view, factorsOf(this.#node)) ||
+      this.#missed.obstacle(view)
+    );
   }
 
   /** With a cluster key, a member with a wrong clock seems down, but it shows its clock when it refuses a link. */

@@ -20,7 +20,7 @@ import { ownedCounts, planTransfers } from "../../../ring/transfer-plan.ts";
 import { zoneLevels } from "../../../ring/zones.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
 
 /** The label of a node without the setting `host`. */
 const DEFAULT_HOST = "host1";
@@ -79,13 +79,21 @@ export function factorsOf({
   return [...factors];
 }
 
-/** @param remains tells the members that would remain */
-export function replicaObstacle(
-  view: ClusterView,
+export function replicaObstacle(view: ClusterView, factors: readonly number[]): string {
+  return layoutObstacle(view.layout, factors, (id) => view.isUp(id), view.layouts);
+}
+
+/**
+ * @param remains tells the members that would remain
+ * @param active the layouts in which each key has to keep a majority
+ */
+export function layoutObstacle(
+  layout: Layout,
   factors: readonly number[],
-  remains = (id: NodeId): boolean => view.isUp(id),
+  remains: (id: NodeId) => boolean,
+  active: readonly Layout[] = [layout],
 ): string {
-  const { members, q } = view.layout;
+  const { members, q } = layout;
   const remaining = members.filter(({ id }) => remains(id));
   const most = Math.max(...factors);
   if (remaining.length < most) return `too few nodes would remain for ${most} replicas`;
@@ -95,7 +103,7 @@ export function replicaObstacle(
       return `the replicas of a key would be spread over fewer ${name}`;
   for (const n of factors)
     for (let partition = 0; partition < q; partition++)
-      if (view.ownerSets(partition, n).some((ids) => ids.filter(remains).length * 2 <= n))
+      if (active.some((each) => ownersIn(each, partition, n).filter(remains).length * 2 <= n))
         return `buckets with n = ${n} lack a majority of their replicas`;
   return "";
 }

@@ -4,7 +4,7 @@
  * With `remove-dead-after`, a node calls a member of another host every second. A response gives it a lease, which
  * counts from the time of the call. A process begins without one.
  *
- * Invariant: a node whose layout permits its removal admits a durable write only while it has the lease.
+ * Invariant: a node whose newest layout permits its removal admits a durable write only while it has the lease.
  */
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -15,7 +15,7 @@ import { Routine } from "../../peers/pacing/routine.ts";
 import { survey } from "../../peers/topics.ts";
 import type { WriteCheck } from "../../keys/request/request-gate.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
-import { factorsOf, ownHostIn, replicaObstacle } from "./removal-conditions.ts";
+import { factorsOf, layoutObstacle, ownHostIn } from "./removal-conditions.ts";
 
 export const LEASE_MS = 5000;
 const RENEW_EVERY_MS = 1000;
@@ -82,7 +82,7 @@ export class WriteLease implements Mechanism, WriteCheck {
       const host = ownHostIn(view);
       const remains = (id: NodeId): boolean =>
         view.planned.has(id) && !(host.has(id) && view.isUp(id));
-      const isRemovable = replicaObstacle(view, factorsOf(this.#node), remains) === "";
+      const isRemovable = layoutObstacle(view.layout, factorsOf(this.#node), remains) === "";
       this.#standing = { view, copiesVersion, isRemovable };
     }
     return this.#standing.isRemovable;
