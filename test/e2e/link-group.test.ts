@@ -142,7 +142,7 @@ const unlink = async (bucket: string, from: Store, other: string) =>
 
 test.concurrent.each([
   ["a follower", "copy", ["--follow"], false],
-  ["a third cluster that begins", "third", [], true],
+  ["a follower that begins", "third", ["--follow"], true],
 ])("unlinking %s undoes all that its link did", async (_, bucket, flags, doesItBegin) => {
   await linkedToUs(bucket);
   expectExit(await link(bucket, eu, ap.url, ...flags), 0);
@@ -167,7 +167,7 @@ test.concurrent(
   "a pair that was also linked by name outlives the link that had implied it",
   async () => {
     await linkedToUs("named");
-    expectExit(await link("named", eu, ap.url), 0);
+    expectExit(await link("named", eu, ap.url, "--follow"), 0);
     expectExit(await link("named", us, ap.url), 0);
     await unlink("named", eu, "ap");
     await unlink("named", ap, eu.url);
@@ -190,4 +190,28 @@ test.concurrent("the rest of a group stays linked when it gives up a lost cluste
   });
   await unlink("lost", ap, "eu");
   expect(await linksOf(ap, "lost")).toEqual([us.url]);
+});
+
+test.concurrent("two clusters that take writes stay linked when both leave the third", async () => {
+  await linkedToUs("hub");
+  expectExit(await link("hub", eu, ap.url), 0);
+  for (const store of [us, ap]) await unlink("hub", store, "eu");
+  for (const store of [ap, us]) await unlink("hub", eu, store.url);
+  expect([await linksOf(us, "hub"), await linksOf(ap, "hub")]).toEqual([[ap.url], [us.url]]);
+  await us.put("hub/later", "v");
+  await eventually(async () => expect((await ap.bodies("hub"))["later"]).toBe("v"));
+});
+
+test.concurrent.each([
+  ["writers", []],
+  ["follower", ["--follow"]],
+])("a script that unlinks each pair succeeds: %s", async (bucket, flags) => {
+  await linkedToUs(bucket);
+  expectExit(await link(bucket, eu, ap.url, ...flags), 0);
+  for (const store of [eu, us]) await unlink(bucket, store, "ap");
+  for (const store of [eu, us]) await unlink(bucket, ap, new URL(store.url).host);
+  await unlink(bucket, eu, "us");
+  await unlink(bucket, us, eu.url);
+  for (const store of [eu, us, ap]) expect(await linksOf(store, bucket)).toEqual([]);
+  expectExit(await us.run("unlink", bucket, "--from", "misspelt", "--yes"), 64);
 });

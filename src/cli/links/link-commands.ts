@@ -8,7 +8,7 @@ import { tokenFrom } from "../console/credentials.ts";
 import type { Options } from "../console/option-values.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
-import { impliedBy, linksChange, pairName } from "./implied-links.ts";
+import { endingChange, hasEnded, impliedBy, pairName } from "./implied-links.ts";
 import {
   type Side,
   change,
@@ -106,13 +106,17 @@ async function reach(member: Member, options: Options): Promise<Side> {
 
 /**
  * Removes the link in the addressed cluster only, because the other one may be permanently gone. The links that its
- * `hutch link` has added go with it, here and in the partners of this cluster.
+ * `hutch link` has added for a follower go with it, here and in the partners of this cluster.
  */
 export async function unlink(bucket: string, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const path = `/v1/buckets/${checkBucket(bucket)}`;
   const from = String(options["from"]);
   const summaries = await linksOf(client, bucket);
+  const properties = async (): Promise<Side["properties"]> =>
+    (await client.json(path)) as Side["properties"];
+  if (hasEnded(await properties(), summaries, from))
+    return note(`bucket ${bucket} is already unlinked from ${visible(from)}`);
   const { found, gone, shortened, remaining } = removalOf(bucket, summaries, from);
   const rest = remaining.map(nameOf).join(", ");
   const question =
@@ -124,16 +128,21 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
   if (!(await confirm(question, options))) return;
   // The rest of a group stays together when it gives up a cluster that is lost.
   const isUndone = rest === "" && found.state !== "down" && found.clusterId !== undefined;
-  const pair = isUndone ? pairName((await ask(client, "/v1/cluster")).id, found.clusterId) : "";
-  const before = (await client.json(path)) as Side["properties"];
-  const implied = impliedBy(before, pair);
-  const links = before.links
-    .filter((entry) => !implied.includes(entry))
-    .flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
+  const { id: clusterId } = await ask(client, "/v1/cluster");
+  const pair = isUndone ? pairName(clusterId, found.clusterId) : "";
+  const before = await properties();
+  const implied = await endingWith(
+    pair,
+    { clusterId, properties: before, links: summaries },
+    options,
+  );
+  const kept = before.links.flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
+  const after = endingChange(before, kept, implied);
+  const { links } = after;
   const partners = isUndone ? summaries.filter((link) => !gone.includes(entryOf(link))) : [];
   // A node takes a shortened entry for a new link, although it was accepted before.
   const merge = shortened === undefined ? {} : { merge: true };
-  await client.ask("PATCH", path, { ...linksChange(before, links), ...merge });
+  await client.ask("PATCH", path, { ...after, ...merge });
   if (rest === "") {
     const others = links.length === 0 ? "" : ", and unlink it from the bucket's other clusters";
     const next = `run \`hutch unlink\` in that cluster too${others}`;
@@ -144,10 +153,35 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
         `to end it, run \`hutch unlink ${bucket} --from ${visible(shellWord(remaining[0]!.cluster))}\``,
     );
   if (implied.length > 0)
-    note(`${visible(implied.join(" "))} was linked with it, and is unlinked too`);
+    note(`${implied.map(nameOf).join(", ")} was linked with it, and is unlinked too`);
   for (const partner of partners)
-    await removeImplied(partner, pair, implied.includes(entryOf(partner)), options);
+    await removeImplied(partner, pair, implied.includes(partner), options);
   note(`remaining links: ${visible(links.join(" ")) || "none"}`);
+}
+
+type Near = Pick<Side, "clusterId" | "properties" | "links">;
+
+/** The links of a cluster that end with the requested link `pair`. Two clusters that take writes stay linked. */
+async function endingWith(pair: string, near: Near, options: Options): Promise<LinkSummary[]> {
+  const entries = impliedBy(near.properties, pair);
+  const ending: LinkSummary[] = [];
+  for (const link of near.links.filter((each) => entries.includes(entryOf(each))))
+    if (near.properties.readOnly || (await followsOrHasLeft(link, near, options)))
+      ending.push(link);
+  return ending;
+}
+
+async function followsOrHasLeft(link: LinkSummary, near: Near, options: Options): Promise<boolean> {
+  try {
+    const { properties, links } = await reach({ ...link, state: "up" }, options);
+    return properties.readOnly || hasEnded(properties, links, near.clusterId);
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError)) throw thrown;
+    note(
+      `hutch: warning: the link to ${nameOf(link)} stays, even if that is a follower: ${messageOf(thrown)}`,
+    );
+    return false;
+  }
 }
 
 /** @param isCertain this partner is known to have such a link, so a failure deserves a warning */
@@ -160,11 +194,10 @@ async function removeImplied(
   try {
     // Its link to this cluster may have ended with the other end's `hutch unlink`.
     const side = await reach({ ...partner, state: "up" }, options);
-    const implied = impliedBy(side.properties, pair);
+    const implied = await endingWith(pair, side, options);
     if (implied.length === 0) return;
-    const links = side.properties.links.filter((entry) => !implied.includes(entry));
-    await change(side, linksChange(side.properties, links));
-    note(`${nameOf(side)} is not linked to ${visible(implied.join(" "))} any more`);
+    await change(side, endingChange(side.properties, side.properties.links, implied));
+    note(`${nameOf(side)} is not linked to ${implied.map(nameOf).join(", ")} any more`);
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
     if (!isCertain) return;

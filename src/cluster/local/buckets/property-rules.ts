@@ -21,7 +21,7 @@ export const CACHE_BYTES_MAX = 2048 * MIB;
 export const LINKS_MAX = 8;
 export const LINK_CHARACTERS_MAX = 320;
 /** With the longest `links`, the entry of a bucket still has at most 4 KiB. */
-const IMPLIED_CHARACTERS_MAX = 1024;
+export const IMPLIED_CHARACTERS_MAX = 1024;
 /** An origin: no user, no path. */
 const ORIGIN = /^https?:\/\/[^\s/?#@,"\\]+$/;
 /** The maximum length of a value that a message quotes. */
