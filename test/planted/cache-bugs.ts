@@ -78,4 +78,16 @@ export const CACHES: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "first-cache-takes-share",
+    what: "The cache that fills first leaves the others nothing of the share.",
+    foundBy: "caches",
+    edits: [
+      {
+        file: "cluster/keys/cache/cache-budget.ts",
+        find: "lackingBytes <= this.#evenBytes",
+        replace: "lackingBytes <= 0",
+      },
+    ],
+  },
 ];

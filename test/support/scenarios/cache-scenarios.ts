@@ -182,6 +182,9 @@ export function littleMemory(name: string): string {
   for (const bucket of ["first", "second"]) {
     node.create(bucket, "8MiB");
     if (node.fill(bucket, { "X-TTL": "20s" }) < NAMES.length) return `${bucket} refuses writes`;
+    if (node.countIn(bucket) < 90) return `${bucket} lacks its half of the share`;
+    // The first has given way, and fills its own half again.
+    node.fill("first", { "X-TTL": "20s" });
     const bytes = node.committedBytes;
     // Each cache has the smallest size in any case.
     if (bytes > SHARE_BYTES + 64 * 1024 || bytes < 0.9 * SHARE_BYTES)
@@ -218,11 +221,29 @@ export function roomAndShortage(name: string): string {
     : "the report hides that caches are reduced";
 }
 
+/** A large cache has taken all the room beyond the share before a small one gets its first write. */
+export function smallBesideFull(name: string): string {
+  for (const policy of ["lru", "no-eviction"]) {
+    const node = new SmallNode(`${name}/${policy}`);
+    node.otherBytes = 38 * MIB;
+    node.create("large", "50MiB", policy);
+    node.create("small", "1MiB", policy);
+    node.fill("large");
+    const before = node.countIn("large");
+    node.fill("small");
+    const count = node.countIn("small");
+    if (count < 45) return `a cache of 1 MiB holds ${count} values of 20 kB`;
+    if (node.countIn("large") < before) return "a cache takes entries from another";
+  }
+  return "";
+}
+
 /** "" for nothing wrong. */
 export function runCacheScenarios(seed: number | string): string {
   return (
     littleMemory(`memory/${seed}`) ||
     roomAndShortage(`room/${seed}`) ||
+    smallBesideFull(`beside/${seed}`) ||
     givenUp(`given up/${seed}`) ||
     anotherRing(`ring/${seed}`)
   );

@@ -145,6 +145,7 @@ export class Caches {
     memory.limitTo(CACHE_BYTES_MIN);
     const cache = { memory, properties: wanted };
     this.byBucket.set(name, cache);
+    this.budget.reconsider();
     if (this.trimming === undefined) {
       this.trimming = new Routine(this.node.clock, TRIM_EVERY_MS, () => this.trim());
       this.trimming.start();
@@ -172,8 +173,7 @@ export class Caches {
   /** The memory that a cache can have now: its size, unless the node has none left for it. */
   roomBytesOf(name: string, bytesMax: number): number {
     const memory = this.byBucket.get(name)?.memory;
-    if (memory === undefined) return bytesMax;
-    return this.budget.isExhausted ? memory.allowedBytes : memory.bytesMax;
+    return memory === undefined ? bytesMax : this.budget.roomBytesOf(memory);
   }
 
   /** Frees expired entries that no request visits. At most one cache moves its entries in a round. */
@@ -184,7 +184,7 @@ export class Caches {
       if (cache === undefined) return;
       if (!cache.memory.trim(this.node.nowMs())) continue;
       cache.memory.limitTo(cache.memory.committedBytes + CACHE_BYTES_MIN);
-      return this.budget.noteFreed();
+      return this.budget.reconsider();
     }
   }
 
@@ -199,7 +199,7 @@ export class Caches {
     if (cache === undefined) return;
     this.byBucket.delete(name);
     cache.memory.release();
-    this.budget.noteFreed();
+    this.budget.reconsider();
     for (const count of COUNTED) this.past[count] += cache.memory.counters[count];
   }
 

@@ -5,6 +5,7 @@ import {
   givenUp,
   littleMemory,
   roomAndShortage,
+  smallBesideFull,
 } from "../../../support/scenarios/cache-scenarios.ts";
 import { runCaches } from "../../../support/scenarios/cache-run.ts";
 import { sliced } from "../../../support/long-run.ts";
@@ -37,4 +38,8 @@ test("caches evict within their share of the memory limit, and return it after e
 
 test("caches reach their size while the node has room, and give way only in a shortage", () => {
   expect(roomAndShortage("room")).toBe("");
+});
+
+test("a small cache gets its part of the share beside a large one that is full", () => {
+  expect(smallBesideFull("beside")).toBe("");
 });
