@@ -6,6 +6,7 @@
  */
 import { DecodeError } from "../base/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
+import { wallMsOfHlc } from "./hlc.ts";
 import { isManifest } from "./large-value.ts";
 import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
 import { type Record, decodeRecord, firstPayloadHead, isSingleWithoutExpiry } from "./record.ts";
@@ -49,9 +50,12 @@ export function expiringValues(record: Record): Payload[] {
   return payloads.filter(({ isTombstone, expiresAtMs }) => !isTombstone && expiresAtMs !== 0);
 }
 
-/** True for a value after its expiry, and for a trimmed one by any clock. */
-export function hasExpired({ isTombstone, expiresAtMs }: Payload, nowMs: number): boolean {
-  return expiresAtMs !== 0 && (isTombstone || expiresAtMs <= nowMs);
+/**
+ * True for a value after its expiry, and for a trimmed one by any clock. False for the tombstone with which the leader
+ * of a strong key has recorded that, which is the only one that was written after its expiry.
+ */
+export function hasExpired({ isTombstone, expiresAtMs, hlc }: Payload, nowMs: number): boolean {
+  return expiresAtMs !== 0 && (isTombstone ? wallMsOfHlc(hlc) < expiresAtMs : expiresAtMs <= nowMs);
 }
 
 /** The first expiry in a record that is worth trimming, or `Infinity`. It runs for every write. */

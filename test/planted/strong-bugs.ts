@@ -241,8 +241,8 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/request/exact-write.ts",
-        find: "dots.length === 0 && !current.isLive;",
-        replace: "dots.length === 0;",
+        find: "in condition || !current.isLive;",
+        replace: "in condition || true;",
       },
     ],
   },

@@ -84,6 +84,26 @@ describe("strong keys", () => {
     },
   );
 
+  test("an expiry is recorded once, and leaves the context of its value valid", () => {
+    const { cluster, send, put } = strongCluster("expiry");
+    const patch = {
+      method: "PATCH",
+      body: `{"increment":1}`,
+      headers: { "Idempotency-Key": "a", "X-TTL": "1" },
+    };
+    const context = { "X-Causal-Context": send(0, "k", patch).headers.get("x-causal-context")! };
+    cluster.world.run(8000);
+    expect(send(1, "k").status).toBe(404);
+    cluster.world.run(500);
+    const recorded = cluster.stateOf(0, "s", "k");
+    expect([send(2, "k").status, cluster.stateOf(0, "s", "k")]).toEqual([404, recorded]);
+    expect(send(1, "k", patch).text).toBe("1");
+    expect(put(2, "k", "2", context).status).toBe(204);
+    expect(put(2, "k", "3", { ...context, "If-Match": "*" }).status).toBe(412);
+    send(0, "k", { method: "DELETE" });
+    expect(put(2, "k", "3", context).status).toBe(412);
+  });
+
   test("an absent key has no context while a replica runs a release that would refuse it", () => {
     const { cluster, send } = strongCluster("older");
     const upgrade = announceRelease(cluster, 2, ABSENT_CONTEXT_VERSION - 1);

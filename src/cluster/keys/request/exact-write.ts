@@ -5,12 +5,19 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
+import { dotText } from "../../../causality/actor.ts";
 import { decodeChange } from "../../../causality/change.ts";
 import type { Payload } from "../../../causality/payload.ts";
 import { changedJson } from "../../../causality/plain-change.ts";
 import { type Dotted, recordOf } from "../../../causality/record.ts";
 import { contextOf } from "../../../causality/siblings.ts";
-import type { BucketProperties, Expiry, Sibling, WriteRequest } from "../../../quorum/operation.ts";
+import type {
+  BucketProperties,
+  EtagCondition,
+  Expiry,
+  Sibling,
+  WriteRequest,
+} from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { decodeValue, kindOf } from "../../../redis/values/typed-value.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
@@ -33,8 +40,9 @@ export class ExactWrites {
   }
 
   /**
-   * A causal context acts like an ETag here, and must match exactly. One that covers nothing was read of an absent key,
-   * and acts like `If-None-Match: *`. Throws `bad-context` for an invalid one.
+   * A causal context acts like an ETag here, and also matches its value after the expiry. One that covers nothing was
+   * read of an absent key, and acts like `If-None-Match: *`. A client may send the context of an earlier read by itself,
+   * so a condition that names the state overrides it. Throws `bad-context` for an invalid one.
    */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
     if (savedHlc !== undefined)
@@ -43,7 +51,15 @@ export class ExactWrites {
     if ("etags" in condition && !holds(condition, current)) return false;
     if (context === "" || context === current.context) return true;
     const { entries, dots } = this.node.data.tokens.decode(place.fingerprint, context);
-    return entries.length === 0 && dots.length === 0 && !current.isLive;
+    const [read, ...others] = [...entries, ...dots];
+    if (read === undefined) return "etags" in condition || !current.isLive;
+    if ("etags" in condition && namesState(condition)) return true;
+    // The tombstone of an expiry has the dot of its value, and a timestamp of its own.
+    return (
+      current.isTombstone &&
+      others.length === 0 &&
+      dotText(read.actor, read.counter) === current.siblings[0]!.dot
+    );
   }
 
   /** The write to apply. A Redis command computes it from the current value. */
@@ -82,6 +98,11 @@ export class ExactWrites {
     refuseOversized(change.value.length, 0, 1);
     return payloadOf(before, contextOf(before), change, { properties, nowMs }, hlc);
   }
+}
+
+/** `If-Match: *` holds for any value, so the context beside it still has to prevent a lost update. */
+function namesState({ kind, etags }: EtagCondition): boolean {
+  return kind === "if-match" ? etags !== "*" : etags === "*";
 }
 
 /** A restored value follows an earlier one, and itself before a touch. */

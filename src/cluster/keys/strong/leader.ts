@@ -313,7 +313,8 @@ export class Leader {
   }
 
   /**
-   * Proposes the value of the key again, or a tombstone if it has expired.
+   * Proposes the value of the key again, or a tombstone if it has expired. An expiry is no write, so that tombstone
+   * keeps the edition and the expiry of its value.
    *
    * @param ttlMs of a touch; 0 leaves the expiry as it is
    */
@@ -325,8 +326,8 @@ export class Leader {
       ttlMs === 0 ? kept : touchedPayload(kept, ttlMs, this.node.time.trusted.nowMsForWrite());
     if (!hasExpired(payload, this.node.nowMs()))
       return this.propose(basis, payload, () => ({ edition, retries }));
-    const end = tombstone(this.node.tick());
-    return this.propose(basis, end, (counter) => ({ edition: counter, retries }));
+    const end = { ...tombstone(this.node.tick()), expiresAtMs: payload.expiresAtMs };
+    return this.propose(basis, end, () => ({ edition, retries }));
   }
 
   /** Sends a version to the other replicas. Throws, and sends nothing, if the store has refused its batch. */

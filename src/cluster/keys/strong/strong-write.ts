@@ -286,10 +286,11 @@ export class StrongWrites {
   }
 }
 
-/** The value that the first attempt wrote. If it has been replaced since, it is reconstructed without its expiry. */
+/** The value that the first attempt wrote. If it has been replaced or has expired, it is rebuilt without its expiry. */
 function firstAnswer(held: Dotted, { edition, answer }: Retry, request: WriteRequest): Dotted {
   const isPatch = request.kind === "patch";
-  if (markOf(held).edition === edition || (isPatch && answer === "")) return held;
+  const isHeld = markOf(held).edition === edition && !held.payload.isTombstone;
+  if (isHeld || (isPatch && answer === "")) return held;
   const value = answer === NOTHING_LEFT ? undefined : utf8(answer);
   const made = { ...(isPatch ? madeBy(request, value) : request), expiry: DEFAULT_EXPIRY };
   const { actor, payload } = held;
