@@ -12,7 +12,7 @@ export const TOUCH: readonly PlantedBug[] = [
   bug(
     "touch-gets-a-new-edition",
     "A touch of a strong key changes its ETag and fencing token.",
-    8,
+    12,
     {
       file: "cluster/keys/strong/leader.ts",
       find: "payload, () => ({ edition, retries })",
@@ -51,4 +51,24 @@ export const TOUCH: readonly PlantedBug[] = [
     find: "this.#writing.set(name, ended);",
     replace: "",
   }),
+  bug("missed-touch-fails-the-read", "A read fails because its touch cannot be written.", 8, {
+    file: "http/keys/touch-routes.ts",
+    find: "ttlMs, isShown)",
+    replace: "ttlMs)",
+  }),
+  bug("touch-is-not-streamed", "A touch is not sent to linked clusters.", 10, {
+    file: "cluster/keys/replicated/replicated-keys.ts",
+    find: "await linked?.tell(write, touched);",
+    replace: "",
+  }),
+  bug(
+    "touch-beside-an-older-cluster",
+    "A touch is taken although a linked cluster would ignore it.",
+    11,
+    {
+      file: "cluster/links/links.ts",
+      find: "far.mergesTouches === true",
+      replace: "true",
+    },
+  ),
 ];

@@ -24,6 +24,7 @@ import {
   type LinkOutcome,
   type LinkWord,
   type LinkedState,
+  MERGES_TOUCHES,
   type Offered,
   linkOutcomes,
   linkWords,
@@ -33,6 +34,8 @@ type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets"
 
 const GREET_EVERY_MS = 2000;
 const GREET_TIMEOUT_MS = 3000;
+/** An older cluster is asked this often whether it has been upgraded. */
+const ASK_AGAIN_MS = 20_000;
 
 export type FarState = "waiting" | "down" | "refused" | "up";
 
@@ -49,6 +52,9 @@ export class FarCluster {
   state: FarState = "waiting";
   /** The reason why the link is refused or down; "" otherwise. */
   why = "";
+  /** `undefined` until the cluster has said so. An older release ignores the later expiry of a touch. */
+  mergesTouches: boolean | undefined = undefined;
+  #askAgainMonoMs = -Infinity;
   /** Called when the link comes up. */
   onUp: () => void = () => undefined;
   /** Called after each successful greeting while the link is up. */
@@ -123,6 +129,21 @@ export class FarCluster {
     const namesUs = greeting.links.some((id) => equalBytes(id, identity.clusterId));
     this.#become(namesUs ? "up" : "waiting", "");
     if (namesUs && !this.greetings.isStopped) this.onMet();
+    if (this.mergesTouches !== true && !this.greetings.isStopped) void this.#askForTouches();
+  }
+
+  /** Never rejects. After a failure, the next greeting asks again. */
+  async #askForTouches(): Promise<void> {
+    const { clock, logger } = this.#node;
+    if (clock.monoMs() < this.#askAgainMonoMs) return;
+    try {
+      this.mergesTouches = MERGES_TOUCHES.decode(
+        await this.#ask({ kind: "touches" }, GREET_TIMEOUT_MS),
+      );
+      this.#askAgainMonoMs = clock.monoMs() + ASK_AGAIN_MS;
+    } catch (thrown) {
+      logger.debug("link_version_unknown", { bucket: this.bucket, reason: messageOf(thrown) });
+    }
   }
 
   /** The reason why the two buckets cannot be linked; "" if they can. */
@@ -195,6 +216,7 @@ export class FarCluster {
       const post = this.#outbound.post(origin, path, question, timeoutMs);
       const { status, body } = await this.#whileUp(post);
       if (status === 200) return body;
+      if (status === 400 && ask.kind === "touches") return MERGES_TOUCHES.encode(false);
       throw new FarFailure(`${origin} responds with ${status}${reasonIn(body)}`);
     } catch (thrown) {
       // A concurrent request may have switched the address already.

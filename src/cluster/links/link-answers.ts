@@ -5,6 +5,7 @@ import { HutchError } from "../../base/errors.ts";
 import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
+import { TOUCH_VERSION } from "../peers/peer-protocol.ts";
 import type { TombstoneCollector } from "../repair/tombstones/tombstone-collector.ts";
 import {
   GREETING,
@@ -14,13 +15,16 @@ import {
   type LinkOutcome,
   type LinkQuestion,
   type LinkedState,
+  MERGES_TOUCHES,
   linkOutcomes,
   linkWords,
 } from "./link-messages.ts";
 import type { LinkTable } from "./link-table.ts";
 import type { OwnersWord } from "./owners-word.ts";
 
-type NodeParts = NodeWith<"identity" | "config" | "clock" | "logger" | "buckets" | "nowMs">;
+type NodeParts = NodeWith<
+  "identity" | "config" | "clock" | "logger" | "buckets" | "cluster" | "nowMs"
+>;
 
 /** The number of states of one message that are merged concurrently. */
 const MERGES_AT_ONCE = 64;
@@ -50,6 +54,8 @@ export class LinkAnswers {
     const question = readSent(() => LINK_QUESTION.decode(body));
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
+    if (ask.kind === "touches")
+      return MERGES_TOUCHES.encode(this.#node.cluster.versions.allSpeak(TOUCH_VERSION));
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

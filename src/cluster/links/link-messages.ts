@@ -6,6 +6,7 @@
  *   store    store these states                               one outcome for each
  *   read     read this key from a quorum
  *   forget   may these tombstones be garbage-collected?       one word for each: `same` for yes, `later` for no
+ *   touches  do all your nodes merge touches?                 a release before 0.5.0 responds with HTTP 400
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  */
@@ -71,6 +72,7 @@ const ASK = variants(
     store: [3, struct({ states: list(STATE, STATES_MAX) })],
     read: [4, struct({ key })],
     forget: [5, struct({ keys: list(OFFERED, COLLECT_KEYS_MAX) })],
+    touches: [6, struct({})],
   },
   "question of a linked cluster",
 );
@@ -117,5 +119,7 @@ const OUTCOMES = ["stored", "later", "refused"] as const;
 export type LinkOutcome = (typeof OUTCOMES)[number];
 export const linkOutcomes = (count: number): Message<readonly LinkOutcome[]> =>
   message(answers(choice(OUTCOMES, "outcome"), count), VERSION);
+
+export const MERGES_TOUCHES: Message<boolean> = message(flag, VERSION);
 
 export const LINKED_COPY: Message<Uint8Array | undefined> = message(optional(bytes), VERSION);

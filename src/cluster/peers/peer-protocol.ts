@@ -46,7 +46,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 9 };
+export const VERSIONS: VersionRange = { min: 1, max: 10 };
 /** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
 /** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
@@ -87,6 +87,8 @@ export const TOUCH_VERSION = 9;
 export const EXPIRY_EVENTS_VERSION = 9;
 /** The first protocol version that takes the context of an absent strong key. The batch format is unchanged. */
 export const ABSENT_CONTEXT_VERSION = 9;
+/** The first protocol version that takes a forwarded touch of an ordinary bucket. The batch format is unchanged. */
+export const ROUTED_TOUCH_VERSION = 10;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

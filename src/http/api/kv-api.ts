@@ -52,8 +52,18 @@ interface KeyApi {
     request: ReadRequest,
     maxStalenessMs: number,
   ): BoundedResult | Promise<BoundedResult>;
-  /** Extends the life of a live key to `ttlMs` unless nine tenths of that are left, and returns its state. */
-  touch(bucket: string, key: Uint8Array, request: ReadRequest, ttlMs: number): Promise<ReadResult>;
+  /**
+   * Extends the life of a live key to `ttlMs` unless nine tenths of that are left, and returns its state.
+   *
+   * @param isOptional the state is returned even if the key cannot be extended
+   */
+  touch(
+    bucket: string,
+    key: Uint8Array,
+    request: ReadRequest,
+    ttlMs: number,
+    isOptional?: boolean,
+  ): Promise<ReadResult>;
   /** A streamed PUT, visible when all of it is stored. A piece is valid only until the next one is requested. */
   writeLarge(
     bucket: string,

@@ -20,7 +20,7 @@ const TOUCH = {
   role: "write",
   headers: TOUCH_HEADERS,
   answers: {
-    200: "the value, with `return=representation`",
+    200: "the value, with `return=representation`, even if it could not be extended",
     204: "the key is there, and lives for at least nine tenths of the TTL",
     300: "several siblings, with `return=representation`",
   },
@@ -52,7 +52,7 @@ async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promi
   if (isShown) exchange.grant?.requireRole("read");
   const request = readRequestOf(exchange, bucket);
   beginOperation(exchange, "read");
-  const state = await kv.keys.touch(bucket, key, request, ttlMs);
+  const state = await kv.keys.touch(bucket, key, request, ttlMs, isShown);
   endOperation(exchange);
   if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))
     return answerRead(exchange, n, state, request.consistency);

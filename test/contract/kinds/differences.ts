@@ -38,12 +38,6 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     operations: ["touch"],
-    buckets: ["linked", "follower"],
-    outcome: "not-implemented",
-    reason: "The other cluster may run a release that ignores a touch.",
-  },
-  {
-    operations: ["touch"],
     values: ["large"],
     outcome: "not-implemented",
     reason: "The chunks could be freed before a touch has reached a quorum.",
@@ -56,6 +50,7 @@ export const DIFFERENCES: readonly Difference[] = [
       "compare-and-swap",
       "failed condition",
       "TTL",
+      "touch",
       "write metadata",
       "PATCH",
       "PATCH adds to a set",

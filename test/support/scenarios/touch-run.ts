@@ -2,7 +2,10 @@
 import { messageOf } from "../../../src/base/errors.ts";
 import { TOUCH_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
+import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { announceRelease } from "../announce-release.ts";
+import { LinkedClusters, SHOP } from "../linked-clusters.ts";
+import { SmallDisks } from "../small-disks.ts";
 import { type Headers, MIB, NOTICE_MS, OutageCluster, expectStatus } from "../outage-cluster.ts";
 
 /** Long enough to be trimmed. */
@@ -228,18 +231,110 @@ function writesOnceForAPage(seed: number): void {
 }
 
 function isRefusedByName(seed: number): void {
-  const run = new TouchRun(seed, 3, true);
+  const run = new TouchRun(seed, 3);
   const expectRefusal = (place: string, reason: string): void => {
     const { status, text } = run.touch(0, place, "1");
     check(status === 501 && text.includes(reason), `touching ${place}: ${status} ${text}`);
   };
-  expectRefusal(`${run.available.at(-1)}/k`, "linked");
   run.request(0, "PUT", "large/k", { "X-TTL": "1h" }, "x".repeat(MIB + 1));
   expectRefusal("large/k", "large value");
+  expectMissed(run.cluster, "large/k");
+  run.store("plain/old", "1h");
   const upgrade = announceRelease(run.cluster, 2, TOUCH_VERSION - 1);
   expectRefusal("plain/k", "older version");
+  expectMissed(run.cluster, "plain/old");
   upgrade();
   expectStatus(run.touch(0, "plain/k", "1"), 404, "a touch after the upgrade");
+}
+
+/** A read with a touch returns the value with its true expiry, and is counted. A touch alone fails. */
+function expectMissed(cluster: SimCluster, place: string, level: Headers = {}): void {
+  const touch = (more: Headers): Answer =>
+    cluster.request(0, `/v1/touch/${place}`, {
+      method: "POST",
+      headers: { "X-TTL": "9h", ...level, ...more },
+    });
+  const missed = (): number =>
+    Number(/^hutch_touches_missed_total\S* (\d+)/m.exec(cluster.request(0, "/metrics").text)?.[1]);
+  const shown = ({ status, text, headers }: Answer): string =>
+    [status, headers.get("X-Expires-At"), text].join();
+  const [count, read] = [missed(), touch({ Prefer: "return=representation" })];
+  expectStatus(read, 200, `reading ${place} with a touch`);
+  check(
+    shown(read) === shown(cluster.request(0, `/v1/kv/${place}`, { headers: level })),
+    `a read of ${place} had a wrong expiry`,
+  );
+  check(missed() === count + 1, `the missed touch of ${place} was not counted`);
+  check(touch({}).status >= 400, `a touch of ${place} did not report its failure`);
+}
+
+function readsOnFullDisks(seed: number): void {
+  const run = new SmallDisks(seed);
+  for (const kind of ["plain", "lww", "strong"])
+    run.expect(204, `PUT kv/${kind}/k`, { body: "v", headers: { "X-TTL": "1h" } });
+  run.shrink(() => 0.8);
+  for (const kind of ["plain", "lww"]) expectMissed(run.cluster, `${kind}/k`);
+  run.expect(200, "POST touch/strong/k", {
+    headers: { "X-TTL": "9h", Prefer: "return=representation" },
+  });
+}
+
+function readsWithoutTheWriteLease(seed: number): void {
+  const run = new OutageCluster("touch", 4, { seed, flags: { removeDeadAfterMs: "1m" } });
+  const place = run.place("plain", (owners) => owners.includes(0));
+  run.put(0, place, "v", { "X-TTL": "1h", "X-Consistency": "ALL" });
+  run.cut([0]);
+  run.cluster.world.run(60_000);
+  expectMissed(run.cluster, place, ONE);
+}
+
+function crossesALink(seed: number): void {
+  const run = new TouchRun(seed, 3, true);
+  const [linked, far] = [run.linked!, run.linked!.sides[1]!];
+  const touch = (key: string, headers: Headers = {}): void =>
+    expectStatus(run.touch(run.anyNode, `${SHOP}/${key}`, "1h", headers), 204, `touching ${key}`);
+  const expectThere = (key: string): void => {
+    const [here, there] = linked.sides.map((side) =>
+      linked.get(side, key).headers.get("X-Expires-At"),
+    );
+    check(here !== null && here === there, `${key} expires at ${here} here, and at ${there} there`);
+  };
+  for (const key of ["each", "streamed", "late", "deleted"]) run.store(`${SHOP}/${key}`, "20");
+  run.patch(0, `${SHOP}/count`, { increment: 1 }, 1, { "X-TTL": "20" });
+  run.cluster.world.run(1000);
+  touch("each", { "X-Consistency": "EACH_QUORUM" });
+  expectThere("each");
+  for (const key of ["streamed", "count"]) {
+    touch(key);
+    run.cluster.world.run(1000);
+    expectThere(key);
+  }
+  const heal = linked.cut();
+  far.request(0, `/v1/kv/${SHOP}/deleted`, { method: "DELETE" });
+  for (const key of ["late", "deleted"]) touch(key);
+  run.passLongTime();
+  heal();
+  run.cluster.world.run(20_000);
+  expectThere("late");
+  for (const side of linked.sides)
+    expectStatus(linked.get(side, "deleted"), 404, "the deleted key");
+  linked.patch(far, { readOnly: true });
+  expectMissed(far, `${SHOP}/late`);
+}
+
+function waitsForALinkedCluster(seed: number): void {
+  const linked = new LinkedClusters(`touch/${seed}`);
+  const near = linked.sides[0]!;
+  const upgrade = announceRelease(linked.sides[1]!, 2, TOUCH_VERSION - 1);
+  linked.link().put(near, "k", "v", { "X-TTL": "1h" });
+  linked.world.run(1000);
+  const touch = (): Answer =>
+    near.request(0, `/v1/touch/${SHOP}/k`, { method: "POST", headers: { "X-TTL": "9h" } });
+  expectStatus(touch(), 501, "a touch beside an older cluster");
+  expectMissed(near, `${SHOP}/k`);
+  upgrade();
+  linked.world.run(25_000);
+  expectStatus(touch(), 204, "a touch after the upgrade");
 }
 
 export const TOUCH_SCENARIOS = [
@@ -251,6 +346,10 @@ export const TOUCH_SCENARIOS = [
   writesOnceForAPage,
   isRefusedByName,
   outlastsWritesAtAStaleReplica,
+  readsOnFullDisks,
+  readsWithoutTheWriteLease,
+  crossesALink,
+  waitsForALinkedCluster,
 ];
 
 /** Returns what is wrong, or "". */

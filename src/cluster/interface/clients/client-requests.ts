@@ -101,7 +101,10 @@ export class ClientRequests implements Mechanism {
 
     const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota: new Quota(sizes) };
     this.backups = new KeyRestore(parts);
-    this.keys = new KeyRequests({ ...parts, caches, bounded, buckets: this.buckets }, this.backups);
+    this.keys = new KeyRequests(
+      { ...parts, caches, bounded, replicated: this.replicated, buckets: this.buckets },
+      this.backups,
+    );
     this.deletions = new PrefixDeletions(node, this);
     this.topics = {
       ...sizes.topics,
@@ -125,6 +128,7 @@ export class ClientRequests implements Mechanism {
     this.#kinds.defineMetrics(metrics);
     this.#sizes.defineMetrics(metrics);
     this.#bounded.defineMetrics(metrics);
+    defineCounters(metrics, "touches", "Touches of reads", () => this.keys.touches.counters);
     defineCounters(metrics, "chunks", "Chunks of large values", () => this.sweep.counters);
   }
 

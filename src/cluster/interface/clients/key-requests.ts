@@ -27,6 +27,7 @@ import { expectSessions } from "../../keys/request/sessions.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import { gatherState } from "../../keys/replicated/coordinate-get.ts";
 import { importState } from "../../keys/replicated/import-state.ts";
+import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
 import { KeyImport } from "../../whole-buckets/imports/key-import.ts";
 import type { KeyRestore, RestoreParts } from "../../whole-buckets/imports/key-restore.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
@@ -41,16 +42,17 @@ type NodeParts = NodeWith<"store" | "time" | "buckets" | "cluster" | "data" | "w
 
 interface Parts extends RestoreParts, Omit<WriteParts, "keys"> {
   readonly caches: CacheKeys;
+  readonly replicated: ReplicatedKeys;
 }
 
 export class KeyRequests {
   readonly writes: WriteEntry;
+  readonly touches: Touches;
   readonly #node: NodeParts;
   readonly #gate: RequestGate;
   readonly #protocols: Readonly<Record<BucketKindName, KeyProtocol>>;
   readonly #parts: Parts;
   readonly #chunks: ChunkReads;
-  readonly #touches: Touches;
   readonly #imports: KeyImport;
 
   constructor(parts: Parts, backups: KeyRestore) {
@@ -60,7 +62,7 @@ export class KeyRequests {
     this.#protocols = parts.protocols;
     this.#parts = parts;
     this.#chunks = new ChunkReads(node);
-    this.#touches = new Touches(node, this);
+    this.touches = new Touches(node, this, parts.replicated);
     this.#imports = new KeyImport(parts, backups, this);
     this.writes = new WriteEntry({ ...parts, keys: this });
   }
@@ -125,8 +127,10 @@ export class KeyRequests {
     key: Uint8Array,
     request: ReadRequest,
     ttlMs: number,
+    isOptional: boolean = false,
   ): Promise<ReadResult> {
-    return this.#touches.touch(bucketName, key, request, ttlMs);
+    if (isOptional) return this.touches.read(bucketName, key, request, ttlMs);
+    return this.touches.touch(bucketName, key, request, ttlMs);
   }
 
   /**

@@ -18,6 +18,8 @@ import {
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { TOUCH_VERSION } from "../../peers/peer-protocol.ts";
+import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
+import { isReadOnly } from "../../keys/request/impossible-write.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
 
 interface Keys {
@@ -26,14 +28,50 @@ interface Keys {
 }
 
 export class Touches {
+  /** `missed` counts the reads that were served without their touch. */
+  readonly counters = { missed: 0 };
+  readonly #replicated: ReplicatedKeys;
   readonly #node: LocalNode;
   readonly #keys: Keys;
   /** The writes under way, by internal key. Admission control bounds their number. */
   readonly #writing = new Map<string, Promise<unknown>>();
 
-  constructor(node: LocalNode, keys: Keys) {
+  constructor(node: LocalNode, keys: Keys, replicated: ReplicatedKeys) {
+    this.#replicated = replicated;
     this.#node = node;
     this.#keys = keys;
+  }
+
+  /** A read that also touches the key if it can. The touch leaves half of the time for a read without it. */
+  async read(
+    bucketName: string,
+    key: Uint8Array,
+    read: ReadRequest,
+    ttlMs: number,
+  ): Promise<ReadResult> {
+    const deadlineMonoMs = this.#node.clock.monoMs() + read.timeoutMs;
+    try {
+      return await this.touch(
+        bucketName,
+        key,
+        { ...read, timeoutMs: Math.ceil(read.timeoutMs / 2) },
+        ttlMs,
+      );
+    } catch (thrown) {
+      if (!(thrown instanceof HutchError) || thrown.code === "bad-ttl") throw thrown;
+      const state = await this.#keys.read(bucketName, key, {
+        ...read,
+        timeoutMs: this.#leftMs(deadlineMonoMs),
+      });
+      const nowMs = this.#node.nowMs();
+      if (
+        state.siblings.some((each) => !each.isDeleted && isTouchDue(each.expiresAtMs, ttlMs, nowMs))
+      ) {
+        this.counters.missed++;
+        this.#node.logger.debug("touch_missed", { bucket: bucketName, reason: thrown.message });
+      }
+      return state;
+    }
   }
 
   /** Returns the state of the key after the touch. */
@@ -46,8 +84,10 @@ export class Touches {
     const node = this.#node;
     const bucket = node.buckets.served(bucketName);
     // A refusal must not depend on the time that is left, or it would first appear minutes after a successful trial.
-    if (bucket.properties.links.length > 0)
-      throw refusal("its bucket is linked to another cluster");
+    if (bucket.properties.links.length > 0) {
+      if (bucket.properties.readOnly) throw isReadOnly();
+      this.#replicated.linked?.expectTouches(bucket);
+    }
     if (!node.cluster.versions.allSpeak(TOUCH_VERSION))
       await expectMembers(node, TOUCH_VERSION, "touch a key");
     const request = emptyWrite("touch", read.consistency, read.timeoutMs);

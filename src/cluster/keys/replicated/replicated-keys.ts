@@ -9,7 +9,6 @@ import type { Record } from "../../../causality/record.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
@@ -20,7 +19,7 @@ import type { Coordination } from "./coordination.ts";
 import { FallbackActor, LEASE } from "./fallback-actor.ts";
 import { importState } from "./import-state.ts";
 import type { LinkedClusters } from "./linked-clusters.ts";
-import { touchState } from "./touch-state.ts";
+import { forwardTouch, touchState } from "./touch-state.ts";
 
 export class ReplicatedKeys implements KeyProtocol {
   readonly reads: ClientReads;
@@ -62,14 +61,24 @@ export class ReplicatedKeys implements KeyProtocol {
   }
 
   write(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    if (write.request.kind === "touch")
-      settle(
-        waiter,
-        touchState(this.#shared, write, (update) => this.#routed(update)),
-      );
+    if (write.request.kind === "touch") settle(waiter, this.#touch(write));
     else if (write.place.bucket.properties.links.length > 0)
       settle(waiter, this.#writeLinked(write));
     else new WriteRoute(this.#here, write, waiter).begin();
+  }
+
+  async #touch(write: PendingWrite): Promise<CoordinatedWrite> {
+    const linked = write.place.bucket.properties.links.length > 0 ? this.linked : undefined;
+    if (write.request.consistency.level === "EACH_QUORUM") linked?.expectAll(write.place.bucket);
+    const touched = (await forwardTouch(this.#shared, write)) ?? (await this.#touchHere(write));
+    await linked?.tell(write, touched);
+    return touched;
+  }
+
+  #touchHere(write: PendingWrite): Promise<CoordinatedWrite> {
+    return touchState(this.#shared, write, (update) =>
+      promised((waiter) => this.write(update, waiter)),
+    );
   }
 
   #routed(write: PendingWrite): Promise<CoordinatedWrite> {
@@ -86,8 +95,7 @@ export class ReplicatedKeys implements KeyProtocol {
   }
 
   writeForwarded(write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
-    // The sender may still take the bucket for a cache.
-    if (write.request.kind === "touch") waiter.reject(kindIsChanging(write.place.bucket.name));
+    if (write.request.kind === "touch") settle(waiter, this.#touchHere(write));
     else coordinateForwarded(this.#here, write, waiter);
   }
 

@@ -1,11 +1,20 @@
-/** The touch of a key in an ordinary bucket: its state is read, extended and merged back, without a new version. */
+/**
+ * The touch of a key in an ordinary bucket: its state is read, extended and merged back, without a new version.
+ *
+ * An update copies the expiry that the first replica holds. A touch therefore runs at that replica, and ends when a
+ * read there finds nothing left to extend: every earlier update is then extended, and every later one copies that.
+ */
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { decodeRecord } from "../../../causality/record.ts";
+import { promised } from "../../../base/waiter.ts";
+import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { isTouchDue, touchedRecord } from "../../../causality/touch.ts";
 import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
+import { PeerError } from "../../peers/peer-messages.ts";
+import { ROUTED_TOUCH_VERSION } from "../../peers/peer-protocol.ts";
+import { ForwardedWrite } from "../request/forward-write.ts";
 import { type CoordinatedWrite, type PendingWrite, inTime } from "../request/pending-write.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
@@ -13,9 +22,30 @@ import { spreadState } from "./import-state.ts";
 
 const NO_CHANGE = utf8('{"delete":[]}');
 const NO_ACKS = { n: 0, ok: 0, primary: 0, hinted: 0, durable: 0 };
+/** A touch that updates overtake this often has an unknown outcome. */
+const EXTENSIONS_MAX = 16;
+
+/** Returns `undefined` if this node has to run the touch. Any node can, and a second touch does no harm. */
+export async function forwardTouch(
+  { node }: Coordination,
+  write: PendingWrite,
+): Promise<CoordinatedWrite | undefined> {
+  const { replicaSets, aside, versions } = node.cluster;
+  const [first = node.id] = replicaSets.of(write.place).minters(aside);
+  if (first === node.id || (versions.of(first) ?? 0) < ROUTED_TOUCH_VERSION) return undefined;
+  const halfMs = Math.max(1, (write.deadlineMonoMs - node.clock.monoMs()) / 2);
+  try {
+    return await promised<CoordinatedWrite>((waiter) =>
+      new ForwardedWrite(node, write, first, waiter).begin(halfMs, false),
+    );
+  } catch (thrown) {
+    if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
+    throw thrown;
+  }
+}
 
 /**
- * The result says only that the touch has ended, because `clients/touches.ts` reads the key afterwards.
+ * The result has a record only for linked clusters, because `clients/touches.ts` reads the key afterwards.
  *
  * @param update coordinates an ordinary write
  */
@@ -25,21 +55,44 @@ export async function touchState(
   update: (write: PendingWrite) => Promise<CoordinatedWrite>,
 ): Promise<CoordinatedWrite> {
   const { node } = shared;
-  const { place, request, deadlineMonoMs } = write;
+  const { place, request } = write;
   const pause = admitted(node.store, "put");
   if (pause !== undefined) await inTime(node, pause, write);
-  const { consistency, timeoutMs } = request;
-  const { value } = await gatherQuorum(shared, place, { consistency, deadlineMonoMs, timeoutMs });
-  const before = value === undefined ? [] : decodeRecord(value.slice());
   const nowMs = node.time.trusted.nowMsForWrite();
-  const record = touchedRecord(before, ttlOfTouch(request), nowMs);
-  if (record !== before) await spreadState(shared, { place, record, write }, encodeState(record));
+  const record = await extended(shared, write, nowMs);
   const state = node.data.answers.record(place, record, nowMs);
   const crdt = state.siblings.find(({ isMerged, isDeleted }) => isMerged && !isDeleted);
   if (crdt !== undefined && isTouchDue(crdt.expiresAtMs, ttlOfTouch(request), nowMs))
     await update({ ...write, request: asUpdate(request, state.context) }).catch(unlessReplaced);
-  const empty = { context: "", session: "", result: EMPTY_BYTES, record: EMPTY_BYTES };
-  return { ...empty, state, acks: NO_ACKS, isReplay: false, nowMs };
+  // A state that only fallback nodes may hold is left to the check of the link.
+  const isAtReplica = node.cluster.isOwner(place) || request.consistency.level === "EACH_QUORUM";
+  const isSent = place.bucket.properties.links.length > 0 && isAtReplica && record.length > 0;
+  const empty = { context: "", session: "", result: EMPTY_BYTES, acks: NO_ACKS, isReplay: false };
+  return { ...empty, state, record: isSent ? encodeState(record) : EMPTY_BYTES, nowMs };
+}
+
+/** Returns the record of the first read in which no plain value is due. */
+async function extended(
+  shared: Coordination,
+  write: PendingWrite,
+  sinceMs: number,
+): Promise<Record> {
+  const { place, request, deadlineMonoMs } = write;
+  const { consistency, timeoutMs } = request;
+  for (let count = 0; count < EXTENSIONS_MAX; count++) {
+    const { value } = await gatherQuorum(shared, place, { consistency, deadlineMonoMs, timeoutMs });
+    const before = value === undefined ? [] : decodeRecord(value.slice());
+    const nowMs = shared.node.time.trusted.nowMsForWrite();
+    // The TTL counts from the start, or a short one would be due again after each slow write.
+    const ttlMs = ttlOfTouch(request) - (nowMs - sinceMs);
+    const record = touchedRecord(before, ttlMs, nowMs);
+    if (record === before) return record;
+    await spreadState(shared, { place, record, write }, encodeState(record));
+  }
+  throw new HutchError(
+    "write-indeterminate",
+    `Cannot touch the key: it changed ${EXTENSIONS_MAX} times meanwhile`,
+  );
 }
 
 /**
