@@ -21,8 +21,14 @@ import type { Calls } from "./operations/calls.ts";
 import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
 import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
-import { getOrSet } from "./operations/get-or-set.ts";
-import { takeBytes, takeOptions, warnOfForeignTtl } from "./values/arguments.ts";
+import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
+import {
+  checkedKey,
+  takeBytes,
+  takeOptions,
+  warnOfForeignTtl,
+  warnOfIgnoredTtl,
+} from "./values/arguments.ts";
 import { KeyWrites } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
@@ -106,6 +112,7 @@ export class Bucket<Value, Input = Value> {
 
   constructor(name: string, calls: Calls, options: BucketOptions<Value, Input>) {
     const { consistency } = options;
+    warnOfIgnoredTtl(options, "bucket()", calls.platform);
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
@@ -144,6 +151,7 @@ export class Bucket<Value, Input = Value> {
     options: ReadOptions<Value, Input>,
     turn?: Turn,
   ): RawEntry | Promise<RawEntry> {
+    checkedKey(key);
     const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError(
@@ -160,7 +168,7 @@ export class Bucket<Value, Input = Value> {
       const isUsable =
         !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
       // Only `update` reads in a turn, and it writes with the context of its own read.
-      if (turn === undefined) contexts.read(key, isUsable ? context : "");
+      if (turn === undefined) contexts.read(key, isUsable ? context : "", raw.kind === "absent");
       else contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
     };
@@ -193,7 +201,7 @@ export class Bucket<Value, Input = Value> {
   async has(key: string, options: CallOptions = {}): Promise<boolean> {
     // Node closes its connection after each HEAD.
     const headers = { "If-None-Match": "*" };
-    const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
+    const request = { method: "GET", path: keyPath(this.name, checkedKey(key)), headers } as const;
     return this.#calls.key(this.name, key, request, options, readPresence);
   }
 
@@ -202,30 +210,59 @@ export class Bucket<Value, Input = Value> {
    * or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.
    */
   async touch(key: string, options: TouchOptions = {}): Promise<boolean> {
-    options = takeOptions(options);
-    warnOfForeignTtl(options, this.#calls.platform);
-    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
+    options = this.#writeOptions(options);
+    return this.#calls.touch(this.name, checkedKey(key), options.ttl, options, readPresence);
   }
 
   /**
-   * Returns the stored value, or computes and stores one. Simultaneous calls of one client compute it once. If the
-   * store fails, the computed value is returned all the same.
+   * Returns the stored value, or computes one and stores it if the key is still absent. Simultaneous calls of one
+   * client compute it once. `undefined` is not stored. If the store fails, the computed value is returned all the same.
    *
    *   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
    */
-  async getOrSet(
+  getOrSet(
     key: string,
     compute: () => Input | Promise<Input>,
+    options?: GetOrSetOptions,
+  ): Promise<Value>;
+  getOrSet(
+    key: string,
+    compute: () => Input | undefined | Promise<Input | undefined>,
+    options?: GetOrSetOptions,
+  ): Promise<Value | undefined>;
+  // `Parameters`, `ReturnType` and `bind` see only the last signature.
+  getOrSet(
+    key: string,
+    compute: () => Input | Promise<Input>,
+    options?: GetOrSetOptions,
+  ): Promise<Value>;
+  async getOrSet(
+    key: string,
+    compute: () => Input | undefined | Promise<Input | undefined>,
     options: GetOrSetOptions = {},
-  ): Promise<Value> {
+  ): Promise<Value | undefined> {
+    options = this.#writeOptions(options);
     // The handle's own contexts stay as they are.
     const own = new Bucket(this.name, this.#calls, this.#options);
-    return getOrSet(own, this.#calls, this.#codecOf(key), key, compute, takeOptions(options));
+    const target: CachedKey<Value, Input> = {
+      bucket: this.name,
+      key: checkedKey(key),
+      codec: this.#codecOf(key),
+      writes: own.#writes,
+      read: (read) => own.#read(key, read),
+      entryOf: (raw) => own.#entry(raw, key, options),
+    };
+    return new GetOrSet(this.#calls, target, options).run(compute);
+  }
+
+  #writeOptions<Options extends object>(options: Options): Options {
+    warnOfForeignTtl(options, this.#calls.platform);
+    return takeOptions(options);
   }
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
-    options = takeOptions(options);
+    options = this.#writeOptions(options);
     const body = this.#bodyOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
   }
@@ -250,7 +287,7 @@ export class Bucket<Value, Input = Value> {
    *   await media.upload("video.mp4", file, { onProgress: (done, total) => show(done, total) });
    */
   async upload(key: string, source: UploadSource, options: UploadOptions = {}): Promise<Written> {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = takeOptions(options);
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = this.#writeOptions(options);
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -271,10 +308,10 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    const begun = await this.#calls.download(this.name, checkedKey(key), takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.read(key, entry.context);
+      this.#contexts.read(key, entry.context, entry.kind === "absent");
       if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
       return undefined;
     }
@@ -323,12 +360,16 @@ export class Bucket<Value, Input = Value> {
     change: Patch | NoInfer<Given>,
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
-    options = takeOptions(options);
-    warnOfForeignTtl(options, this.#calls.platform);
+    options = this.#writeOptions(options);
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
+    const request = {
+      method: "PATCH",
+      path: keyPath(this.name, checkedKey(key)),
+      headers,
+      body,
+    } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
@@ -345,7 +386,8 @@ export class Bucket<Value, Input = Value> {
 
   /** Writes a value under a new key, which sorts by time. */
   async add(value: Input, options: WriteOptions = {}): Promise<Written> {
-    options = takeOptions(options);
+    // `values.map(bucket.add, bucket)` passes an index as the options.
+    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
     const body = await this.#bodyOf(value, options);
     const headers = this.#writes.headersOf(options, "");
     const path = bucketPath("kv", this.name);
@@ -358,22 +400,23 @@ export class Bucket<Value, Input = Value> {
 
   /**
    * Runs a read-modify-write until no other write intervenes, so `change` may run several times. If
-   * it returns `undefined`, nothing is written. A write that another node accepted concurrently
+   * it returns `undefined`, nothing is written. A write that another node accepted during a failover
    * becomes a sibling, never lost; `resolve` merges it at the next read.
    *
    *   read -> change(value) -> PUT with the context that was read, `If-Match` the etag, or `If-None-Match: *`
    *                            412: another client has written; back off and start over
    *
-   * The context alone makes sure that nothing is lost. The condition, which is advisory, makes
-   * siblings rare. An unknown outcome is thrown, never taken for a refusal: the change may have
-   * been made already.
+   * The first replica of the key decides the condition. An unknown outcome is thrown, never taken
+   * for a refusal: the change may have been made already.
    */
   update(
     key: string,
     change: Change<Value, Input>,
     options: UpdateOptions<Value, Input> = {},
   ): Promise<Updated<Value, Input>> {
-    return this.#inTurn(key, (turn) => this.#update(key, change, takeOptions(options), turn));
+    return this.#inTurn(key, (turn) =>
+      this.#update(key, change, this.#writeOptions(options), turn),
+    );
   }
 
   async #update(
@@ -420,7 +463,7 @@ export class Bucket<Value, Input = Value> {
         write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
       delete: (_, write) => texts.delete(key, write),
     };
-    return Lease.take(target, this.#calls.platform, key, takeOptions(options));
+    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
   }
 
   /** One page of keys in byte order. */
@@ -491,6 +534,7 @@ export class Bucket<Value, Input = Value> {
     operations: readonly BatchOperation<Input>[],
     options: CallOptions & { readonly idempotencyKey?: string } = {},
   ): Promise<BatchResult<Value>[]> {
+    warnOfIgnoredTtl(options, "batch()", this.#calls.platform);
     options = takeOptions(options);
     operations = operations.map(takeOptions);
     const calls = this.#calls;

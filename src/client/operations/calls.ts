@@ -37,13 +37,26 @@ const STRONG_RETRIES_MIN = 8;
 /** On a slow link, a longer body delays the probe of its node too, so it does not move early. */
 const MOVED_BYTES_MAX = 64 * 1024;
 
-/** The simultaneous calls of `getOrSet` on one key. */
+/** A key that the client has not written since its running calls of `getOrSet` began. */
+export interface Unwritten {
+  /** The number of those calls and of their computations. */
+  userCount: number;
+  round?: Round;
+}
+
+/** The calls of `getOrSet` that share one computation. */
 export interface Round {
-  readonly sinceMs: number;
-  callCount: number;
-  /** The client has written the key since, so the computed value must not replace that write. */
-  isOutdated?: boolean;
-  computed?: Promise<Uint8Array | string>;
+  /** It takes further calls until then. */
+  untilMs: number;
+  /** That of the call which computes. */
+  signal?: AbortSignal | undefined;
+  computed?: Promise<Computed>;
+}
+
+export interface Computed {
+  readonly encoded?: Uint8Array | string;
+  /** Another write came first, so the value was not stored. */
+  readonly isOvertaken?: boolean;
 }
 
 export interface CallsOptions {
@@ -71,15 +84,15 @@ export class Calls {
   /** The buckets that have stored a write on disk. Unlike a cache, they recognise the retries of so many writes. */
   readonly #durableBuckets: RecentMap<number>;
   declare readonly order: WriteOrder;
-  /** Those of `getOrSet`, for the keys with a running call. */
-  declare readonly rounds: Map<string, Round>;
+  /** By `bucket/key`. A write removes its key. */
+  declare readonly unwritten: Map<string, Unwritten>;
 
   /** @param origin whose state this copy shares */
   constructor(options: CallsOptions, origin?: Calls) {
     this.#options = options;
     this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap();
     this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
-    this.rounds = origin?.rounds ?? new Map();
+    this.unwritten = origin?.unwritten ?? new Map();
   }
 
   /** Returns a copy with the same nodes, and with these options overridden. */
@@ -230,8 +243,7 @@ export class Calls {
   /** Drops the cached results of a key, or of all keys, after a write has ended. */
   written(place?: string): void {
     this.#options.recent?.written(place);
-    const round = this.rounds.get(place ?? "");
-    if (round) round.isOutdated = true;
+    this.unwritten.delete(place ?? "");
   }
 
   /** A request for one key. */

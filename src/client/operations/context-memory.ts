@@ -27,9 +27,12 @@ export interface Chain {
   readCount: number;
   /** Its writes may follow different reads, so none continues from another. */
   isShared: boolean;
+  /** The read has found no value. */
+  readonly wasAbsent: boolean;
 }
 
-const UNREAD: Chain = { readCount: 0, isShared: false };
+const UNREAD: Chain = { readCount: 0, isShared: false, wasAbsent: false };
+const UNREAD_ABSENT: Chain = { ...UNREAD, wasAbsent: true };
 
 export class ContextMemory {
   /** The number of writes that have ended. A call notes it at its start. */
@@ -51,9 +54,9 @@ export class ContextMemory {
   }
 
   /** Keeps the context of a read whose result the application gets, and begins its chain. */
-  read(key: string, context: string): void {
+  read(key: string, context: string, wasAbsent: boolean = false): void {
     const readCount = this.chainOf(key).readCount + 1;
-    this.set(key, context, { readCount, isShared: readCount > 1 });
+    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
   }
 
   /** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
@@ -89,6 +92,10 @@ export class ContextMemory {
     if (last !== undefined && last[0] > since && last[1] !== context) context = "";
     this.#writes.set(key, [++this.writeCount, context, chain]);
     chain.readCount = 0;
-    this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
+    this.set(
+      key,
+      isKept ? context : "",
+      chain.isShared ? (chain.wasAbsent ? UNREAD_ABSENT : UNREAD) : chain,
+    );
   }
 }

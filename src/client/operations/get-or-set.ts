@@ -4,73 +4,216 @@
  * Simultaneous calls of a key share one computation. A call joins the key's round before it reads, so it also shares a
  * computation that ends during its read. A round takes no more calls once its computation has ended, the client has
  * written the key, or it is `ROUND_MS_MAX` old.
+ *
+ * Invariant: a computed value replaces no write. Its condition protects the values of all clients. A delete leaves the
+ * key absent, so the value is also dropped if its own client has written the key by the time of its turn.
  */
 
 import { utf8 } from "../../base/bytes.ts";
 import { unlessAborted } from "../platform/platform.ts";
 import { messageOf } from "../../base/errors.ts";
 import { IS_WORKERD } from "../platform/web-platform.ts";
+import { WAITING_CALLS_MAX } from "../transport/call-queue.ts";
+import { outagesOf } from "../transport/outages.ts";
+import { probeHealth } from "../transport/probe.ts";
 import { type Codec, encodedBy } from "../values/codecs.ts";
-import { RequestError } from "../values/errors.ts";
+import { encodeContent } from "../values/content-encoding.ts";
+import { RequestError, isRefused } from "../values/errors.ts";
+import { RECENT_COUNT_MAX } from "../values/recent-map.ts";
 import type { Entry, GetOrSetOptions, WriteOptions, Written } from "../values/types.ts";
-import type { Calls, Round } from "./calls.ts";
+import { type RawEntry, factsOf } from "../wire/readings.ts";
+import type { Calls, Computed, Round, Unwritten } from "./calls.ts";
+import type { KeyWrites } from "./key-writes.ts";
 
 /** A computation that hangs holds up only the calls of this time. */
 const ROUND_MS_MAX = 10_000;
+/** After so many computations that their callers have aborted, a call computes alone. */
+const TAKEOVERS_MAX = 3;
+/** While all nodes hang, a read gets this long to show that one is back. */
+const HUNG_READ_MS_MAX = 50;
+/** Beyond this, the oldest key is not stored. Workers drop calls without ending them, whose keys would stay. */
+const KEYS_MAX = IS_WORKERD ? RECENT_COUNT_MAX : WAITING_CALLS_MAX;
 
-interface Handle<Value, Input> {
-  readonly name: string;
-  getEntry(key: string, options: GetOrSetOptions): Promise<Entry<Value>>;
-  put(key: string, value: Input, options: WriteOptions): Promise<Written>;
+type Compute<Input> = () => Input | undefined | Promise<Input | undefined>;
+
+/** One key of a handle. */
+export interface CachedKey<Value, Input> {
+  readonly bucket: string;
+  readonly key: string;
+  readonly codec: Codec<Value, Input>;
+  readonly writes: KeyWrites;
+  read(options: GetOrSetOptions): RawEntry | Promise<RawEntry>;
+  entryOf(raw: RawEntry): Promise<Entry<Value>>;
 }
 
-/** Each caller decodes a value of its own, so a miss returns the same as a hit would. */
-export async function getOrSet<Value, Input>(
-  handle: Handle<Value, Input>,
-  calls: Calls,
-  codec: Codec<Value, Input>,
-  key: string,
-  compute: () => Input | Promise<Input>,
-  options: GetOrSetOptions,
-): Promise<Value> {
-  const { signal, onError = warn } = options;
-  function warn(error: unknown): void {
-    const reason = error instanceof RequestError ? error.code : messageOf(error);
-    calls.platform.warn?.(
-      `getOrSet in bucket "${handle.name}" went on without the store: ${reason}`,
-    );
+/** One call. Each decodes a value of its own, so a miss returns the same as a hit would. */
+export class GetOrSet<Value, Input> {
+  readonly #calls: Calls;
+  readonly #target: CachedKey<Value, Input>;
+  readonly #options: GetOrSetOptions;
+  readonly #place: string;
+  readonly #unwritten: Unwritten;
+  /** The response without a usable value. It is `undefined` if the store has failed, which is then not tried again. */
+  #miss: RawEntry | undefined;
+
+  constructor(calls: Calls, target: CachedKey<Value, Input>, options: GetOrSetOptions) {
+    const { unwritten } = calls;
+    this.#calls = calls;
+    this.#target = target;
+    this.#options = options;
+    this.#place = `${target.bucket}/${target.key}`;
+    this.#unwritten = unwritten.get(this.#place) ?? { userCount: 0 };
+    unwritten.set(this.#place, this.#unwritten);
+    if (unwritten.size > KEYS_MAX) unwritten.delete(unwritten.keys().next().value!);
   }
-  const [{ rounds, platform }, place] = [calls, `${handle.name}/${key}`];
-  const open = rounds.get(place);
-  const isOpen = open && !open.isOutdated && platform.nowMs() - open.sinceMs < ROUND_MS_MAX;
-  const round: Round = isOpen ? open : { sinceMs: platform.nowMs(), callCount: 0 };
-  const close = (): unknown => rounds.get(place) === round && rounds.delete(place);
-  // A Worker's request must not wait for another one.
-  if (!IS_WORKERD) rounds.set(place, round);
-  round.callCount++;
-  try {
-    let mayStore = true;
+
+  run(compute: Compute<Input>): Promise<Value | undefined> {
+    return this.#using(async () => {
+      const round = this.#openRound();
+      const hit = await this.#read(this.#options);
+      if (hit) return hit.value;
+      const { encoded, isOvertaken } = await this.#share(round, compute);
+      const winner = isOvertaken && (await this.#read({ ...this.#options, maxStalenessMs: 0 }));
+      if (winner) return winner.value;
+      if (encoded === undefined) return undefined;
+      return this.#target.codec.decode(
+        typeof encoded === "string" ? utf8(encoded) : encoded.slice(),
+      );
+    });
+  }
+
+  get #isUnwritten(): boolean {
+    return this.#calls.unwritten.get(this.#place) === this.#unwritten;
+  }
+
+  async #using<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#unwritten.userCount++;
     try {
-      const entry = await handle.getEntry(key, options);
-      if (entry.kind === "value") return entry.value;
+      return await work();
+    } finally {
+      if (--this.#unwritten.userCount === 0 && this.#isUnwritten)
+        this.#calls.unwritten.delete(this.#place);
+    }
+  }
+
+  #openRound(): Round {
+    const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
+    // A Worker's request must not wait for another one.
+    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
+    return isOpen ? round : (this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX });
+  }
+
+  /** Of siblings that nothing resolves, the newest value counts. */
+  async #read(
+    options: GetOrSetOptions,
+  ): Promise<{ readonly value: Value | undefined } | undefined> {
+    try {
+      this.#miss = await (this.#areAllHung()
+        ? this.#readBriefly(options)
+        : this.#target.read(options));
+      const entry = await this.#target.entryOf(this.#miss);
+      if (entry.kind === "siblings") return entry.siblings.find(({ value }) => value !== undefined);
+      return entry.kind === "value" ? entry : undefined;
+    } catch (thrown) {
+      options.signal?.throwIfAborted();
+      this.#report(thrown);
+      if (thrown instanceof RequestError) this.#miss = undefined;
+      return undefined;
+    }
+  }
+
+  /** A node that refuses connections may be restarting, and calls wait for that. */
+  #areAllHung(): boolean {
+    const { pool, platform } = this.#calls.transport.options;
+    if (pool.hasFresh([])) return false;
+    // Workers have no background for a probe.
+    if (IS_WORKERD && pool.size > 1) return false;
+    const node = pool.pick([], [], platform.nowMs());
+    if (node.health.state !== "down" || outagesOf(platform).get(node.url)) return false;
+    if (!node.health.takeTrial(platform.nowMs())) return true;
+    if (!IS_WORKERD) void probeHealth(platform, node);
+    return !IS_WORKERD;
+  }
+
+  /** The read is aborted, because a timeout would count against a distant node that has just recovered. */
+  async #readBriefly(options: GetOrSetOptions): Promise<RawEntry> {
+    const controller = new AbortController();
+    const detail = `Cannot read "${this.#target.key}": no node has responded since an earlier call failed`;
+    const cancel = this.#calls.platform.alarm(HUNG_READ_MS_MAX, () =>
+      controller.abort(new RequestError("node-unreachable", detail, { retry: "safe" })),
+    );
+    try {
+      options.signal?.throwIfAborted();
+      return await this.#target.read({ ...options, signal: controller.signal });
+    } finally {
+      cancel();
+    }
+  }
+
+  /** A computation may use the signal of its caller, whose abort must not fail the other calls. */
+  async #share(
+    round: Round,
+    compute: Compute<Input>,
+    takeoverCount: number = 0,
+  ): Promise<Computed> {
+    const { signal } = this.#options;
+    if (!round.computed) {
+      round.signal = signal;
+      round.computed = this.#using(() => this.#compute(compute)).finally(
+        () => (round.untilMs = -Infinity),
+      );
+      return unlessAborted(round.computed, signal);
+    }
+    try {
+      return await unlessAborted(round.computed, signal);
     } catch (thrown) {
       signal?.throwIfAborted();
-      onError(thrown);
-      // A value that cannot be decoded is replaced. A store that has just failed would only delay the caller again.
-      mayStore = !(thrown instanceof RequestError);
+      if (!round.signal?.aborted && (thrown as Error | undefined)?.name !== "AbortError")
+        throw thrown;
+      const next = takeoverCount < TAKEOVERS_MAX ? this.#openRound() : { untilMs: -Infinity };
+      return this.#share(next, compute, takeoverCount + 1);
     }
-    const computeAndStore = async (): Promise<Uint8Array | string> => {
-      const value = await compute();
-      const encoded = await encodedBy(codec, value);
-      // Other callers wait for this write, so no signal ends it.
-      const write = { ...options, context: "", signal: undefined };
-      if (mayStore && !round.isOutdated) await handle.put(key, value, write).catch(onError);
-      return encoded;
-    };
-    round.computed ??= computeAndStore().finally(close);
-    const encoded = await unlessAborted(round.computed, signal);
-    return codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
-  } finally {
-    if (--round.callCount === 0) close();
+  }
+
+  async #compute(compute: Compute<Input>): Promise<Computed> {
+    const value = await compute();
+    if (value === undefined) return {};
+    const encoded = await encodedBy(this.#target.codec, value);
+    try {
+      return { encoded, isOvertaken: !!this.#miss && !(await this.#store(encoded, this.#miss)) };
+    } catch (thrown) {
+      if (!isRefused(thrown)) this.#report(thrown);
+      return { encoded, isOvertaken: isRefused(thrown) };
+    }
+  }
+
+  /** Returns false if this client has written the key. */
+  #store(encoded: Uint8Array | string, miss: RawEntry): Promise<boolean> {
+    const { key, writes } = this.#target;
+    // Other callers wait for this write, so no signal ends it. With a context, it could be a sibling of a delete.
+    const write = { ...this.#options, context: "", signal: undefined };
+    return this.#calls.order.run([this.#place], false, async (turn) => {
+      const body = await encodeContent(encoded, write.contentEncoding);
+      await this.#calls.reached(turn, write);
+      if (!this.#isUnwritten) return false;
+      const send = (more: WriteOptions): Promise<Written> =>
+        writes.send(key, { ...write, ...more }, body, turn);
+      const { etag, context } = factsOf(miss.headers);
+      // A value that cannot be decoded is replaced.
+      const written = await send(miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" });
+      // With `blindPut: "sibling"`, only a context replaces the tombstone that was read.
+      if (written.siblingCount > 1 && context !== "")
+        await send({ context, ifMatch: written.etag });
+      return true;
+    });
+  }
+
+  #report(error: unknown): void {
+    const { onError } = this.#options;
+    if (onError) return onError(error);
+    const reason = error instanceof RequestError ? error.code : messageOf(error);
+    this.#calls.platform.warn?.(
+      `getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`,
+    );
   }
 }

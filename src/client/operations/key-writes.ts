@@ -3,7 +3,7 @@
 import { attempt } from "../../base/errors.ts";
 import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
-import { warnOfForeignTtl } from "../values/arguments.ts";
+import { checkedKey } from "../values/arguments.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
 import type { WriteOptions, Written } from "../values/types.ts";
 import { readWritten } from "../wire/readings.ts";
@@ -78,7 +78,7 @@ export class KeyWrites {
       written = await (waiting?.response ? read(waiting.response) : send(own));
     } catch (thrown) {
       if (!isOwn || context === "" || !isPlain || !isRefused(thrown)) throw thrown;
-      written = await send(this.#insteadOfContext(thrown as RequestError, key, body));
+      written = await send(this.#insteadOfContext(thrown as RequestError, key, body, chain));
     }
     if (chain) contexts.written(key, written.context, context !== "", chain);
     else if (context !== "") contexts.set(key, written.context);
@@ -103,13 +103,19 @@ export class KeyWrites {
 
   /**
    * A remembered context has refused a write. An entry of a cache may vanish at any time, so a cache then still takes a
-   * delete, and a put of a key that is absent. Any other write would lose an update, and its error says what to do.
+   * delete, and a put of a key that is absent. So does a strong key that was read as absent and has no version again,
+   * because its tombstone was collected. Any other write would lose an update, and its error says what to do.
    */
-  #insteadOfContext(refusal: RequestError, key: string, body: WireRequest["body"]): HeaderFields {
+  #insteadOfContext(
+    refusal: RequestError,
+    key: string,
+    body: WireRequest["body"],
+    chain: Chain,
+  ): HeaderFields {
     const isCache = !this.isStrong && !refusal.data["fencingToken"];
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
     if (isCache && body === undefined) return { "X-Causal-Context": "" };
-    if (isCache && isRepeatable && refusal.context === "")
+    if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
     throw new RequestError(
       refusal.code,
@@ -125,7 +131,7 @@ export class KeyWrites {
     context: string,
     body: WireRequest["body"],
   ): WireRequest {
-    const path = keyPath(this.#bucket, key);
+    const path = keyPath(this.#bucket, checkedKey(key));
     const headers = this.headersOf(options, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
@@ -136,7 +142,6 @@ export class KeyWrites {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     if (!hasValue)
       return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
-    warnOfForeignTtl(options, this.#calls.platform);
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }
 }

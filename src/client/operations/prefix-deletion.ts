@@ -93,6 +93,9 @@ export async function deleteByPrefix(
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query } as const;
+  if (!isDryRun)
+    for (const place of calls.unwritten.keys())
+      if (place.startsWith(`${bucket}/${prefix ?? ""}`)) calls.written(place);
   const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
   // The route responds with these two shapes.
   if (isDryRun) return answer as DeletionPreview;

@@ -4,7 +4,7 @@
  * does that before its first `await`.
  */
 
-import { ValueError } from "./errors.ts";
+import { RequestError, ValueError } from "./errors.ts";
 
 /** A spread misses these if they are inherited, as the getters of a class are. */
 const INHERITED_OPTIONS = [
@@ -61,8 +61,28 @@ export async function takeBody(body: unknown): Promise<Uint8Array> {
   }
 }
 
+/** JavaScript accepts any key. Bytes work too, but `["user", "ann"]` would be sent as two zero bytes. */
+export function checkedKey(key: string): string {
+  const given: unknown = key;
+  if (typeof given === "string") return key;
+  const isByte = (each: unknown): boolean => typeof each === "number" && each === (each & 0xff);
+  const isList = Array.isArray(given) || (ArrayBuffer.isView(given) && Symbol.iterator in given);
+  if (isList && [...(given as Iterable<unknown>)].every(isByte)) return key;
+  throw noString(given);
+}
+
+function noString(key: unknown): RequestError {
+  const type = Array.isArray(key) ? "array" : key === null ? "null" : typeof key;
+  return new RequestError(
+    "bad-key",
+    `Cannot use a key of type ${type}: want a string, such as "user/7"`,
+  );
+}
+
 /** JavaScript strings can contain a lone surrogate, for which UTF-8 has no bytes; encoders replace it. */
 export function wellFormed(text: string): string {
+  // The keys of a batch are the only texts that arrive here unchecked.
+  if (typeof text !== "string") throw noString(text);
   if (text.isWellFormed()) return text;
   throw new ValueError(
     `Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`,
@@ -72,11 +92,25 @@ export function wellFormed(text: string): string {
 /** The names that other stores give an expiry. */
 const FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
 
+interface Warner {
+  readonly warn?: (message: string) => void;
+}
+
+/** For a function that takes no expiry at all. */
+export function warnOfIgnoredTtl(options: object, where: string, platform: Warner): void {
+  for (const name in options)
+    if (name === "ttl" || name === "expiresAt" || FOREIGN_TTL.test(name))
+      platform.warn?.(
+        `the option "${name}" of ${where} has no effect; give "ttl" to each write, or to ensure()`,
+      );
+}
+
 /** JavaScript accepts any option, and the value would then be stored for ever. */
-export function warnOfForeignTtl(
-  options: object,
-  platform: { readonly warn?: (message: string) => void },
-): void {
+export function warnOfForeignTtl(options: object, platform: Warner): void {
+  if (typeof options === "string" || typeof options === "number")
+    platform.warn?.(
+      `a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`,
+    );
   for (const name in options)
     if (FOREIGN_TTL.test(name) && !("ttl" in options || "expiresAt" in options))
       platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);

@@ -1,0 +1,118 @@
+/** `getOrSet` with loaders that give nothing or are aborted, and with a node that hangs. The model test has its races. */
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { HutchClient, type Platform, text } from "../../src/client/index.ts";
+import { FakeWorld, never, refuse, reply } from "./fake-world.ts";
+import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
+
+const BUCKETS = {
+  plain: {},
+  sibling: { blindPut: "sibling" },
+  strong: { strong: true },
+  cache: { cache: { bytesMax: 1 << 20 } },
+};
+let node: LocalNode;
+
+const clientOf = (platform: Partial<Platform> = {}): HutchClient =>
+  new HutchClient({ urls: [NODE_URL], fetch: node.send, platform });
+
+beforeAll(async () => {
+  node = await startLocalNode("always");
+  await clientOf().ensure(BUCKETS);
+});
+afterAll(() => node.close());
+
+/** A loader that ends when the test says so. */
+function slowLoader() {
+  const [begun, result] = [Promise.withResolvers<void>(), Promise.withResolvers<number>()];
+  return { ...result, begun: begun.promise, load: () => (begun.resolve(), result.promise) };
+}
+
+describe.each(Object.keys(BUCKETS))("in the bucket %s", (name) => {
+  test("undefined is returned, and not stored", async () => {
+    for (const bucket of [
+      clientOf().bucket<string>(name),
+      clientOf().bucket(name, { codec: text() }),
+    ]) {
+      expect(await bucket.getOrSet("nothing", () => undefined)).toBeUndefined();
+      expect(await bucket.has("nothing")).toBe(false);
+    }
+  });
+
+  test.each([true, false])(
+    "the others compute once when the first caller aborts (signal passed: %p)",
+    async (isPassed) => {
+      const [bucket, key] = [clientOf().bucket<number>(name), `aborted-${isPassed}`];
+      const [controller, loader] = [new AbortController(), slowLoader()];
+      const first = bucket.getOrSet(
+        key,
+        loader.load,
+        isPassed ? { signal: controller.signal } : {},
+      );
+      await loader.begun;
+      let count = 0;
+      const others = Promise.all([1, 2, 3].map(() => bucket.getOrSet(key, () => ++count)));
+      await bucket.has(key);
+      controller.abort(isPassed ? new Error("gone") : undefined);
+      loader.reject(controller.signal.reason);
+      expect(await first.catch((thrown) => thrown)).toBe(controller.signal.reason);
+      expect([await others, await bucket.get(key)]).toEqual([[1, 1, 1], 1]);
+    },
+  );
+
+  test("a computation that has outlived its round does not undo a delete", async () => {
+    let skippedMs = 0;
+    const bucket = clientOf({ nowMs: () => performance.now() + skippedMs }).bucket<number>(name);
+    const loader = slowLoader();
+    const first = bucket.getOrSet("slow", loader.load);
+    await loader.begun;
+    skippedMs = 11_000;
+    expect(await bucket.getOrSet("slow", () => 2)).toBe(2);
+    await bucket.delete("slow");
+    loader.resolve(1);
+    expect([await first, await bucket.has("slow")]).toEqual([1, false]);
+  });
+
+  test("a value that cannot be decoded is replaced, unless another client was first", async () => {
+    const [bucket, other] = [
+      clientOf().bucket<number>(name),
+      clientOf().bucket(name, { codec: text() }),
+    ];
+    const errors: unknown[] = [];
+    const options = { onError: (error: unknown) => void errors.push(error) };
+    await other.put("broken", "{");
+    await bucket.getOrSet("broken", () => 1, options);
+    const { context } = await other.put("mended", "{");
+    await bucket.getOrSet(
+      "mended",
+      () => other.put("mended", "2", { context }).then(() => 1),
+      options,
+    );
+    expect([await bucket.get("broken"), await bucket.get("mended"), errors.length]).toEqual([
+      1, 2, 2,
+    ]);
+  });
+});
+
+test("a node that is known to hang delays no call, and is used again when it responds", async () => {
+  let isHung = true;
+  const distant = () =>
+    new Promise<Response>((resolve) => world.platform.alarm(200, () => resolve(reply(200, "2"))));
+  const world: FakeWorld = new FakeWorld(() => (isHung ? never() : distant()));
+  const bucket = new HutchClient({ urls: [NODE_URL], platform: world.platform }).bucket("b");
+  const errors: unknown[] = [];
+  const call = () =>
+    world.run(bucket.getOrSet("k", () => 1, { onError: (error) => errors.push(error) }));
+  await call();
+  const knownMs = world.nowMs;
+  expect([await call(), await call(), errors.length]).toEqual([1, 1, 3]);
+  expect(world.nowMs - knownMs).toBeLessThanOrEqual(100);
+  isHung = false;
+  while ((await call()) === 1) expect(world.nowMs - knownMs).toBeLessThan(10_000);
+});
+
+test("a node that restarts is waited for", async () => {
+  const world = new FakeWorld(({ atMs }) => (atMs < 1500 ? refuse() : reply(200, "2")));
+  const bucket = new HutchClient({ urls: [NODE_URL], platform: world.platform }).bucket("b");
+  await expect(world.run(bucket.get("k", { timeoutMs: 200 }))).rejects.toThrow();
+  expect(await world.run(bucket.getOrSet("k", () => 1))).toBe(2);
+});
