@@ -66,6 +66,7 @@ export const OWN_RUN_NAMES = [
   "mirrors",
   "hot key",
   "client",
+  "several clients",
   "staleness",
   "touch",
   "trimming",

@@ -1,4 +1,4 @@
-/** Mistakes in the client, which its model test finds. */
+/** Mistakes that the model test of the client finds. */
 import type { PlantedBug } from "./bugs.ts";
 
 const bug = (
@@ -13,6 +13,14 @@ const bug = (
   foundBy: "client",
   edits: [{ file: `client/${file}`, find, replace }],
 });
+
+const raceBug = (
+  name: string,
+  what: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({ name, what, foundBy: "several clients", edits: [{ file, find, replace }] });
 
 export const CLIENT: readonly PlantedBug[] = [
   bug(
@@ -75,5 +83,68 @@ export const CLIENT: readonly PlantedBug[] = [
     "operations/lease.ts",
     "      await lease.release();\n",
     "      return undefined;\n",
+  ),
+  raceBug(
+    "condition-at-any-replica",
+    "Each replica decides the conditional writes of its own clients.",
+    "cluster/keys/replicated/choose-coordinator.ts",
+    'request.context !== "" && !dependsOnStored(request)',
+    'request.context !== ""',
+  ),
+  raceBug(
+    "get-or-set-overwrites",
+    "A computed value is stored without a condition.",
+    "client/operations/get-or-set.ts",
+    '{ ifNoneMatch: "*" }',
+    "{}",
+  ),
+  raceBug(
+    "get-or-set-undoes-own-delete",
+    "A computed value is stored after a delete of its own client.",
+    "client/operations/get-or-set.ts",
+    "if (!this.#isUnwritten) return false;",
+    "",
+  ),
+  raceBug(
+    "initialisers-disagree",
+    "A call whose value was not stored returns it all the same.",
+    "client/operations/get-or-set.ts",
+    "if (winner) return winner.value;",
+    "",
+  ),
+  raceBug(
+    "touch-reads-once",
+    "A touch does not look for an update that has overtaken it.",
+    "cluster/keys/replicated/touch-state.ts",
+    "write }, encodeState(record));",
+    "write }, encodeState(record)); return record;",
+  ),
+  raceBug(
+    "touch-at-any-node",
+    "A touch may end before the first replica has it.",
+    "cluster/keys/replicated/touch-state.ts",
+    "first === node.id ||",
+    "true ||",
+  ),
+  raceBug(
+    "expiry-is-a-writer",
+    "The tombstone of an expiry refuses the context of its value.",
+    "cluster/keys/strong/leader.ts",
+    "end, () => ({ edition,",
+    "end, (counter) => ({ edition: counter,",
+  ),
+  raceBug(
+    "collection-is-a-writer",
+    "A handle cannot write a strong key whose tombstone was collected.",
+    "client/operations/key-writes.ts",
+    "isCache || chain.wasAbsent",
+    "isCache",
+  ),
+  raceBug(
+    "context-overrides-condition",
+    "A remembered context refuses a write whose condition holds.",
+    "cluster/keys/request/exact-write.ts",
+    "namesState(condition))",
+    "false)",
   ),
 ];

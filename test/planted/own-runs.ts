@@ -49,6 +49,7 @@ import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRemoval } from "../support/scenarios/removal-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
+import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
@@ -122,6 +123,7 @@ export const OWN_RUNS = {
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": (seed) => runHotKey(seed),
   client: (seed) => runClient(seed),
+  "several clients": (seed) => runSeveralClients(seed),
   staleness: (seed) => runStaleness(seed),
   touch: (seed) => runTouch(seed),
   trimming: (seed) => runTrimming(seed),

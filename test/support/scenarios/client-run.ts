@@ -11,8 +11,9 @@
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { isRefused } from "../../../src/client/values/errors.ts";
-import { HutchClient, type Platform, bytes } from "../../../src/client/index.ts";
+import { HutchClient, bytes } from "../../../src/client/index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { simulatedPlatform } from "../client-platform.ts";
 
 const NODES = 3;
 const KEYS = 24;
@@ -68,7 +69,7 @@ class ClientRun {
       routing: this.#prng.pick(["any", "owner"]),
       concurrency: this.#prng.pick([2, 128]),
       coalesce: seed % 4 !== 3,
-      platform: this.#platform(),
+      platform: simulatedPlatform(this.#cluster, this.#prng, (url, init) => this.#send(url, init)),
     });
   }
 
@@ -264,23 +265,5 @@ class ClientRun {
     await travel();
     if (typeof heard === "string") throw new Error(heard);
     return new Response(heard.text || null, heard);
-  }
-
-  #platform(): Platform {
-    const cluster = this.#cluster;
-    let keyCount = 0;
-    return {
-      send: (url, init) => this.#send(url, init),
-      nowMs: () => cluster.nowMs,
-      wallMs: () => cluster.nowMs,
-      random: () => this.#prng.below(1000) / 1000,
-      alarm(ms, ring) {
-        let isSet = true;
-        cluster.after(ms, () => isSet && ring());
-        return () => void (isSet = false);
-      },
-      atEndOfTurn: (run) => cluster.after(0, run),
-      newIdempotencyKey: () => `key-${++keyCount}`,
-    };
   }
 }
