@@ -155,8 +155,8 @@ export const STRONG: readonly PlantedBug[] = [
     edits: [
       {
         file: LEADER,
-        find: "() => ({ edition, retries })",
-        replace: "(counter) => ({ edition: Math.max(edition, counter), retries })",
+        find: "payload, () => ({ edition, retries })",
+        replace: "payload, (counter) => ({ edition: Math.max(edition, counter), retries })",
       },
     ],
   },

@@ -41,7 +41,7 @@ export class ExactWrites {
 
   /**
    * A causal context acts like an ETag here, and also matches its value after the expiry. One that covers nothing was
-   * read of an absent key, and acts like `If-None-Match: *`. A client may send the context of an earlier read by itself,
+   * read of an absent key, and acts like `If-None-Match: *`. Clients add the context of an earlier read unasked,
    * so a condition that names the state overrides it. Throws `bad-context` for an invalid one.
    */
   allows({ request, place, savedHlc }: PendingWrite, current: KeyAnswer): boolean {
