@@ -229,13 +229,36 @@ async function takeBody(body) {
     throw new ValueError("Cannot read the bytes of the value", [], cause);
   }
 }
+function checkedKey(key) {
+  const given = key;
+  if (typeof given === "string")
+    return key;
+  const isByte = (each) => typeof each === "number" && each === (each & 255);
+  const isList = Array.isArray(given) || ArrayBuffer.isView(given) && Symbol.iterator in given;
+  if (isList && [...given].every(isByte))
+    return key;
+  throw noString(given);
+}
+function noString(key) {
+  const type = Array.isArray(key) ? "array" : key === null ? "null" : typeof key;
+  return new RequestError("bad-key", `Cannot use a key of type ${type}: want a string, such as "user/7"`);
+}
 function wellFormed(text) {
+  if (typeof text !== "string")
+    throw noString(text);
   if (text.isWellFormed())
     return text;
   throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
 }
 var FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
+function warnOfIgnoredTtl(options, where, platform) {
+  for (const name in options)
+    if (name === "ttl" || name === "expiresAt" || FOREIGN_TTL.test(name))
+      platform.warn?.(`the option "${name}" of ${where} has no effect; give "ttl" to each write, or to ensure()`);
+}
 function warnOfForeignTtl(options, platform) {
+  if (typeof options === "string" || typeof options === "number")
+    platform.warn?.(`a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`);
   for (const name in options)
     if (FOREIGN_TTL.test(name) && !(("ttl" in options) || ("expiresAt" in options)))
       platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
@@ -832,7 +855,8 @@ class RecentMap {
 
 // src/client/operations/context-memory.ts
 var CONTEXTS_MAX = RECENT_COUNT_MAX;
-var UNREAD = { readCount: 0, isShared: false };
+var UNREAD = { readCount: 0, isShared: false, wasAbsent: false };
+var UNREAD_ABSENT = { ...UNREAD, wasAbsent: true };
 
 class ContextMemory {
   writeCount = 0;
@@ -850,9 +874,9 @@ class ContextMemory {
     else
       this.#contexts.set(key, [context, chain]);
   }
-  read(key, context) {
+  read(key, context, wasAbsent = false) {
     const readCount = this.chainOf(key).readCount + 1;
-    this.set(key, context, { readCount, isShared: readCount > 1 });
+    this.set(key, context, { readCount, isShared: readCount > 1, wasAbsent });
   }
   join(key, hasOwnRead = false) {
     const chain = this.chainOf(key);
@@ -878,7 +902,7 @@ class ContextMemory {
       context = "";
     this.#writes.set(key, [++this.writeCount, context, chain]);
     chain.readCount = 0;
-    this.set(key, isKept ? context : "", chain.isShared ? UNREAD : chain);
+    this.set(key, isKept ? context : "", chain.isShared ? chain.wasAbsent ? UNREAD_ABSENT : UNREAD : chain);
   }
 }
 
@@ -1006,47 +1030,311 @@ function newIdempotencyKey() {
   return crypto.getRandomValues(new Uint32Array(KEY_WORDS)).join("_");
 }
 
+// src/client/transport/call-queue.ts
+var WAITING_CALLS_MAX = 1e6;
+
+class CallQueue {
+  movedMs = -Infinity;
+  waitingCount = 0;
+  runningCount = 0;
+  bodies = new Set;
+  #first;
+  #last;
+  enter(runningMax) {
+    if (this.runningCount >= runningMax)
+      return false;
+    this.runningCount++;
+    return true;
+  }
+  wait(begin, isFirst) {
+    const waiter = { begin, next: isFirst ? this.#first : undefined };
+    if (!this.#first)
+      this.#first = this.#last = waiter;
+    else if (isFirst)
+      this.#first = waiter;
+    else
+      this.#last = this.#last.next = waiter;
+    this.waitingCount++;
+    return () => void (waiter.begin = undefined);
+  }
+  leave() {
+    while (this.#first) {
+      const { begin, next } = this.#first;
+      this.#first = next;
+      this.waitingCount--;
+      if (begin)
+        return begin();
+    }
+    this.runningCount--;
+  }
+}
+
+// src/client/transport/outages.ts
+var UNSEEN_MS_MAX = 60000;
+var BY_CLOCK = new WeakMap;
+function outagesOf({ nowMs }) {
+  if (!BY_CLOCK.has(nowMs))
+    BY_CLOCK.set(nowMs, new RecentMap);
+  return BY_CLOCK.get(nowMs);
+}
+function noteOutage(outages, name, nowMs) {
+  const [knownMs, seenMs] = outages.get(name) ?? [nowMs, nowMs];
+  const sinceMs = nowMs - seenMs > UNSEEN_MS_MAX ? nowMs : knownMs;
+  outages.set(name, [sinceMs, nowMs]);
+  return sinceMs;
+}
+
+// src/client/transport/call-clock.ts
+var LATE_MS_MAX = 25;
+var STEP_MS_MAX = 2 ** 30;
+
+class CallClock {
+  spentMs = 0;
+  #platform;
+  #signal;
+  #wasBlocked = false;
+  constructor(platform, signal) {
+    this.#platform = platform;
+    this.#signal = signal;
+  }
+  wait(begin) {
+    const { alarm, nowMs } = this.#platform;
+    return new Promise((resolve, reject) => {
+      this.#signal?.throwIfAborted();
+      let [isOver, stepMs, sinceMs] = [false, 0, 0];
+      let stopAlarm;
+      const ending = (settle) => (value) => {
+        if (isOver)
+          return;
+        isOver = true;
+        stopAlarm?.();
+        stopListening();
+        if (stepMs > 0)
+          this.#count(stepMs, nowMs() - sinceMs);
+        settle(value);
+      };
+      const giveUp = (reason) => {
+        ending(reject)(reason);
+        wait.cancel?.(reason);
+      };
+      const step = () => {
+        if (stepMs > 0)
+          this.#count(stepMs, Math.max(stepMs, nowMs() - sinceMs));
+        stepMs = 0;
+        try {
+          this.#signal?.throwIfAborted();
+          const nextMs = wait.check();
+          if (isOver || nextMs === Infinity)
+            return;
+          [stepMs, sinceMs] = [Math.min(Math.max(nextMs, 0.001), STEP_MS_MAX), nowMs()];
+          stopAlarm = alarm(stepMs, step);
+        } catch (thrown) {
+          giveUp(thrown);
+        }
+      };
+      const wait = begin(ending(resolve), ending(reject));
+      const stopListening = whenAborted(this.#signal, giveUp);
+      step();
+    });
+  }
+  #count(stepMs, elapsedMs) {
+    const lateMs = elapsedMs - stepMs;
+    this.#wasBlocked = lateMs > LATE_MS_MAX && !this.#wasBlocked;
+    this.spentMs += this.#wasBlocked ? Math.max(0, stepMs - lateMs) : Math.min(stepMs, elapsedMs);
+  }
+  idleTime(movedMs) {
+    let [seenMs, fromMs] = [movedMs(), this.spentMs];
+    return () => {
+      const atMs = movedMs();
+      if (atMs !== seenMs || atMs === Infinity)
+        fromMs = Math.max(fromMs, this.spentMs - Math.max(0, this.#platform.nowMs() - atMs));
+      seenMs = atMs;
+      return this.spentMs - fromMs;
+    };
+  }
+}
+function inTime(platform, work, timeoutMs) {
+  const clock = new CallClock(platform, undefined);
+  const check = () => {
+    if (clock.spentMs < timeoutMs)
+      return timeoutMs - clock.spentMs;
+    throw new Error(`nothing came for ${timeoutMs} ms`);
+  };
+  return clock.wait((resolve, reject) => {
+    work.then(resolve, reject);
+    return { check };
+  });
+}
+
+// src/client/transport/probe.ts
+var PROBE_MS = 2000;
+function probe(platform, url) {
+  const controller = new AbortController;
+  const ask = async () => {
+    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
+    await response.arrayBuffer();
+    return response;
+  };
+  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
+}
+async function probeHealth(platform, { url, health }) {
+  const { heardMs } = health;
+  const response = await probe(platform, `${url}/readyz`);
+  if (response !== undefined && response.status < 500)
+    health.responded(platform.nowMs());
+  else if (health.heardMs === heardMs)
+    health.failed(platform.nowMs());
+}
+
 // src/client/operations/get-or-set.ts
 var ROUND_MS_MAX = 1e4;
-async function getOrSet(handle, calls, codec, key, compute, options) {
-  const { signal, onError = warn } = options;
-  function warn(error) {
-    const reason = error instanceof RequestError ? error.code : messageOf(error);
-    calls.platform.warn?.(`getOrSet in bucket "${handle.name}" went on without the store: ${reason}`);
+var TAKEOVERS_MAX = 3;
+var HUNG_READ_MS_MAX = 50;
+var KEYS_MAX = IS_WORKERD ? RECENT_COUNT_MAX : WAITING_CALLS_MAX;
+
+class GetOrSet {
+  #calls;
+  #target;
+  #options;
+  #place;
+  #unwritten;
+  #miss;
+  constructor(calls, target, options) {
+    const { unwritten } = calls;
+    this.#calls = calls;
+    this.#target = target;
+    this.#options = options;
+    this.#place = `${target.bucket}/${target.key}`;
+    this.#unwritten = unwritten.get(this.#place) ?? { userCount: 0 };
+    unwritten.set(this.#place, this.#unwritten);
+    if (unwritten.size > KEYS_MAX)
+      unwritten.delete(unwritten.keys().next().value);
   }
-  const [{ rounds, platform }, place] = [calls, `${handle.name}/${key}`];
-  const open = rounds.get(place);
-  const isOpen = open && !open.isOutdated && platform.nowMs() - open.sinceMs < ROUND_MS_MAX;
-  const round = isOpen ? open : { sinceMs: platform.nowMs(), callCount: 0 };
-  const close = () => rounds.get(place) === round && rounds.delete(place);
-  if (!IS_WORKERD)
-    rounds.set(place, round);
-  round.callCount++;
-  try {
-    let mayStore = true;
+  run(compute) {
+    return this.#using(async () => {
+      const round = this.#openRound();
+      const hit = await this.#read(this.#options);
+      if (hit)
+        return hit.value;
+      const { encoded, isOvertaken } = await this.#share(round, compute);
+      const winner = isOvertaken && await this.#read({ ...this.#options, maxStalenessMs: 0 });
+      if (winner)
+        return winner.value;
+      if (encoded === undefined)
+        return;
+      return this.#target.codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
+    });
+  }
+  get #isUnwritten() {
+    return this.#calls.unwritten.get(this.#place) === this.#unwritten;
+  }
+  async #using(work) {
+    this.#unwritten.userCount++;
     try {
-      const entry = await handle.getEntry(key, options);
-      if (entry.kind === "value")
-        return entry.value;
+      return await work();
+    } finally {
+      if (--this.#unwritten.userCount === 0 && this.#isUnwritten)
+        this.#calls.unwritten.delete(this.#place);
+    }
+  }
+  #openRound() {
+    const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
+    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
+    return isOpen ? round : this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX };
+  }
+  async #read(options) {
+    try {
+      this.#miss = await (this.#areAllHung() ? this.#readBriefly(options) : this.#target.read(options));
+      const entry = await this.#target.entryOf(this.#miss);
+      if (entry.kind === "siblings")
+        return entry.siblings.find(({ value }) => value !== undefined);
+      return entry.kind === "value" ? entry : undefined;
+    } catch (thrown) {
+      options.signal?.throwIfAborted();
+      this.#report(thrown);
+      if (thrown instanceof RequestError)
+        this.#miss = undefined;
+      return;
+    }
+  }
+  #areAllHung() {
+    const { pool, platform } = this.#calls.transport.options;
+    if (pool.hasFresh([]))
+      return false;
+    if (IS_WORKERD && pool.size > 1)
+      return false;
+    const node = pool.pick([], [], platform.nowMs());
+    if (node.health.state !== "down" || outagesOf(platform).get(node.url))
+      return false;
+    if (!node.health.takeTrial(platform.nowMs()))
+      return true;
+    if (!IS_WORKERD)
+      probeHealth(platform, node);
+    return !IS_WORKERD;
+  }
+  async #readBriefly(options) {
+    const controller = new AbortController;
+    const detail = `Cannot read "${this.#target.key}": no node has responded since an earlier call failed`;
+    const cancel = this.#calls.platform.alarm(HUNG_READ_MS_MAX, () => controller.abort(new RequestError("node-unreachable", detail, { retry: "safe" })));
+    try {
+      options.signal?.throwIfAborted();
+      return await this.#target.read({ ...options, signal: controller.signal });
+    } finally {
+      cancel();
+    }
+  }
+  async #share(round, compute, takeoverCount = 0) {
+    const { signal } = this.#options;
+    if (!round.computed) {
+      round.signal = signal;
+      round.computed = this.#using(() => this.#compute(compute)).finally(() => round.untilMs = -Infinity);
+      return unlessAborted(round.computed, signal);
+    }
+    try {
+      return await unlessAborted(round.computed, signal);
     } catch (thrown) {
       signal?.throwIfAborted();
-      onError(thrown);
-      mayStore = !(thrown instanceof RequestError);
+      if (!round.signal?.aborted && thrown?.name !== "AbortError")
+        throw thrown;
+      const next = takeoverCount < TAKEOVERS_MAX ? this.#openRound() : { untilMs: -Infinity };
+      return this.#share(next, compute, takeoverCount + 1);
     }
-    const computeAndStore = async () => {
-      const value = await compute();
-      const encoded = await encodedBy(codec, value);
-      const write = { ...options, context: "", signal: undefined };
-      if (mayStore && !round.isOutdated)
-        await handle.put(key, value, write).catch(onError);
-      return encoded;
-    };
-    round.computed ??= computeAndStore().finally(close);
-    const encoded = await unlessAborted(round.computed, signal);
-    return codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
-  } finally {
-    if (--round.callCount === 0)
-      close();
+  }
+  async #compute(compute) {
+    const value = await compute();
+    if (value === undefined)
+      return {};
+    const encoded = await encodedBy(this.#target.codec, value);
+    try {
+      return { encoded, isOvertaken: !!this.#miss && !await this.#store(encoded, this.#miss) };
+    } catch (thrown) {
+      if (!isRefused(thrown))
+        this.#report(thrown);
+      return { encoded, isOvertaken: isRefused(thrown) };
+    }
+  }
+  #store(encoded, miss) {
+    const { key, writes } = this.#target;
+    const write = { ...this.#options, context: "", signal: undefined };
+    return this.#calls.order.run([this.#place], false, async (turn) => {
+      const body = await encodeContent(encoded, write.contentEncoding);
+      await this.#calls.reached(turn, write);
+      if (!this.#isUnwritten)
+        return false;
+      const send = (more) => writes.send(key, { ...write, ...more }, body, turn);
+      const { etag, context } = factsOf(miss.headers);
+      const written = await send(miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" });
+      if (written.siblingCount > 1 && context !== "")
+        await send({ context, ifMatch: written.etag });
+      return true;
+    });
+  }
+  #report(error) {
+    const { onError } = this.#options;
+    if (onError)
+      return onError(error);
+    const reason = error instanceof RequestError ? error.code : messageOf(error);
+    this.#calls.platform.warn?.(`getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`);
   }
 }
 
@@ -1320,7 +1608,7 @@ class KeyWrites {
     } catch (thrown) {
       if (!isOwn || context === "" || !isPlain || !isRefused(thrown))
         throw thrown;
-      written = await send(this.#insteadOfContext(thrown, key, body));
+      written = await send(this.#insteadOfContext(thrown, key, body, chain));
     }
     if (chain)
       contexts.written(key, written.context, context !== "", chain);
@@ -1337,17 +1625,17 @@ class KeyWrites {
       return write;
     });
   }
-  #insteadOfContext(refusal, key, body) {
+  #insteadOfContext(refusal, key, body, chain) {
     const isCache = !this.isStrong && !refusal.data["fencingToken"];
     const isRepeatable = !isOutgoing(body) || body.isRepeatable;
     if (isCache && body === undefined)
       return { "X-Causal-Context": "" };
-    if (isCache && isRepeatable && refusal.context === "")
+    if ((isCache || chain.wasAbsent) && isRepeatable && refusal.context === "")
       return { "X-Causal-Context": "", "If-None-Match": "*" };
     throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
   }
   #requestOf(key, options, context, body) {
-    const path = keyPath(this.#bucket, key);
+    const path = keyPath(this.#bucket, checkedKey(key));
     const headers = this.headersOf(options, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
@@ -1357,7 +1645,6 @@ class KeyWrites {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     if (!hasValue)
       return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
-    warnOfForeignTtl(options, this.#calls.platform);
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }
 }
@@ -1909,6 +2196,11 @@ async function deleteByPrefix(calls, bucket, prefix, options) {
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query };
+  if (!isDryRun) {
+    for (const place of calls.unwritten.keys())
+      if (place.startsWith(`${bucket}/${prefix ?? ""}`))
+        calls.written(place);
+  }
   const answer = await calls.with({ kind: "job" }).any(request, !isDryRun, options, readJson);
   if (isDryRun)
     return answer;
@@ -1932,6 +2224,7 @@ class Bucket {
   #writes;
   constructor(name, calls, options) {
     const { consistency } = options;
+    warnOfIgnoredTtl(options, "bucket()", calls.platform);
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
@@ -1956,6 +2249,7 @@ class Bucket {
     return naming(this.#options.codec, this.name, key);
   }
   #read(key, options, turn) {
+    checkedKey(key);
     const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
@@ -1967,7 +2261,7 @@ class Bucket {
       this.#writes.isStrong ||= raw.headers.has("X-Fencing-Token");
       const isUsable = !isBounded || context === contexts.get(key) || raw.headers.has("X-Fencing-Token");
       if (turn === undefined)
-        contexts.read(key, isUsable ? context : "");
+        contexts.read(key, isUsable ? context : "", raw.kind === "absent");
       else
         contexts.set(key, context);
       return isBounded ? copyOf(raw) : raw;
@@ -1982,20 +2276,32 @@ class Bucket {
   }
   async has(key, options = {}) {
     const headers = { "If-None-Match": "*" };
-    const request = { method: "GET", path: keyPath(this.name, key), headers };
+    const request = { method: "GET", path: keyPath(this.name, checkedKey(key)), headers };
     return this.#calls.key(this.name, key, request, options, readPresence);
   }
   async touch(key, options = {}) {
-    options = takeOptions(options);
-    warnOfForeignTtl(options, this.#calls.platform);
-    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
+    options = this.#writeOptions(options);
+    return this.#calls.touch(this.name, checkedKey(key), options.ttl, options, readPresence);
   }
   async getOrSet(key, compute, options = {}) {
+    options = this.#writeOptions(options);
     const own = new Bucket(this.name, this.#calls, this.#options);
-    return getOrSet(own, this.#calls, this.#codecOf(key), key, compute, takeOptions(options));
+    const target = {
+      bucket: this.name,
+      key: checkedKey(key),
+      codec: this.#codecOf(key),
+      writes: own.#writes,
+      read: (read) => own.#read(key, read),
+      entryOf: (raw) => own.#entry(raw, key, options)
+    };
+    return new GetOrSet(this.#calls, target, options).run(compute);
+  }
+  #writeOptions(options) {
+    warnOfForeignTtl(options, this.#calls.platform);
+    return takeOptions(options);
   }
   async put(key, value, options = {}) {
-    options = takeOptions(options);
+    options = this.#writeOptions(options);
     const body = this.#bodyOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
   }
@@ -2006,7 +2312,7 @@ class Bucket {
     return this.#calls.order.run([`${this.name}/${key}`], isCommuting, write);
   }
   async upload(key, source, options = {}) {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = takeOptions(options);
+    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = this.#writeOptions(options);
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -2017,10 +2323,10 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    const begun = await this.#calls.download(this.name, checkedKey(key), takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
-      this.#contexts.read(key, entry.context);
+      this.#contexts.read(key, entry.context, entry.kind === "absent");
       if (entry.kind === "siblings")
         throw new SiblingsError(key, entry.siblings, entry.context);
       return;
@@ -2037,12 +2343,16 @@ class Bucket {
     return deleteByPrefix(this.#calls, this.name, prefix, options);
   }
   async patch(key, change, options = {}) {
-    options = takeOptions(options);
-    warnOfForeignTtl(options, this.#calls.platform);
+    options = this.#writeOptions(options);
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
+    const request = {
+      method: "PATCH",
+      path: keyPath(this.name, checkedKey(key)),
+      headers,
+      body
+    };
     const send = async (turn) => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);
@@ -2058,7 +2368,7 @@ class Bucket {
     return entry.value;
   }
   async add(value, options = {}) {
-    options = takeOptions(options);
+    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
     const body = await this.#bodyOf(value, options);
     const headers = this.#writes.headersOf(options, "");
     const path = bucketPath("kv", this.name);
@@ -2069,7 +2379,7 @@ class Bucket {
     });
   }
   update(key, change, options = {}) {
-    return this.#inTurn(key, (turn) => this.#update(key, change, takeOptions(options), turn));
+    return this.#inTurn(key, (turn) => this.#update(key, change, this.#writeOptions(options), turn));
   }
   async #update(key, change, options, turn) {
     const { resolve: _, writeBack: __, ...write } = options;
@@ -2103,7 +2413,7 @@ class Bucket {
       put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
       delete: (_, write) => texts.delete(key, write)
     };
-    return Lease.take(target, this.#calls.platform, key, takeOptions(options));
+    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
   }
   async list(options = {}) {
     return listedPage(await this.#page(options, false, false));
@@ -2145,6 +2455,7 @@ class Bucket {
     }
   }
   async batch(operations, options = {}) {
+    warnOfIgnoredTtl(options, "batch()", this.#calls.platform);
     options = takeOptions(options);
     operations = operations.map(takeOptions);
     const calls = this.#calls;
@@ -2245,108 +2556,6 @@ async function changedOf(line, codecOf) {
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry, ...expired && { expired } };
 }
-// src/client/transport/call-clock.ts
-var LATE_MS_MAX = 25;
-var STEP_MS_MAX = 2 ** 30;
-
-class CallClock {
-  spentMs = 0;
-  #platform;
-  #signal;
-  #wasBlocked = false;
-  constructor(platform, signal) {
-    this.#platform = platform;
-    this.#signal = signal;
-  }
-  wait(begin) {
-    const { alarm, nowMs } = this.#platform;
-    return new Promise((resolve, reject) => {
-      this.#signal?.throwIfAborted();
-      let [isOver, stepMs, sinceMs] = [false, 0, 0];
-      let stopAlarm;
-      const ending = (settle) => (value) => {
-        if (isOver)
-          return;
-        isOver = true;
-        stopAlarm?.();
-        stopListening();
-        if (stepMs > 0)
-          this.#count(stepMs, nowMs() - sinceMs);
-        settle(value);
-      };
-      const giveUp = (reason) => {
-        ending(reject)(reason);
-        wait.cancel?.(reason);
-      };
-      const step = () => {
-        if (stepMs > 0)
-          this.#count(stepMs, Math.max(stepMs, nowMs() - sinceMs));
-        stepMs = 0;
-        try {
-          this.#signal?.throwIfAborted();
-          const nextMs = wait.check();
-          if (isOver || nextMs === Infinity)
-            return;
-          [stepMs, sinceMs] = [Math.min(Math.max(nextMs, 0.001), STEP_MS_MAX), nowMs()];
-          stopAlarm = alarm(stepMs, step);
-        } catch (thrown) {
-          giveUp(thrown);
-        }
-      };
-      const wait = begin(ending(resolve), ending(reject));
-      const stopListening = whenAborted(this.#signal, giveUp);
-      step();
-    });
-  }
-  #count(stepMs, elapsedMs) {
-    const lateMs = elapsedMs - stepMs;
-    this.#wasBlocked = lateMs > LATE_MS_MAX && !this.#wasBlocked;
-    this.spentMs += this.#wasBlocked ? Math.max(0, stepMs - lateMs) : Math.min(stepMs, elapsedMs);
-  }
-  idleTime(movedMs) {
-    let [seenMs, fromMs] = [movedMs(), this.spentMs];
-    return () => {
-      const atMs = movedMs();
-      if (atMs !== seenMs || atMs === Infinity)
-        fromMs = Math.max(fromMs, this.spentMs - Math.max(0, this.#platform.nowMs() - atMs));
-      seenMs = atMs;
-      return this.spentMs - fromMs;
-    };
-  }
-}
-function inTime(platform, work, timeoutMs) {
-  const clock = new CallClock(platform, undefined);
-  const check = () => {
-    if (clock.spentMs < timeoutMs)
-      return timeoutMs - clock.spentMs;
-    throw new Error(`nothing came for ${timeoutMs} ms`);
-  };
-  return clock.wait((resolve, reject) => {
-    work.then(resolve, reject);
-    return { check };
-  });
-}
-
-// src/client/transport/probe.ts
-var PROBE_MS = 2000;
-function probe(platform, url) {
-  const controller = new AbortController;
-  const ask = async () => {
-    const response = await platform.send(url, { signal: controller.signal, redirect: "manual" });
-    await response.arrayBuffer();
-    return response;
-  };
-  return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
-}
-async function probeHealth(platform, { url, health }) {
-  const { heardMs } = health;
-  const response = await probe(platform, `${url}/readyz`);
-  if (response !== undefined && response.status < 500)
-    health.responded(platform.nowMs());
-  else if (health.heardMs === heardMs)
-    health.failed(platform.nowMs());
-}
-
 // src/base/home.ts
 function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
@@ -2678,45 +2887,6 @@ function lineOf(text) {
     throw new HutchError("internal", "Cannot read the node's change feed: it is not JSON", {
       cause
     });
-  }
-}
-
-// src/client/transport/call-queue.ts
-var WAITING_CALLS_MAX = 1e6;
-
-class CallQueue {
-  movedMs = -Infinity;
-  waitingCount = 0;
-  runningCount = 0;
-  bodies = new Set;
-  #first;
-  #last;
-  enter(runningMax) {
-    if (this.runningCount >= runningMax)
-      return false;
-    this.runningCount++;
-    return true;
-  }
-  wait(begin, isFirst) {
-    const waiter = { begin, next: isFirst ? this.#first : undefined };
-    if (!this.#first)
-      this.#first = this.#last = waiter;
-    else if (isFirst)
-      this.#first = waiter;
-    else
-      this.#last = this.#last.next = waiter;
-    this.waitingCount++;
-    return () => void (waiter.begin = undefined);
-  }
-  leave() {
-    while (this.#first) {
-      const { begin, next } = this.#first;
-      this.#first = next;
-      this.waitingCount--;
-      if (begin)
-        return begin();
-    }
-    this.runningCount--;
   }
 }
 
@@ -3098,7 +3268,7 @@ class Calls {
     this.#options = options;
     this.#durableBuckets = origin ? origin.#durableBuckets : new RecentMap;
     this.order = origin?.order ?? new WriteOrder(this.platform, IS_WORKERD);
-    this.rounds = origin?.rounds ?? new Map;
+    this.unwritten = origin?.unwritten ?? new Map;
   }
   with(others) {
     return new Calls({ ...this.#options, ...others }, this);
@@ -3186,9 +3356,7 @@ ${consistency}`;
   }
   written(place) {
     this.#options.recent?.written(place);
-    const round = this.rounds.get(place ?? "");
-    if (round)
-      round.isOutdated = true;
+    this.unwritten.delete(place ?? "");
   }
   key(bucket, key, request, options, read, turn) {
     const { ring, session, transport, kind } = this.#options;
@@ -3705,21 +3873,6 @@ class Attempts {
 function nodeTimeout(budgetMs) {
   const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
-}
-
-// src/client/transport/outages.ts
-var UNSEEN_MS_MAX = 60000;
-var BY_CLOCK = new WeakMap;
-function outagesOf({ nowMs }) {
-  if (!BY_CLOCK.has(nowMs))
-    BY_CLOCK.set(nowMs, new RecentMap);
-  return BY_CLOCK.get(nowMs);
-}
-function noteOutage(outages, name, nowMs) {
-  const [knownMs, seenMs] = outages.get(name) ?? [nowMs, nowMs];
-  const sinceMs = nowMs - seenMs > UNSEEN_MS_MAX ? nowMs : knownMs;
-  outages.set(name, [sinceMs, nowMs]);
-  return sinceMs;
 }
 
 // src/client/transport/transport.ts

@@ -38,11 +38,13 @@ export declare class Bucket<
 	*/
 	touch(key: string, options?: TouchOptions): Promise<boolean>;
 	/**
-	* Returns the stored value, or computes and stores one. Simultaneous calls of one client compute it once. If the
-	* store fails, the computed value is returned all the same.
+	* Returns the stored value, or computes one and stores it if the key is still absent. Simultaneous calls of one
+	* client compute it once. `undefined` is not stored. If the store fails, the computed value is returned all the same.
 	*
 	*   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
 	*/
+	getOrSet(key: string, compute: () => Input | Promise<Input>, options?: GetOrSetOptions): Promise<Value>;
+	getOrSet(key: string, compute: () => Input | undefined | Promise<Input | undefined>, options?: GetOrSetOptions): Promise<Value | undefined>;
 	getOrSet(key: string, compute: () => Input | Promise<Input>, options?: GetOrSetOptions): Promise<Value>;
 	/** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
 	put(key: string, value: Input, options?: WriteOptions): Promise<Written>;
@@ -90,15 +92,14 @@ export declare class Bucket<
 	add(value: Input, options?: WriteOptions): Promise<Written>;
 	/**
 	* Runs a read-modify-write until no other write intervenes, so `change` may run several times. If
-	* it returns `undefined`, nothing is written. A write that another node accepted concurrently
+	* it returns `undefined`, nothing is written. A write that another node accepted during a failover
 	* becomes a sibling, never lost; `resolve` merges it at the next read.
 	*
 	*   read -> change(value) -> PUT with the context that was read, `If-Match` the etag, or `If-None-Match: *`
 	*                            412: another client has written; back off and start over
 	*
-	* The context alone makes sure that nothing is lost. The condition, which is advisory, makes
-	* siblings rare. An unknown outcome is thrown, never taken for a refusal: the change may have
-	* been made already.
+	* The first replica of the key decides the condition. An unknown outcome is thrown, never taken
+	* for a refusal: the change may have been made already.
 	*/
 	update(key: string, change: Change<Value, Input>, options?: UpdateOptions<Value, Input>): Promise<Updated<Value, Input>>;
 	/**

@@ -14,13 +14,24 @@ import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } fro
 import { type Platform } from "../platform/platform.js";
 import { type RawEntry } from "../wire/readings.js";
 import { type WireRequest } from "../wire/wire.js";
-/** The simultaneous calls of `getOrSet` on one key. */
+/** A key that the client has not written since its running calls of `getOrSet` began. */
+export interface Unwritten {
+	/** The number of those calls and of their computations. */
+	userCount: number;
+	round?: Round;
+}
+/** The calls of `getOrSet` that share one computation. */
 export interface Round {
-	readonly sinceMs: number;
-	callCount: number;
-	/** The client has written the key since, so the computed value must not replace that write. */
-	isOutdated?: boolean;
-	computed?: Promise<Uint8Array | string>;
+	/** It takes further calls until then. */
+	untilMs: number;
+	/** That of the call which computes. */
+	signal?: AbortSignal | undefined;
+	computed?: Promise<Computed>;
+}
+export interface Computed {
+	readonly encoded?: Uint8Array | string;
+	/** Another write came first, so the value was not stored. */
+	readonly isOvertaken?: boolean;
 }
 export interface CallsOptions {
 	readonly transport: Transport;
@@ -42,8 +53,8 @@ export type Read<Answer> = (response: Response) => Promise<Answer>;
 export declare class Calls {
 	#private;
 	readonly order: WriteOrder;
-	/** Those of `getOrSet`, for the keys with a running call. */
-	readonly rounds: Map<string, Round>;
+	/** By `bucket/key`. A write removes its key. */
+	readonly unwritten: Map<string, Unwritten>;
 	/** @param origin whose state this copy shares */
 	constructor(options: CallsOptions, origin?: Calls);
 	/** Returns a copy with the same nodes, and with these options overridden. */

@@ -5,6 +5,8 @@ export interface Chain {
 	readCount: number;
 	/** Its writes may follow different reads, so none continues from another. */
 	isShared: boolean;
+	/** The read has found no value. */
+	readonly wasAbsent: boolean;
 }
 export declare class ContextMemory {
 	#private;
@@ -14,7 +16,7 @@ export declare class ContextMemory {
 	chainOf(key: string): Chain;
 	set(key: string, context: string, chain?: Chain): void;
 	/** Keeps the context of a read whose result the application gets, and begins its chain. */
-	read(key: string, context: string): void;
+	read(key: string, context: string, wasAbsent?: boolean): void;
 	/** Returns the chain of a write that is being called. A write that reads by itself competes with the open reads. */
 	join(key: string, hasOwnRead?: boolean): Chain;
 	/** Whether a write with this remembered context takes that of an earlier write of its chain instead. */

@@ -79,7 +79,7 @@ export interface WriteOptions extends CallOptions {
 	readonly contentType?: string | undefined;
 	/** `gzip` or `deflate`: the value is compressed here, and read as it was. */
 	readonly contentEncoding?: string | undefined;
-	/** An etag or `*`; advisory under concurrency. */
+	/** An etag or `*`; in an ordinary bucket, a failover may let two writes pass. */
 	readonly ifMatch?: string | undefined;
 	readonly ifNoneMatch?: string | undefined;
 	/** Makes a write safe to retry across processes. Default: a new one for each call. */
@@ -170,12 +170,7 @@ export interface UpdateOptions<
 	Value,
 	Input
 > extends ReadOptions<Value, Input>, Pick<WriteOptions, "ttl" | "expiresAt" | "metadata" | "contentType" | "contentEncoding"> {
-	/**
-	* With "", the condition alone identifies the replaced version. All such writes go to the first
-	* replica of the key, which lets one of them through at a time; with a context each node
-	* coordinates its own, and two at the same moment become siblings. Not for buckets with
-	* `"blindPut":"sibling"`.
-	*/
+	/** With "", the condition alone identifies the replaced version. Not for buckets with `"blindPut":"sibling"`. */
 	readonly context?: "" | undefined;
 }
 export interface Updated<
