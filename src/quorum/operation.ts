@@ -61,6 +61,8 @@ export interface KeyState {
   readonly siblings: readonly Sibling[];
   /** True when the key is absent because of a deletion or expiry. */
   readonly isTombstone: boolean;
+  /** True when it is absent because its last value has expired, even beside a concurrent deletion. */
+  readonly hasExpired?: boolean;
   /** The opaque causal context that covers the whole state, in base64url; "" if the key was never seen. */
   readonly context: string;
   /** Hash of the full context, without quotes; "" when the key was never seen. */

@@ -42,6 +42,11 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "eventAtMs(place.bucket, record) < Infinity",
     "false",
   ]),
+  bug("delete-hides-expiry", "A newer concurrent delete hides the expiry of its sibling.", 0, [
+    "cluster/local/replica/key-state.ts",
+    'this.conflictMode === "lww"',
+    "true",
+  ]),
   bug("large-values-left-out", "A watch drops the values that do not fit into a round.", 0, [
     "cluster/whole-buckets/watching/watch.ts",
     "named.splice(fitCount)) this.#queueAgain(text, one)",

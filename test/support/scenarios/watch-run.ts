@@ -153,7 +153,7 @@ export function runWatches(seed: number): string {
         return `${key} was told ${lateMs} ms late`;
     }
   }
-  if (upset === "none") return afterBurst(cluster) || repeatsOf(staying);
+  if (upset === "none") return afterBurst(cluster) || repeatsOf(staying) || besideDelete(cluster);
   return upset === "joins" || hasOneReplica ? "" : repeatsOf(staying);
 }
 
@@ -180,6 +180,37 @@ function afterBurst(cluster: SimCluster): string {
     reader.events.map(({ key }) => key).filter((key) => key.startsWith("burst-")),
   );
   return size === 124 ? "" : `a reader with values got ${size} of 124 keys`;
+}
+
+/** A value with a TTL and a delete are concurrent, in either order, so the key lives until the expiry. */
+function besideDelete(cluster: SimCluster): string {
+  cluster.request(0, "/v1/buckets/raced", { method: "PUT", body: '{"expiryEvents":true}' });
+  const reader = new Reader(cluster, "raced");
+  reader.connect(2);
+  cluster.world.run(2000);
+  const values = {
+    small: { method: "PUT", body: "v" },
+    trimmed: { method: "PUT", body: "v".repeat(2000) },
+    counter: { method: "PATCH", body: '{"increment":1}' },
+  };
+  const keys = Object.entries(values).flatMap(([name, value]) =>
+    ["first", "last"].map((order) => {
+      const path = `/v1/kv/raced/${name}-${order}`;
+      const context = cluster.request(0, `${path}?ttl=3`, value).headers.get("X-Causal-Context")!;
+      const headers = { "X-Causal-Context": context };
+      const writes = [
+        () => cluster.request(0, `${path}?ttl=3`, { ...value, headers }),
+        () => cluster.request(1, path, { method: "DELETE", headers }),
+      ];
+      for (const write of order === "first" ? writes : writes.reverse()) write();
+      return `${name}-${order}`;
+    }),
+  );
+  cluster.world.run(3000 + DRIFT_MS + 5000);
+  const missed = keys.filter(
+    (key) => reader.events.findLast((event) => event.key === key)?.state !== "expired",
+  );
+  return missed.length === 0 ? "" : `no expiry beside a delete was told for ${missed.join(", ")}`;
 }
 
 function repeatsOf({ events }: Reader): string {

@@ -140,6 +140,14 @@ export class KeyAnswer implements ReadResult {
     return this.siblings.length > 0 && !this.isTombstone;
   }
 
+  get hasExpired(): boolean {
+    if (!this.isTombstone) return false;
+    // `siblings` has only the newest dead value, which decides under last-write-wins.
+    if (this.record === undefined || this.conflictMode === "lww")
+      return this.siblings[0]!.expiresAtMs !== 0;
+    return shownValues(this.record).some(({ payload }) => payload.expiresAtMs !== 0);
+  }
+
   /** The newest value that is not deleted. */
   get newestLive(): SiblingView | undefined {
     return this.siblings.find((sibling) => !sibling.isDeleted);

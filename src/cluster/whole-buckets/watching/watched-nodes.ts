@@ -107,8 +107,7 @@ export class WatchedNodes {
     const consistency = consistencyFor("QUORUM", bucket.properties, copies);
     const request = { consistency, timeoutMs: 2 * config.replicaTimeoutMs, session: "" };
     const read = await this.#reads.read(this.node.buckets.placeOf(bucket, key), request);
-    const mayHaveExpired = bucket.properties.expiryEvents === true && read.isTombstone;
-    if (mayHaveExpired && read.siblings.some(({ expiresAtMs }) => expiresAtMs !== 0))
+    if (bucket.properties.expiryEvents === true && read.hasExpired === true)
       return { etag: expiredEtag(read.etag), listed: undefined, hasExpired: true };
     return { etag: read.etag, listed: listedKey(key, read, withValues ? copyOf(read) : undefined) };
   }

@@ -66,6 +66,30 @@ describe("expiry events", () => {
     expect([expiredAfter(19_000), expiredAfter(7000)]).toEqual([[], ["k"]]);
   });
 
+  test.each([{}, { conflicts: "lww" }, { strong: true }])(
+    "come once for a key that is read just after its expiry: %j",
+    (properties) => {
+      const run = new OutageCluster("expiry events", 3, { seed: 7, flags });
+      const { cluster } = run;
+      run.makeBucket("read", properties);
+      const expiredAfter = watch(cluster, "read");
+      for (const key of ["get", "redis", "refused"])
+        run.request(0, "PUT", `read/${key}`, { "X-TTL": "2" }, "v");
+      expect(expiredAfter(2100)).toEqual([]);
+      const refused = { method: "PUT", body: "v", headers: { "If-Match": "*" } };
+      expect(cluster.request(2, "/v1/kv/read/get").status).toBe(404);
+      expect(cluster.request(2, "/v1/kv/read/refused", refused).status).toBe(412);
+      cluster.request(2, "/redis/read", { method: "POST", body: '["GET","redis"]' });
+      expect(expiredAfter(8000).sort()).toEqual(["get", "redis", "refused"]);
+      const sequences = () =>
+        cluster.present.map((node) => cluster.clusterOf(node).local.store.lastSequence);
+      const before = sequences();
+      for (const node of cluster.present) cluster.request(node, "/v1/kv/read/get");
+      expect(sequences()).toEqual(before);
+      expect(expiredAfter(8000)).toHaveLength(3);
+    },
+  );
+
   test("come in both of two linked clusters", () => {
     const run = new OutageCluster("expiry events", 3, { seed: 3, flags, isLinked: true });
     const [near, far] = run.linked.sides.map((side) => watch(side, SHOP));
