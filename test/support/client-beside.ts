@@ -2,6 +2,7 @@
 import { Prng } from "../../src/base/prng.ts";
 import { HutchClient } from "../../src/client/index.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
+import { simulatedPlatform } from "./client-platform.ts";
 
 /** A client with the addresses of these nodes. */
 export function clientBeside(cluster: SimCluster, ...nodes: readonly number[]): HutchClient {
@@ -13,19 +14,8 @@ export function clientBeside(cluster: SimCluster, ...nodes: readonly number[]): 
     const { status, headers, text } = heard;
     return new Response(status === 204 ? null : text, { status, headers });
   };
-  const alarm = (ms: number, ring: () => void): (() => void) => {
-    let isWanted = true;
-    cluster.after(ms, () => isWanted && ring());
-    return () => void (isWanted = false);
-  };
-  const platform = {
-    send,
-    alarm,
-    nowMs: () => cluster.nowMs,
-    wallMs: () => cluster.nowMs,
-    newIdempotencyKey: () => prng.bytes(16).toHex(),
-    random: () => prng.below(1000) / 1000,
-  };
+  const newIdempotencyKey = (): string => prng.bytes(16).toHex();
+  const platform = { ...simulatedPlatform(cluster, prng, send), newIdempotencyKey };
   const urls = nodes.map((node) => `http://${cluster.names[node]}`);
   return new HutchClient({ urls, routing: "any", platform });
 }
