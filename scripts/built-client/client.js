@@ -119,13 +119,13 @@ var FORMATS = {
 var DECODED_BYTES_MAX = 256 * 1024 * 1024;
 function canEncode(contentEncoding = "") {
   const format = formatOf(contentEncoding);
-  return format === undefined || streamOf(CompressionStream, format) !== undefined;
+  return format === undefined || streamOf("CompressionStream", format) !== undefined;
 }
 async function encodeContent(value, contentEncoding = "") {
   const format = formatOf(contentEncoding);
   if (format === undefined)
     return value;
-  const stream = streamOf(CompressionStream, format);
+  const stream = streamOf("CompressionStream", format);
   if (stream !== undefined)
     return collected(streamed(value).pipeThrough(stream));
   throw new ValueError(`Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`);
@@ -134,7 +134,7 @@ async function decodeContent(value, contentEncoding = "") {
   const format = formatOf(contentEncoding);
   if (format === undefined)
     return value;
-  const stream = streamOf(DecompressionStream, format);
+  const stream = streamOf("DecompressionStream", format);
   if (stream === undefined)
     throw new ValueError(`Cannot read the value among others: it is stored as "${contentEncoding}", which this ` + "runtime does not decode; use get()");
   try {
@@ -157,9 +157,9 @@ function formatOf(contentEncoding) {
   const name = contentEncoding.toLowerCase();
   return Object.hasOwn(FORMATS, name) ? FORMATS[name] : undefined;
 }
-function streamOf(Stream, format) {
+function streamOf(name, format) {
   try {
-    return new Stream(format);
+    return new globalThis[name](format);
   } catch {
     return;
   }
@@ -501,17 +501,24 @@ function checkedHeader(name, value) {
   throw unsendable(name === "Authorization" ? "token" : name, "ASCII without line breaks");
 }
 var FOREIGN_STATUSES = [400, 408, 413, 429, 431, 502, 503, 504];
+function standardStatus(status) {
+  if (status < 520 || status > 530)
+    return status;
+  return status === 524 ? 504 : 502;
+}
 function checkedAnswer(response, url) {
-  if (response.headers.has("X-Node") || FOREIGN_STATUSES.includes(response.status))
+  const { status, headers } = response;
+  if (headers.has("X-Node") || FOREIGN_STATUSES.includes(standardStatus(status)))
     return response;
-  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`, { status: response.status });
+  const retry = status >= 500 && status !== 501 ? "safe-with-idempotency-key" : "no";
+  throw new RequestError("node-unreachable", `Cannot talk to ${shownUrl(url)}: a server responds there (status ${status}), but it is not a hutch node`, { status, retry });
 }
 async function problemOf(response) {
   const text = await response.text();
   const problem = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
   const { code, retry, detail } = problem;
-  const assumed = CODE_OF_STATUS[status] ?? "internal";
+  const assumed = CODE_OF_STATUS[standardStatus(status)] ?? "internal";
   const assumedRetry = retryOf(assumed === "unavailable" ? "write-indeterminate" : assumed);
   const isNode = headers.has("X-Node");
   const isProblem = typeof code === "string" && (isNode || isRetry(retry));
@@ -550,7 +557,7 @@ function textOfHeader(value) {
 }
 function hasTextHeaders() {
   try {
-    return new Headers({ "X-Meta": "Ā" }).has("X-Meta");
+    return new globalThis.Headers({ "X-Meta": "Ā" }).has("X-Meta");
   } catch {
     return false;
   }
@@ -661,6 +668,12 @@ async function entryIn(json, key, codec) {
 
 class UnreadableEntry {
   kind = "failed";
+  key;
+  context;
+  etag;
+  metadata;
+  expiresAt;
+  error;
   constructor(key, json, thrown) {
     this.key = key;
     this.context = json.context ?? "";
@@ -958,19 +971,160 @@ function pastProxy(url) {
 var HERE = { proxy: false };
 var ELSEWHERE = {};
 
+// src/base/recent-reads.ts
+var RECENT_BYTES_MAX = 16 * 1024 * 1024;
+var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
+var REFRESH_SHARE = 0.75;
+var ENTRY_BYTES = 1024;
+var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
+var LEVELS_MAX = 16;
+
+class Age {
+  #clock;
+  #monoMs;
+  #wallMs;
+  constructor(clock) {
+    this.#clock = clock;
+    this.#monoMs = clock.monoMs();
+    this.#wallMs = clock.wallMs();
+  }
+  get ms() {
+    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
+  }
+  add(ms) {
+    this.#monoMs -= ms;
+    this.#wallMs -= ms;
+  }
+}
+
+class RecentReads {
+  #clock;
+  #sourceShare;
+  #newMap;
+  #entries;
+  #levels;
+  #writtenMs = -Infinity;
+  constructor(clock, sourceShare, newMap) {
+    this.#newMap = newMap;
+    this.#clock = clock;
+    this.#sourceShare = sourceShare;
+    this.#reset();
+  }
+  get isUsed() {
+    return this.#levels.length > 0;
+  }
+  read(key, level, boundMs, timeoutMs, load) {
+    const name = `${level} ${key}`;
+    const entry = this.#entries.get(name) ?? this.#add(name, level);
+    const { recent, loading } = entry;
+    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
+    const ageMs = recent?.age.ms ?? Infinity;
+    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
+      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
+        recent.isRefreshed = true;
+        loadAnew();
+      }
+      return recent;
+    }
+    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
+      return loadAnew();
+    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
+  }
+  written(key) {
+    this.#writtenMs = this.#clock.monoMs();
+    if (key === undefined)
+      this.#reset();
+    for (const level of this.#levels)
+      this.#entries.delete(`${level} ${key}`);
+  }
+  #reset() {
+    this.#entries = this.#newMap();
+    this.#levels = [];
+  }
+  #add(name, level) {
+    if (!this.#levels.includes(level)) {
+      if (this.#levels.length >= LEVELS_MAX)
+        this.#reset();
+      this.#levels.push(level);
+    }
+    const entry = { notBeforeMs: this.#writtenMs };
+    this.#entries.set(name, entry, ENTRY_BYTES);
+    return entry;
+  }
+  #load(name, entry, boundMs, timeoutMs, load) {
+    const clock = this.#clock;
+    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
+    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
+    const age = new Age(clock);
+    age.add(allowedMs);
+    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
+      const addedMs = Math.min(ageMs, allowedMs);
+      age.add(addedMs - allowedMs);
+      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
+      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
+      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
+        entry.recent = loaded;
+        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
+      }
+      return loaded;
+    });
+    const loading = entry.loading = { age, timeoutMs, recent };
+    const end = () => {
+      if (entry.loading === loading)
+        entry.loading = undefined;
+    };
+    recent.then(end, end);
+    return recent;
+  }
+}
+
+// src/client/platform/next-render.ts
+function isEdgeRuntime() {
+  return "EdgeRuntime" in globalThis;
+}
+function renders() {
+  const world = globalThis;
+  return world.fetch?.__nextGetStaticStore?.();
+}
+function isDynamicByFetch() {
+  const render = renders()?.getStore();
+  return !!render?.cacheComponentsEnabled || !!render?.fetchCache?.endsWith("no-store");
+}
+function pastNextCache({ headers }, newId) {
+  if (renders()?.getStore() === undefined)
+    return;
+  return { headers: { ...headers, "X-Nonce": newId() }, next: { internal: !isDynamicByFetch() } };
+}
+function outsideRender(work) {
+  const storage = renders();
+  return storage?.getStore() === undefined ? work() : storage.run(undefined, work);
+}
+function endsPrerender(thrown) {
+  const { digest } = Object(thrown);
+  return digest === "DYNAMIC_SERVER_USAGE" || digest === "HANGING_PROMISE_REJECTION";
+}
+
+class RenderAwareReads extends RecentReads {
+  read(key, level, boundMs, timeoutMs, load) {
+    if (isDynamicByFetch())
+      return super.read(key, level, 0, NaN, load);
+    return super.read(key, level, boundMs, timeoutMs, load);
+  }
+}
+
 // src/client/platform/web-platform.ts
 var KEY_WORDS = 4;
 var WARNINGS_MAX = 16;
 var IS_WORKERD = "WebSocketPair" in globalThis;
 var webPlatform = {
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  send: (url, request) => fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
   nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
+  wallMs: () => outsideRender(Date.now),
+  random: () => outsideRender(Math.random),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
     return () => clearTimeout(timer);
@@ -988,7 +1142,7 @@ function fetchLimitOf() {
 }
 function endOfTurn() {
   const { setImmediate: schedule = queueMicrotask } = globalThis;
-  return (run) => void schedule(run);
+  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
 }
 var warnings = new Set;
 function warn(message) {
@@ -1027,7 +1181,7 @@ function answerOf(request) {
   return new Response(status === 204 ? null : response, { status, headers });
 }
 function newIdempotencyKey() {
-  return crypto.getRandomValues(new Uint32Array(KEY_WORDS)).join("_");
+  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
 }
 
 // src/client/transport/call-queue.ts
@@ -1356,17 +1510,23 @@ function certificateRemedy(thrown) {
 }
 
 // src/client/transport/running-call.ts
-var NO_DESCRIPTOR = new Set(["EMFILE", "ENFILE"]);
-var NOT_LISTENING = new Set([
-  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"]
-]);
-var NEVER_SENT = new Set([
+var NO_DESCRIPTOR = ["EMFILE", "ENFILE"];
+var NOT_LISTENING = [
+  ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"],
+  ...["ENOTFOUND", "EAI_AGAIN", "getaddrinfo"],
+  /client error \(Connect\): (?:tcp connect|dns) error/
+];
+var NEVER_SENT = [
   ...NO_DESCRIPTOR,
   ...NOT_LISTENING,
-  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
+  ...["EACCES", "connect", "bad port", /client error \(Connect\)/],
   ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
   ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"]
-]);
+];
+var AWAY = [
+  ...NOT_LISTENING,
+  ...["EHOSTUNREACH", "ENETUNREACH", /^Network connection (?:lost|failed)|^internal error/]
+];
 function notSentError(running, node) {
   const { method, path } = running.request;
   const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
@@ -1398,18 +1558,25 @@ function wasNeverSent(thrown) {
 }
 function hasSign(thrown, signs) {
   const { cause } = Object(thrown);
-  return [thrown, cause, cause?.errors?.[0]].some((error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message));
+  return [thrown, cause, cause?.errors?.[0]].flatMap((error) => [error?.code, error?.syscall, error?.message]).some((text) => signs.some((sign) => typeof sign === "string" ? sign === text : sign.test(text)));
 }
 function failureOf(error, isWrite) {
-  const { retry, retryAfterMs, status } = error;
-  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
+  const { retry, retryAfterMs, status, requestId } = error;
+  const isOfProxy = status >= 500 && requestId === "" && error.data["retry"] === undefined;
+  return {
+    kind: kindOf(error, isWrite),
+    retry,
+    retryAfterMs,
+    hasResponse: status !== 0 && !isOfProxy,
+    isCostly: isOfProxy || IS_WORKERD
+  };
 }
 function kindOf(error, isWrite) {
   const { code, status, retry, cause, requestId } = error;
   if (status === 0 && cause !== undefined) {
     if (hasSign(cause, NO_DESCRIPTOR))
       return "no-descriptor";
-    if (hasSign(cause, NOT_LISTENING))
+    if (hasSign(cause, AWAY))
       return "away";
     return wasNeverSent(cause) ? "other" : "closed";
   }
@@ -1419,7 +1586,7 @@ function kindOf(error, isWrite) {
     return "overloaded";
   if (retry === "safe" && (code === "shutting-down" || code === "unavailable"))
     return "away";
-  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
+  return !isWrite && requestId === "" && [502, 503].includes(standardStatus(status)) ? "away" : "other";
 }
 function finalError({ isUncertain, request }, error) {
   if (!isUncertain || error.retry === "safe-with-idempotency-key")
@@ -1699,113 +1866,6 @@ function parseSwitch(text) {
   if (/^\s*(?:true|yes|on|1)\s*$/i.test(text))
     return true;
   return /^\s*(?:false|no|off|0)\s*$/i.test(text) ? false : undefined;
-}
-
-// src/base/recent-reads.ts
-var RECENT_BYTES_MAX = 16 * 1024 * 1024;
-var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
-var REFRESH_SHARE = 0.75;
-var ENTRY_BYTES = 1024;
-var RECENT_BYTES_MIN = ENTRY_BYTES + RECENT_RESULT_BYTES_MAX;
-var LEVELS_MAX = 16;
-
-class Age {
-  #clock;
-  #monoMs;
-  #wallMs;
-  constructor(clock) {
-    this.#clock = clock;
-    this.#monoMs = clock.monoMs();
-    this.#wallMs = clock.wallMs();
-  }
-  get ms() {
-    return Math.max(this.#clock.monoMs() - this.#monoMs, this.#clock.wallMs() - this.#wallMs);
-  }
-  add(ms) {
-    this.#monoMs -= ms;
-    this.#wallMs -= ms;
-  }
-}
-
-class RecentReads {
-  #clock;
-  #sourceShare;
-  #newMap;
-  #entries;
-  #levels;
-  #writtenMs = -Infinity;
-  constructor(clock, sourceShare, newMap) {
-    this.#newMap = newMap;
-    this.#clock = clock;
-    this.#sourceShare = sourceShare;
-    this.#reset();
-  }
-  get isUsed() {
-    return this.#levels.length > 0;
-  }
-  read(key, level, boundMs, timeoutMs, load) {
-    const name = `${level} ${key}`;
-    const entry = this.#entries.get(name) ?? this.#add(name, level);
-    const { recent, loading } = entry;
-    const loadAnew = () => this.#load(name, entry, boundMs, timeoutMs, load);
-    const ageMs = recent?.age.ms ?? Infinity;
-    if (recent !== undefined && ageMs <= boundMs && ageMs < recent.expiresAtAgeMs) {
-      if (ageMs >= REFRESH_SHARE * boundMs && !recent.isRefreshed) {
-        recent.isRefreshed = true;
-        loadAnew();
-      }
-      return recent;
-    }
-    if (loading === undefined || loading.timeoutMs !== timeoutMs || loading.age.ms > boundMs)
-      return loadAnew();
-    return loading.recent.then((joined) => joined.age.ms < joined.expiresAtAgeMs ? joined : loadAnew());
-  }
-  written(key) {
-    this.#writtenMs = this.#clock.monoMs();
-    if (key === undefined)
-      this.#reset();
-    for (const level of this.#levels)
-      this.#entries.delete(`${level} ${key}`);
-  }
-  #reset() {
-    this.#entries = this.#newMap();
-    this.#levels = [];
-  }
-  #add(name, level) {
-    if (!this.#levels.includes(level)) {
-      if (this.#levels.length >= LEVELS_MAX)
-        this.#reset();
-      this.#levels.push(level);
-    }
-    const entry = { notBeforeMs: this.#writtenMs };
-    this.#entries.set(name, entry, ENTRY_BYTES);
-    return entry;
-  }
-  #load(name, entry, boundMs, timeoutMs, load) {
-    const clock = this.#clock;
-    const sinceWriteMs = clock.monoMs() - entry.notBeforeMs;
-    const allowedMs = Math.floor(Math.min(this.#sourceShare * boundMs, sinceWriteMs));
-    const age = new Age(clock);
-    age.add(allowedMs);
-    const recent = load(allowedMs).then(({ result, bytes, ageMs, lifeMs }) => {
-      const addedMs = Math.min(ageMs, allowedMs);
-      age.add(addedMs - allowedMs);
-      const loaded = { result, age, expiresAtAgeMs: addedMs + lifeMs, isRefreshed: false };
-      const isNewest = age.ms <= (entry.recent?.age.ms ?? Infinity);
-      if (isNewest && bytes <= RECENT_RESULT_BYTES_MAX && this.#entries.get(name) === entry) {
-        entry.recent = loaded;
-        this.#entries.set(name, entry, ENTRY_BYTES + bytes);
-      }
-      return loaded;
-    });
-    const loading = entry.loading = { age, timeoutMs, recent };
-    const end = () => {
-      if (entry.loading === loading)
-        entry.loading = undefined;
-    };
-    recent.then(end, end);
-    return recent;
-  }
 }
 
 // src/client/operations/lease.ts
@@ -2565,7 +2625,7 @@ function atHome(path, home) {
 var IDLE_MS = 4000;
 function runtimeOf() {
   const { process: runtime, navigator } = globalThis;
-  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  const isImitation = isEdgeRuntime() || /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
   return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
 }
 
@@ -3556,6 +3616,7 @@ var OVERLOADS_MAX = 60;
 var WAITS_MAX = 1000;
 var PAUSE_MS_MIN4 = 50;
 var PAUSE_MS_MAX3 = 2000;
+var COSTLY_WAIT_MS_MAX = 500;
 function nextAttempt(failure, call, rules) {
   if (failure.retry === "no" || !call.isRepeatable)
     return;
@@ -3584,14 +3645,15 @@ function countOf({ kind, hasResponse }, call, rules) {
     return "overload";
   if (isLastAttempt(call, rules))
     return;
-  const isFree = kind === "closed" && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
+  const isFree = (kind === "closed" || call.hasLostBatch) && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
   return isFree ? "retry" : "budgeted-retry";
 }
 function pauseOf(failure, call, isWait) {
   const { hasFreshNode, random } = call;
   if (hasFreshNode && !failure.hasResponse && failure.kind !== "no-descriptor")
     return 0;
-  const jitterMs = isWait ? PAUSE_MS_MIN4 * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
+  const doublings = failure.isCostly ? call.waitCount : 0;
+  const jitterMs = isWait ? Math.min(PAUSE_MS_MIN4 * 2 ** doublings, COSTLY_WAIT_MS_MAX) * (0.5 + random) : random * Math.min(PAUSE_MS_MIN4 * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX3);
   return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
 }
 
@@ -3672,6 +3734,9 @@ class Outbox {
       const response = await platform.send(this.#node.url + request.path, init);
       if (response.status !== 200 || !response.headers.has("X-Node")) {
         const shared = await this.#refused(response);
+        if (shared)
+          for (const item of items)
+            this.#keepAlone(item);
         for (const { resolve } of pending)
           resolve(shared);
         return;
@@ -3679,17 +3744,24 @@ class Outbox {
       await readResults(response, (index, result) => {
         const item = items[index];
         if (!result)
-          this.#aloneUntilMs.set(item.route, platform.nowMs() + ALONE_MS);
+          this.#keepAlone(item);
         if (pending.delete(item))
           item.resolve(result);
       });
       if (pending.size > 0)
         throw new Error("the response ended too early");
     } catch (thrown) {
-      for (const { reject } of pending)
-        reject(thrown);
+      if (endsPrerender(thrown))
+        for (const { resolve } of pending)
+          resolve(undefined);
+      else
+        for (const { reject } of pending)
+          reject(thrown);
       controller.abort();
     }
+  }
+  #keepAlone({ route }) {
+    this.#aloneUntilMs.set(route, this.#options.platform.nowMs() + ALONE_MS);
   }
   async #refused(response) {
     const { status, headers } = response;
@@ -3843,6 +3915,7 @@ class Attempts {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
       const response = await outbox.send(request, init, sent);
+      running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response)
         return response;
     }
@@ -3922,6 +3995,7 @@ class Transport {
       failures: [],
       remedy: "",
       isHurried: false,
+      hasLostBatch: false,
       isUncertain: !!request.mayHaveRun
     };
     call.signal?.throwIfAborted();
@@ -4010,7 +4084,7 @@ class Transport {
   async #afterFailure(running, node, queue, thrown) {
     const { platform, pool } = this.options;
     const { call, clock, tried, outgoing } = running;
-    if (call.signal?.aborted)
+    if (call.signal?.aborted || endsPrerender(thrown))
       throw thrown;
     const error = asRequestError(thrown, running, node.url);
     const failure = failureOf(error, call.isWrite);
@@ -4031,7 +4105,7 @@ class Transport {
       leftMs: running.deadlineMs - clock.spentMs,
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
-      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
+      outageMs: outageMsOf(running, nowMs),
       random: platform.random()
     };
     const next = nextAttempt(failure, state, this.options);
@@ -4067,6 +4141,11 @@ class Transport {
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
+}
+function outageMsOf({ call, outageSinceMs }, nowMs) {
+  if (call.awaitsNode === undefined)
+    return nowMs - outageSinceMs;
+  return call.awaitsNode ? 0 : Infinity;
 }
 function replicasOf(url) {
   return `${url} replicas`;
@@ -4162,7 +4241,8 @@ class RingView {
     } catch {}
   }
   #read(path) {
-    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+    const call = { isWrite: false, awaitsNode: false };
+    return this.#transport.run({ method: "GET", path }, call, readJson);
   }
   async #readRing() {
     const ring = await this.#read("/v1/cluster/ring?compact=1");
@@ -4378,10 +4458,11 @@ function callsOf(options) {
   const urls = checkedUrls(options?.urls);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token, concurrency } = options;
   checkNumbers(timeoutMs, retries, concurrency);
+  const hasOwnFetch = !!(options.fetch ?? options.platform?.send);
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
-    ...(options.fetch ?? options.platform?.send) && { fetchLimit: undefined },
+    ...hasOwnFetch && { fetchLimit: undefined },
     ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform
   };
@@ -4392,7 +4473,7 @@ function callsOf(options) {
     pool,
     retries,
     isRetryingProblems: true,
-    isCoalescing: options.coalesce !== false && !!platform.atEndOfTurn && !platform.sendSmall,
+    isCoalescing: (options.coalesce ?? !hasOwnFetch) && !!platform.atEndOfTurn && !platform.sendSmall,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -4404,7 +4485,7 @@ function callsOf(options) {
   const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    recent: new RecentReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
+    recent: new RenderAwareReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
     ring: routing === "owner" && protocol ? new RingView(transport, pool, platform, protocol) : undefined,
     session: sessionOf(options.session),
     consistency: options.consistency

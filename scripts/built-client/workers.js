@@ -93,7 +93,7 @@ class KvNamespace {
     const { expirationTtl: ttl, expiration, metadata } = options;
     checkKey("PUT", key);
     const storedMetadata = metadata === undefined || metadata === null ? undefined : { [METADATA]: JSON.stringify(metadata) };
-    const expiresAt = expiration === undefined ? undefined : instantOf(expiration);
+    const expiresAt = expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () => this.#bucket.put(key, bytesOf(value), {
       context: "",
       ttl,

@@ -10,7 +10,7 @@
  * that browsers, Workers, Deno, Node 20 and Bun have in common.
  */
 
-import { RECENT_BYTES_MAX, REFRESH_SHARE, RecentReads } from "../base/recent-reads.ts";
+import { RECENT_BYTES_MAX, REFRESH_SHARE } from "../base/recent-reads.ts";
 import { RecentMap } from "./values/recent-map.ts";
 import { probeHealth } from "./transport/probe.ts";
 import { badCa, trustingSend } from "./platform/trust.ts";
@@ -18,6 +18,7 @@ import { Bucket, type BucketOptions } from "./bucket.ts";
 import { json } from "./values/codecs.ts";
 import { Calls } from "./operations/calls.ts";
 import { RequestError } from "./values/errors.ts";
+import { RenderAwareReads } from "./platform/next-render.ts";
 import { withSockets } from "./platform/node-send.ts";
 import { nodeUrl } from "./wire/node-url.ts";
 import type { Platform } from "./platform/platform.ts";
@@ -61,7 +62,10 @@ export interface HutchClientOptions {
   readonly retries?: number | undefined;
   /** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
   readonly concurrency?: number | undefined;
-  /** Whether simultaneous calls travel in one request, if the node takes that. Default: true. */
+  /**
+   * Whether simultaneous calls travel in one request, if the node takes that. Default: true, but false with the option
+   * `fetch`, which may treat each call differently.
+   */
   readonly coalesce?: boolean | undefined;
   /** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
@@ -143,11 +147,12 @@ function callsOf(options: HutchClientOptions): Calls {
   const urls = checkedUrls(options?.urls);
   const { timeoutMs = TIMEOUT_MS_DEFAULT, retries = RETRIES_DEFAULT, token, concurrency } = options;
   checkNumbers(timeoutMs, retries, concurrency);
+  const hasOwnFetch = !!(options.fetch ?? options.platform?.send);
   const platform = {
     ...webPlatform,
     ...sendingOf(options, urls),
     // Another `fetch` has other limits.
-    ...((options.fetch ?? options.platform?.send) && { fetchLimit: undefined }),
+    ...(hasOwnFetch && { fetchLimit: undefined }),
     // Another clock has other turns.
     ...(options.platform?.alarm && { atEndOfTurn: undefined }),
     ...options.platform,
@@ -161,7 +166,8 @@ function callsOf(options: HutchClientOptions): Calls {
     pool,
     retries,
     isRetryingProblems: true,
-    isCoalescing: options.coalesce !== false && !!platform.atEndOfTurn && !platform.sendSmall,
+    isCoalescing:
+      (options.coalesce ?? !hasOwnFetch) && !!platform.atEndOfTurn && !platform.sendSmall,
     isPatient: options.retries === undefined,
     concurrency: concurrency ?? (IS_WORKERD ? Infinity : undefined),
     timeoutMs,
@@ -174,7 +180,7 @@ function callsOf(options: HutchClientOptions): Calls {
   const clock = { monoMs: platform.nowMs, wallMs: platform.wallMs };
   return new Calls({
     transport,
-    recent: new RecentReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
+    recent: new RenderAwareReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
     ring:
       routing === "owner" && protocol
         ? new RingView(transport, pool, platform, protocol)

@@ -181,3 +181,11 @@ test("what `wrangler kv bulk get` has saved is there after an import, with its m
   const { keys } = await new KvNamespace(client, "kv-import").list();
   expect(keys.map((key) => key.metadata)).toEqual(metadata);
 });
+
+test("expirationTtl wins over expiration", async () => {
+  const kv = new KvNamespace(client, "expiries");
+  const nowSeconds = Math.floor(Date.now() / 1000);
+  await kv.put("both", "v", { expirationTtl: 7200, expiration: nowSeconds + 600 });
+  const { keys } = await kv.list({ prefix: "both" });
+  expect(keys[0]!.expiration).toBeGreaterThanOrEqual(nowSeconds + 7200);
+});

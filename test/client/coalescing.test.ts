@@ -18,7 +18,7 @@ const isBatch = (url: string) => url.endsWith("/v1/batch");
 async function setUp(options = {}, properties = {}, send: Send = node.send) {
   const urls: string[] = [];
   const fetch: Send = (url, init) => (urls.push(url), send(url, init));
-  const client = new HutchClient({ urls: [NODE_URL], fetch, ...options });
+  const client = new HutchClient({ urls: [NODE_URL], fetch, coalesce: true, ...options });
   const name = `b${nameCount++}`;
   await client.ensure({ [name]: properties });
   const bucket = client.bucket(name);

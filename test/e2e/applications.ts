@@ -55,6 +55,8 @@ const TYPED = `
 import { HutchClient } from "hutch/client";
 const carts = new HutchClient({ urls: ["http://127.0.0.1:7001"] }).bucket<{ amount: number }>("cart");
 export const put = () => carts.put("7", { amount: 1 });
+export const ready = new Promise<void>((onReady) => carts.watch({ onReady }));
+export const marked = carts.watch({ onReady: (marker) => marker.length });
 `;
 
 const TYPED_WITH_NODE = `

@@ -17,6 +17,7 @@ import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
+import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
@@ -94,6 +95,7 @@ export const OWN_RUN_NAMES = [
   "kind changes",
   "large link",
   "cold disk",
+  "connections",
   "copies",
   "layout spread",
   "automatic removal",
@@ -785,6 +787,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SLABS,
   ...LINKS,
   ...BUCKETS,
+  ...CONNECTIONS,
   ...COPIES,
   ...SPREAD,
   ...REMOVALS,

@@ -13,6 +13,7 @@ import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
 import { runCatchUp } from "../support/scenarios/catch-up-run.ts";
 import { runClient } from "../support/scenarios/client-run.ts";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
+import { runConnectionScenes } from "../support/scenarios/connection-scenes.ts";
 import { runCopies } from "../support/scenarios/copies-run.ts";
 import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
 import { crashRun, type CrashRunOptions } from "../harness/drills/crash-run.ts";
@@ -151,6 +152,7 @@ export const OWN_RUNS = {
   "kind changes": (seed) => runKindChanges(seed),
   "large link": (seed) => runLargeLink(seed),
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
+  connections: () => runConnectionScenes(),
   copies: (seed) => runCopies(seed),
   "layout spread": (seed) => runSpread(seed),
   "automatic removal": (seed) => runRemoval(seed),

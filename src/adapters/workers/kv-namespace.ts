@@ -143,7 +143,9 @@ export class KvNamespace {
       metadata === undefined || metadata === null
         ? undefined
         : { [METADATA]: JSON.stringify(metadata) };
-    const expiresAt = expiration === undefined ? undefined : instantOf(expiration);
+    // KV ignores `expiration` beside a TTL, where a node would refuse the pair.
+    const expiresAt =
+      expiration === undefined || ttl !== undefined ? undefined : instantOf(expiration);
     await asKv("PUT", () =>
       this.#bucket.put(key, bytesOf(value), {
         // KV has no contexts: the last write wins.

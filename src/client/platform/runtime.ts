@@ -1,5 +1,7 @@
 /** The modules of Node and Bun, which the client looks up at run time. Bundlers for browsers would refuse an import. */
 
+import { isEdgeRuntime } from "./next-render.ts";
+
 export type Builtin = NodeJS.Process["getBuiltinModule"];
 
 /** The part of Node's and Bun's `process` that the client needs. */
@@ -12,12 +14,12 @@ export interface Runtime {
 /** Shorter than a node's idle timeout, so that no request meets a connection that is closing. */
 export const IDLE_MS = 4000;
 
-/** Deno and Workers imitate `process`, but have their own settings for connections and authorities. */
+/** Other runtimes imitate `process`, but have their own settings for connections and authorities. */
 export function runtimeOf(): Runtime | undefined {
   const { process: runtime, navigator } = globalThis as {
     readonly process?: Runtime;
     readonly navigator?: { readonly userAgent?: string };
   };
-  const isImitation = /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
+  const isImitation = isEdgeRuntime() || /^(?:Deno|Cloudflare)/.test(navigator?.userAgent ?? "");
   return isImitation || runtime?.getBuiltinModule === undefined ? undefined : runtime;
 }

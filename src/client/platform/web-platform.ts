@@ -4,6 +4,7 @@
  */
 
 import { pastProxy } from "../../base/this-machine.ts";
+import { isEdgeRuntime, outsideRender, pastNextCache } from "./next-render.ts";
 import type { FetchLimit, Platform } from "./platform.ts";
 
 /** An idempotency key has 128 random bits. */
@@ -19,14 +20,15 @@ export const IS_WORKERD: boolean = "WebSocketPair" in globalThis;
 
 export const webPlatform: Platform & { readonly wallMs: () => number } = {
   // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
-  send: (url, request) => fetch(url, { ...request, ...pastProxy(url) }),
+  send: (url, request) =>
+    fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
   sendWhole: isBrowser() ? sendAndTell : undefined,
   fetchLimit: fetchLimitOf(),
   atEndOfTurn: IS_WORKERD ? undefined : endOfTurn(),
   warn,
   nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
-  random: () => Math.random(),
+  wallMs: () => outsideRender(Date.now),
+  random: () => outsideRender(Math.random),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
     return () => clearTimeout(timer);
@@ -45,7 +47,7 @@ function fetchLimitOf(): FetchLimit | undefined {
 /** Browsers delay timers, so they coalesce only the calls that begin together. The fake timers of tests come later. */
 function endOfTurn(): (run: () => void) => void {
   const { setImmediate: schedule = queueMicrotask } = globalThis as ServerWorld;
-  return (run) => void schedule(run);
+  return (run) => void (isEdgeRuntime() ? queueMicrotask : schedule)(run);
 }
 
 const warnings = new Set<string>();
@@ -125,5 +127,5 @@ function answerOf(request: BrowserRequest): Response {
 
 /** `randomUUID` is not there on pages without TLS. */
 function newIdempotencyKey(): string {
-  return crypto.getRandomValues(new Uint32Array(KEY_WORDS)).join("_");
+  return outsideRender(() => crypto.getRandomValues(new Uint32Array(KEY_WORDS))).join("_");
 }

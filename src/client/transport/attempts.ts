@@ -193,6 +193,7 @@ export class Attempts {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
       const response = await outbox.send(request, init, sent);
+      running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response) return response;
     }
     const controller = new AbortController();

@@ -6,6 +6,7 @@
  * has had no effect for it.
  */
 
+import { endsPrerender } from "../platform/next-render.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import {
   type BatchItem,
@@ -20,9 +21,9 @@ import { inRoom } from "./fetch-room.ts";
 import type { PoolNode } from "./node-pool.ts";
 import type { TransportOptions } from "./running-call.ts";
 
-/** After a value was too large for a batch, or compressed, the calls of its bucket stay alone for this long. */
+/** A bucket's calls stay alone for this long after a large or compressed value, or after a proxy has failed a batch. */
 const ALONE_MS = 10_000;
-/** With these statuses, and from 502 on, a proxy tells of its node or its load, and not of the batch. */
+/** With these statuses, and from 502 on, a proxy may tell of its node or its load, and not of the batch. */
 const PASSING_STATUSES: readonly number[] = [408, 429, 500];
 
 /** A request that its attempt may give up. */
@@ -95,19 +96,26 @@ export class Outbox {
       const response = await platform.send(this.#node.url + request.path, init);
       if (response.status !== 200 || !response.headers.has("X-Node")) {
         const shared = await this.#refused(response);
+        if (shared) for (const item of items) this.#keepAlone(item);
         for (const { resolve } of pending) resolve(shared);
         return;
       }
       await readResults(response, (index, result) => {
         const item = items[index]!; // the index comes from a node
-        if (!result) this.#aloneUntilMs.set(item.route, platform.nowMs() + ALONE_MS);
+        if (!result) this.#keepAlone(item);
         if (pending.delete(item)) item.resolve(result);
       });
       if (pending.size > 0) throw new Error("the response ended too early");
     } catch (thrown) {
-      for (const { reject } of pending) reject(thrown);
+      // The prerender is that of the first call only.
+      if (endsPrerender(thrown)) for (const { resolve } of pending) resolve(undefined);
+      else for (const { reject } of pending) reject(thrown);
       controller.abort();
     }
+  }
+
+  #keepAlone({ route }: Gathered): void {
+    this.#aloneUntilMs.set(route, this.#options.platform.nowMs() + ALONE_MS);
   }
 
   /** Returns the response if it holds for each item too. */

@@ -4,10 +4,11 @@
  *   failure                                       the next attempt                    counts against
  *   `retry: "no"`, or a stream that has begun     none
  *   the process has no descriptor left            after a short pause                 nothing
- *   no effect, in an outage younger than 4 s      after a short pause                 nothing
+ *   an outage younger than 4 s                    after a short pause                 nothing
+ *   the same behind a proxy, or on Workers        after a pause that doubles          nothing
  *   `overloaded`                                  after the backoff                   `OVERLOADS_MAX`
  *   no response, and a fresh node is left         at once                             `retries`
- *   a closed connection at the first attempt      after the backoff                   `retries`
+ *   a closed connection or lost batch, at first   after the backoff                   `retries`
  *   any other                                     after the backoff                   `retries` and the retry budget
  *
  * The backoff is full jitter: evenly in [0, cap), the cap doubling ("Exponential Backoff And Jitter", AWS architecture
@@ -24,15 +25,20 @@ export const OVERLOADS_MAX = 60;
 export const WAITS_MAX = 1000;
 const PAUSE_MS_MIN = 50;
 const PAUSE_MS_MAX = 2000;
+/** With this mean pause, an outage costs a call about 12 requests, and at most 20. */
+const COSTLY_WAIT_MS_MAX = 500;
 
 export interface Failure {
   /**
-   * `away`: the request had no effect, because its node or the replicas are not there. `closed`: a connection broke,
-   * as a proxy may close any number of idle ones at once.
+   * `away`: the node or the replicas are not there. `closed`: a connection broke, as a proxy may close any number of
+   * idle ones at once.
    */
   readonly kind: "away" | "closed" | "no-descriptor" | "overloaded" | "other";
   readonly retry: Retry;
+  /** The error of a proxy that could not reach its node counts as none. */
   readonly hasResponse: boolean;
+  /** The attempt has loaded a proxy, or used one of the 50 requests of a free Worker. */
+  readonly isCostly: boolean;
   readonly retryAfterMs: number;
 }
 
@@ -55,6 +61,7 @@ export interface FailureCounts {
 export interface CallState extends Readonly<FailureCounts> {
   readonly leftMs: number;
   readonly isRepeatable: boolean;
+  readonly hasLostBatch: boolean;
   /** A node is up that the call has not tried. */
   readonly hasFreshNode: boolean;
   /** The age of the youngest outage among the nodes that it has tried. */
@@ -105,7 +112,8 @@ function countOf(
     return "overload";
   if (isLastAttempt(call, rules)) return undefined;
   const isFree =
-    (kind === "closed" && call.failedCount === 0) || (!hasResponse && call.hasFreshNode);
+    ((kind === "closed" || call.hasLostBatch) && call.failedCount === 0) ||
+    (!hasResponse && call.hasFreshNode);
   return isFree ? "retry" : "budgeted-retry";
 }
 
@@ -113,8 +121,9 @@ function pauseOf(failure: Failure, call: CallState, isWait: boolean): number {
   const { hasFreshNode, random } = call;
   // Another node may respond at once, but it needs a descriptor too.
   if (hasFreshNode && !failure.hasResponse && failure.kind !== "no-descriptor") return 0;
+  const doublings = failure.isCostly ? call.waitCount : 0;
   const jitterMs = isWait
-    ? PAUSE_MS_MIN * (0.5 + random)
+    ? Math.min(PAUSE_MS_MIN * 2 ** doublings, COSTLY_WAIT_MS_MAX) * (0.5 + random)
     : random * Math.min(PAUSE_MS_MIN * 2 ** (call.failedCount - call.waitCount), PAUSE_MS_MAX);
   return hasFreshNode ? jitterMs : Math.max(jitterMs, failure.retryAfterMs);
 }

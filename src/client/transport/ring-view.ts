@@ -93,7 +93,8 @@ export class RingView {
   }
 
   #read(path: string): Promise<unknown> {
-    return this.#transport.run({ method: "GET", path }, { isWrite: false }, readJson);
+    const call = { isWrite: false, awaitsNode: false };
+    return this.#transport.run({ method: "GET", path }, call, readJson);
   }
 
   async #readRing(): Promise<void> {

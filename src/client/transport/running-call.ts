@@ -9,22 +9,33 @@ import { shownUrl } from "../wire/node-url.ts";
 import type { Platform } from "../platform/platform.ts";
 import type { Failure, FailureCounts, RetryRules } from "./retry-policy.ts";
 import type { SessionLane } from "./session.ts";
-import type { OutgoingBody, WireRequest } from "../wire/wire.ts";
+import { IS_WORKERD } from "../platform/web-platform.ts";
+import { type OutgoingBody, type WireRequest, standardStatus } from "../wire/wire.ts";
 import type { Turn } from "./write-order.ts";
 
-const NO_DESCRIPTOR: ReadonlySet<unknown> = new Set(["EMFILE", "ENFILE"]);
-/** A Unix socket is missing while its node restarts. */
-const NOT_LISTENING: ReadonlySet<unknown> = new Set([
+/** The codes, system calls and messages by which an error of `fetch` is recognised. */
+type Signs = readonly (string | RegExp)[];
+
+const NO_DESCRIPTOR: Signs = ["EMFILE", "ENFILE"];
+/** While a node restarts, its Unix socket is missing, and so is the name of its container. Deno has only messages. */
+const NOT_LISTENING: Signs = [
   ...["ECONNREFUSED", "ENOENT", "ConnectionRefused", "FailedToOpenSocket"],
-]);
-/** The codes, system calls and messages of errors that occur before a request has left the process. */
-const NEVER_SENT: ReadonlySet<unknown> = new Set([
+  ...["ENOTFOUND", "EAI_AGAIN", "getaddrinfo"],
+  /client error \(Connect\): (?:tcp connect|dns) error/,
+];
+/** These errors occur before a request has left the process. */
+const NEVER_SENT: Signs = [
   ...NO_DESCRIPTOR,
   ...NOT_LISTENING,
-  ...["ENOTFOUND", "EAI_AGAIN", "EACCES", "connect", "getaddrinfo", "bad port"],
+  ...["EACCES", "connect", "bad port", /client error \(Connect\)/],
   ...["UND_ERR_CONNECT_TIMEOUT", "UND_ERR_INVALID_ARG", "ERR_INVALID_CHAR"],
   ...["ERR_SSL_WRONG_VERSION_NUMBER", "EPROTO"],
-]);
+];
+/** A call also waits after errors that may follow a sent request. The messages are all that workerd reports. */
+const AWAY: Signs = [
+  ...NOT_LISTENING,
+  ...["EHOSTUNREACH", "ENETUNREACH", /^Network connection (?:lost|failed)|^internal error/],
+];
 
 export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 
@@ -60,7 +71,7 @@ export interface TransportCall {
   readonly isSmall?: boolean;
   /** The write may be retried while a node still works on its first attempt. */
   readonly mayMove?: boolean;
-  /** It waits for a node until its deadline, however old the outage is. */
+  /** Whether it waits for a node until its deadline, or not at all. Default: while the outage is young. */
   readonly awaitsNode?: boolean | undefined;
 }
 
@@ -84,6 +95,8 @@ export interface Running extends FailureCounts {
   readonly failures: string[];
   /** The call has left its queue early, and has too little time left to divide it. */
   isHurried: boolean;
+  /** A proxy has failed the batch of the first attempt, which says little about the call alone. */
+  hasLostBatch: boolean;
   /** An attempt of a write ended with an unknown outcome. */
   isUncertain: boolean;
   /** What to do about a certificate that an attempt could not verify; "" if there was none. */
@@ -138,32 +151,43 @@ function wasNeverSent(thrown: unknown): boolean {
   return certificateRemedy(Object(thrown)) !== "" || hasSign(thrown, NEVER_SENT);
 }
 
-function hasSign(thrown: unknown, signs: ReadonlySet<unknown>): boolean {
+function hasSign(thrown: unknown, signs: Signs): boolean {
   const { cause } = Object(thrown);
   // Node reports one error for each address of a name.
-  return [thrown, cause, cause?.errors?.[0]].some(
-    (error) => signs.has(error?.code) || signs.has(error?.syscall) || signs.has(error?.message),
-  );
+  return [thrown, cause, cause?.errors?.[0]]
+    .flatMap((error) => [error?.code, error?.syscall, error?.message])
+    .some((text) =>
+      signs.some((sign) => (typeof sign === "string" ? sign === text : sign.test(text))),
+    );
 }
 
 /** Describes the error of an attempt for the retry policy. */
 export function failureOf(error: RequestError, isWrite: boolean): Failure {
-  const { retry, retryAfterMs, status } = error;
-  return { kind: kindOf(error, isWrite), retry, retryAfterMs, hasResponse: status !== 0 };
+  const { retry, retryAfterMs, status, requestId } = error;
+  const isOfProxy = status >= 500 && requestId === "" && error.data["retry"] === undefined;
+  return {
+    kind: kindOf(error, isWrite),
+    retry,
+    retryAfterMs,
+    hasResponse: status !== 0 && !isOfProxy,
+    isCostly: isOfProxy || IS_WORKERD,
+  };
 }
 
 function kindOf(error: RequestError, isWrite: boolean): Failure["kind"] {
   const { code, status, retry, cause, requestId } = error;
   if (status === 0 && cause !== undefined) {
     if (hasSign(cause, NO_DESCRIPTOR)) return "no-descriptor";
-    if (hasSign(cause, NOT_LISTENING)) return "away";
+    if (hasSign(cause, AWAY)) return "away";
     return wasNeverSent(cause) ? "other" : "closed";
   }
   if (status === 408) return "closed";
   if (retry === "safe" && code === "overloaded") return "overloaded";
   if (retry === "safe" && (code === "shutting-down" || code === "unavailable")) return "away";
   // A proxy responds for a node that is away. It does not say whether that node has seen a write.
-  return !isWrite && requestId === "" && (status === 502 || status === 503) ? "away" : "other";
+  return !isWrite && requestId === "" && [502, 503].includes(standardStatus(status))
+    ? "away"
+    : "other";
 }
 
 export function finalError(

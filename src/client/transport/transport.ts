@@ -26,6 +26,7 @@ import { CallClock } from "./call-clock.ts";
 import type { RequestError } from "../values/errors.ts";
 import type { PoolNode } from "./node-pool.ts";
 import { CallQueue, WAITING_CALLS_MAX } from "./call-queue.ts";
+import { endsPrerender } from "../platform/next-render.ts";
 import { sleep } from "../platform/platform.ts";
 import { type Outages, noteOutage, outagesOf } from "./outages.ts";
 import {
@@ -106,6 +107,7 @@ export class Transport {
       failures: [],
       remedy: "",
       isHurried: false,
+      hasLostBatch: false,
       isUncertain: !!request.mayHaveRun,
     };
     call.signal?.throwIfAborted();
@@ -209,7 +211,7 @@ export class Transport {
     const { platform, pool } = this.options;
     const { call, clock, tried, outgoing } = running;
     // The caller's own reason, as it is.
-    if (call.signal?.aborted) throw thrown;
+    if (call.signal?.aborted || endsPrerender(thrown)) throw thrown;
     const error = asRequestError(thrown, running, node.url);
     const failure = failureOf(error, call.isWrite);
     const nowMs = platform.nowMs();
@@ -227,7 +229,7 @@ export class Transport {
       leftMs: running.deadlineMs - clock.spentMs,
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
-      outageMs: call.awaitsNode === true ? 0 : nowMs - running.outageSinceMs,
+      outageMs: outageMsOf(running, nowMs),
       random: platform.random(),
     };
     const next = nextAttempt(failure, state, this.options);
@@ -259,6 +261,11 @@ export class Transport {
     if (isLastAttempt(running, this.options) || running.isHurried) return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
+}
+
+function outageMsOf({ call, outageSinceMs }: Running, nowMs: number): number {
+  if (call.awaitsNode === undefined) return nowMs - outageSinceMs;
+  return call.awaitsNode ? 0 : Infinity;
 }
 
 /** The name of an outage of the replicas behind a node. */

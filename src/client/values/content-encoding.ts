@@ -23,7 +23,7 @@ export const DECODED_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Whether this runtime can store a value so. All have gzip and deflate. */
 export function canEncode(contentEncoding = ""): boolean {
   const format = formatOf(contentEncoding);
-  return format === undefined || streamOf(CompressionStream, format) !== undefined;
+  return format === undefined || streamOf("CompressionStream", format) !== undefined;
 }
 
 /** @throws ValueError where this runtime cannot do it */
@@ -33,7 +33,7 @@ export async function encodeContent<Content extends Uint8Array | string>(
 ): Promise<Content | Uint8Array> {
   const format = formatOf(contentEncoding);
   if (format === undefined) return value;
-  const stream = streamOf(CompressionStream, format);
+  const stream = streamOf("CompressionStream", format);
   if (stream !== undefined) return collected(streamed(value).pipeThrough(stream));
   throw new ValueError(
     `Cannot write the value as "${contentEncoding}": this runtime does not compress so; use gzip or deflate`,
@@ -44,7 +44,7 @@ export async function encodeContent<Content extends Uint8Array | string>(
 export async function decodeContent(value: Uint8Array, contentEncoding = ""): Promise<Uint8Array> {
   const format = formatOf(contentEncoding);
   if (format === undefined) return value;
-  const stream = streamOf(DecompressionStream, format);
+  const stream = streamOf("DecompressionStream", format);
   if (stream === undefined)
     throw new ValueError(
       `Cannot read the value among others: it is stored as "${contentEncoding}", which this ` +
@@ -89,10 +89,16 @@ export function formatOf(contentEncoding: string): string | undefined {
 
 type Recoding = typeof CompressionStream | typeof DecompressionStream;
 
-/** `undefined` where the runtime does not know the format. */
-function streamOf(Stream: Recoding, format: string): InstanceType<Recoding> | undefined {
+/**
+ * `undefined` where the runtime does not know the format. The class is looked up by name, because Next.js refuses to
+ * build a middleware that mentions it.
+ */
+function streamOf(
+  name: "CompressionStream" | "DecompressionStream",
+  format: string,
+): InstanceType<Recoding> | undefined {
   try {
-    return new Stream(format as ConstructorParameters<Recoding>[0]);
+    return new globalThis[name](format as ConstructorParameters<Recoding>[0]);
   } catch {
     return undefined;
   }

@@ -258,7 +258,7 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
   /** The `marker` of an earlier change, `10m`, an instant, or `0` for all that is there; left out: from now on. */
   readonly since?: string | undefined;
   /** Called when the backlog of changes has been delivered, each time that the watch starts or restarts. */
-  readonly onReady?: ((marker: string) => void) | undefined;
+  readonly onReady?: ((marker: string) => void) | (() => void) | undefined;
   /** Called about once a second with the newest position, which covers all changes that were delivered before. */
   readonly onMarker?: ((marker: string) => void) | undefined;
 }

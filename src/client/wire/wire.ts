@@ -188,13 +188,22 @@ function checkedHeader(name: string, value: string): string {
 /** The statuses that a node's HTTP parser, or a proxy, returns by itself without the node's headers. */
 const FOREIGN_STATUSES: readonly number[] = [400, 408, 413, 429, 431, 502, 503, 504];
 
+/** Cloudflare has statuses of its own, from 520 to 530, for an origin that fails. 524 is its timeout. */
+export function standardStatus(status: number): number {
+  if (status < 520 || status > 530) return status;
+  return status === 524 ? 504 : 502;
+}
+
 /** Every response of a node names the node. Any other comes from a foreign server. */
 export function checkedAnswer(response: Response, url: string): Response {
-  if (response.headers.has("X-Node") || FOREIGN_STATUSES.includes(response.status)) return response;
+  const { status, headers } = response;
+  if (headers.has("X-Node") || FOREIGN_STATUSES.includes(standardStatus(status))) return response;
+  // A proxy that fails may have passed the request on. With 501, it has refused it.
+  const retry = status >= 500 && status !== 501 ? "safe-with-idempotency-key" : "no";
   throw new RequestError(
     "node-unreachable",
-    `Cannot talk to ${shownUrl(url)}: a server responds there (status ${response.status}), but it is not a hutch node`,
-    { status: response.status },
+    `Cannot talk to ${shownUrl(url)}: a server responds there (status ${status}), but it is not a hutch node`,
+    { status, retry },
   );
 }
 
@@ -205,7 +214,7 @@ export async function problemOf(response: Response): Promise<RequestError> {
   const problem: Readonly<Record<string, unknown>> = attempt(Error, () => JSON.parse(text)) ?? {};
   const { status, headers } = response;
   const { code, retry, detail } = problem;
-  const assumed = CODE_OF_STATUS[status] ?? "internal";
+  const assumed = CODE_OF_STATUS[standardStatus(status)] ?? "internal";
   // A proxy may have passed the request on before it gave up.
   const assumedRetry = retryOf(assumed === "unavailable" ? "write-indeterminate" : assumed);
   const isNode = headers.has("X-Node");
@@ -258,7 +267,7 @@ export function textOfHeader(value: string): string {
  */
 function hasTextHeaders(): boolean {
   try {
-    return new Headers({ "X-Meta": "\u0100" }).has("X-Meta");
+    return new globalThis.Headers({ "X-Meta": "\u0100" }).has("X-Meta");
   } catch {
     return false;
   }

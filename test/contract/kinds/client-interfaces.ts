@@ -96,7 +96,12 @@ function unstorageInterface(covers: readonly string[], driverOf: (at: Place) => 
   };
 }
 
-const optionsOf = ({ url, site }: Place) => ({ urls: [url], fetch: site.fetch, retries: 0 });
+const optionsOf = ({ url, site }: Place) => ({
+  urls: [url],
+  fetch: site.fetch,
+  coalesce: true,
+  retries: 0,
+});
 const clientOf = (at: Place) => new HutchClient({ ...optionsOf(at), timeoutMs: 0 });
 
 export const unstorageHttp = unstorageInterface(["/unstorage/"], ({ url, bucket }) =>

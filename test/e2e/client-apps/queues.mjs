@@ -25,7 +25,7 @@ export const scenes = {
     given,
   ) {
     const delayed = (url, init) => sleep(20).then(() => fetch(url, init));
-    const bucket = bucketOf(given, { timeoutMs: 2000, fetch: delayed });
+    const bucket = bucketOf(given, { timeoutMs: 2000, fetch: delayed, coalesce: true });
     await allSucceed(110, (i) => bucket.put("k", i));
     assert.equal(await bucket.get("k"), 109);
   },

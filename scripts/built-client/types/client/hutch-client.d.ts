@@ -24,7 +24,10 @@ export interface HutchClientOptions {
 	readonly retries?: number | undefined;
 	/** The reads, and the writes, in flight to one node; more calls wait. Default: 128; see docs/client.md. */
 	readonly concurrency?: number | undefined;
-	/** Whether simultaneous calls travel in one request, if the node takes that. Default: true. */
+	/**
+	* Whether simultaneous calls travel in one request, if the node takes that. Default: true, but false with the option
+	* `fetch`, which may treat each call differently.
+	*/
 	readonly coalesce?: boolean | undefined;
 	/** The consistency level of calls and handles that set none. Default: the bucket's level, else QUORUM. */
 	readonly consistency?: ConsistencyLevel | undefined;

@@ -4,10 +4,11 @@
 *   failure                                       the next attempt                    counts against
 *   `retry: "no"`, or a stream that has begun     none
 *   the process has no descriptor left            after a short pause                 nothing
-*   no effect, in an outage younger than 4 s      after a short pause                 nothing
+*   an outage younger than 4 s                    after a short pause                 nothing
+*   the same behind a proxy, or on Workers        after a pause that doubles          nothing
 *   `overloaded`                                  after the backoff                   `OVERLOADS_MAX`
 *   no response, and a fresh node is left         at once                             `retries`
-*   a closed connection at the first attempt      after the backoff                   `retries`
+*   a closed connection or lost batch, at first   after the backoff                   `retries`
 *   any other                                     after the backoff                   `retries` and the retry budget
 *
 * The backoff is full jitter: evenly in [0, cap), the cap doubling ("Exponential Backoff And Jitter", AWS architecture
@@ -22,12 +23,15 @@ export declare const OVERLOADS_MAX = 60;
 export declare const WAITS_MAX = 1e3;
 export interface Failure {
 	/**
-	* `away`: the request had no effect, because its node or the replicas are not there. `closed`: a connection broke,
-	* as a proxy may close any number of idle ones at once.
+	* `away`: the node or the replicas are not there. `closed`: a connection broke, as a proxy may close any number of
+	* idle ones at once.
 	*/
 	readonly kind: "away" | "closed" | "no-descriptor" | "overloaded" | "other";
 	readonly retry: Retry;
+	/** The error of a proxy that could not reach its node counts as none. */
 	readonly hasResponse: boolean;
+	/** The attempt has loaded a proxy, or used one of the 50 requests of a free Worker. */
+	readonly isCostly: boolean;
 	readonly retryAfterMs: number;
 }
 export interface RetryRules {
@@ -47,6 +51,7 @@ export interface FailureCounts {
 export interface CallState extends Readonly<FailureCounts> {
 	readonly leftMs: number;
 	readonly isRepeatable: boolean;
+	readonly hasLostBatch: boolean;
 	/** A node is up that the call has not tried. */
 	readonly hasFreshNode: boolean;
 	/** The age of the youngest outage among the nodes that it has tried. */

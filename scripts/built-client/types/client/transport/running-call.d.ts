@@ -4,7 +4,7 @@ import type { PoolNode, NodePool } from "./node-pool.js";
 import type { Platform } from "../platform/platform.js";
 import type { Failure, FailureCounts, RetryRules } from "./retry-policy.js";
 import type { SessionLane } from "./session.js";
-import type { OutgoingBody, WireRequest } from "../wire/wire.js";
+import { type OutgoingBody, type WireRequest } from "../wire/wire.js";
 import type { Turn } from "./write-order.js";
 export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions extends RetryRules {
@@ -38,7 +38,7 @@ export interface TransportCall {
 	readonly isSmall?: boolean;
 	/** The write may be retried while a node still works on its first attempt. */
 	readonly mayMove?: boolean;
-	/** It waits for a node until its deadline, however old the outage is. */
+	/** Whether it waits for a node until its deadline, or not at all. Default: while the outage is young. */
 	readonly awaitsNode?: boolean | undefined;
 }
 export interface Running extends FailureCounts {
@@ -61,6 +61,8 @@ export interface Running extends FailureCounts {
 	readonly failures: string[];
 	/** The call has left its queue early, and has too little time left to divide it. */
 	isHurried: boolean;
+	/** A proxy has failed the batch of the first attempt, which says little about the call alone. */
+	hasLostBatch: boolean;
 	/** An attempt of a write ended with an unknown outcome. */
 	isUncertain: boolean;
 	/** What to do about a certificate that an attempt could not verify; "" if there was none. */

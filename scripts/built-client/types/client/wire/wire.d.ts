@@ -54,6 +54,8 @@ export declare function addressOf(url: string, { path, query }: WireRequest): st
 */
 export declare function requestInit({ method, headers, body }: WireRequest, more: HeaderFields): RequestInit;
 export declare function isOutgoing(body: WireRequest["body"]): body is OutgoingBody;
+/** Cloudflare has statuses of its own, from 520 to 530, for an origin that fails. 524 is its timeout. */
+export declare function standardStatus(status: number): number;
 /** Every response of a node names the node. Any other comes from a foreign server. */
 export declare function checkedAnswer(response: Response, url: string): Response;
 /** The error that a problem document describes. */

@@ -1,0 +1,137 @@
+/** Mistakes of the client towards proxies and runtimes. */
+import type { PlantedBug } from "./bugs.ts";
+
+const bug = (
+  name: string,
+  what: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
+  name,
+  what,
+  foundBy: "connections",
+  edits: [{ file: `client/${file}`, find, replace }],
+});
+
+export const CONNECTIONS: readonly PlantedBug[] = [
+  bug(
+    "own-fetch-coalesces",
+    "Calls share a request of the application's own fetch.",
+    "hutch-client.ts",
+    "options.coalesce ?? !hasOwnFetch",
+    "options.coalesce ?? true",
+  ),
+  bug(
+    "cloudflare-is-foreign",
+    "A read does not wait after a status of Cloudflare.",
+    "wire/wire.ts",
+    "status === 524 ? 504 : 502",
+    "status",
+  ),
+  bug(
+    "proxy-failure-is-refusal",
+    "A write that got 500 from a proxy counts as refused.",
+    "wire/wire.ts",
+    "status >= 500 && status !== 501",
+    "false",
+  ),
+  bug(
+    "proxy-failover-is-budgeted",
+    "The retry budget limits the failover from a proxy.",
+    "transport/running-call.ts",
+    "status !== 0 && !isOfProxy",
+    "status !== 0",
+  ),
+  bug(
+    "proxy-is-polled",
+    "The pauses behind a proxy do not grow.",
+    "transport/retry-policy.ts",
+    "failure.isCostly ? call.waitCount : 0",
+    "0",
+  ),
+  bug(
+    "lost-batch-is-budgeted",
+    "The calls of a lost batch use up the retry budget.",
+    "transport/retry-policy.ts",
+    " || call.hasLostBatch",
+    "",
+  ),
+  bug(
+    "lost-batch-is-forgotten",
+    "A proxy that fails batches keeps getting them.",
+    "transport/outbox.ts",
+    "if (shared) for",
+    "if (false) for",
+  ),
+  bug(
+    "ring-read-waits",
+    "The read of the ring polls a gateway that refuses it.",
+    "transport/ring-view.ts",
+    ", awaitsNode: false",
+    "",
+  ),
+  bug(
+    "only-refusals-wait",
+    "A call on workerd does not wait for a restart.",
+    "transport/running-call.ts",
+    "hasSign(cause, AWAY)",
+    "hasSign(cause, NOT_LISTENING)",
+  ),
+  bug(
+    "outage-proves-unsent",
+    "A lost connection counts as proof that nothing was sent.",
+    "transport/running-call.ts",
+    "hasSign(thrown, NEVER_SENT)",
+    "hasSign(thrown, AWAY)",
+  ),
+  bug(
+    "edge-stubs-are-called",
+    "The edge runtime is taken for Node.",
+    "platform/next-render.ts",
+    '"EdgeRuntime" in globalThis',
+    "false",
+  ),
+  bug(
+    "next-sees-no-request",
+    "A dynamic page becomes static.",
+    "platform/next-render.ts",
+    "internal: !isDynamicByFetch()",
+    "internal: true",
+  ),
+  bug(
+    "next-caches-reads",
+    "Next.js can serve a read from its cache.",
+    "platform/next-render.ts",
+    '"X-Nonce": newId()',
+    '"X-Nonce": ""',
+  ),
+  bug(
+    "prerender-gets-recent-read",
+    "A cached result makes a page static.",
+    "platform/next-render.ts",
+    "level, 0, NaN",
+    "level, boundMs, NaN",
+  ),
+  bug(
+    "prerender-sees-randomness",
+    "The client's randomness fails a prerender.",
+    "platform/next-render.ts",
+    "storage.run(undefined, work)",
+    "work()",
+  ),
+  bug(
+    "prerender-end-is-retried",
+    "The end of a prerender counts as a broken connection.",
+    "transport/transport.ts",
+    " || endsPrerender(thrown)",
+    "",
+  ),
+  bug(
+    "prerender-ends-batch",
+    "The end of a prerender fails the calls of other pages.",
+    "transport/outbox.ts",
+    "endsPrerender(thrown)",
+    "false",
+  ),
+];
