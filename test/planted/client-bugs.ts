@@ -120,13 +120,6 @@ export const CLIENT: readonly PlantedBug[] = [
     "write }, encodeState(record)); return record;",
   ),
   raceBug(
-    "touch-at-any-node",
-    "A touch may end before the first replica has it.",
-    "cluster/keys/replicated/touch-state.ts",
-    "first === node.id ||",
-    "true ||",
-  ),
-  raceBug(
     "expiry-is-a-writer",
     "The tombstone of an expiry refuses the context of its value.",
     "cluster/keys/strong/leader.ts",

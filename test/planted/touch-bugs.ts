@@ -12,7 +12,7 @@ export const TOUCH: readonly PlantedBug[] = [
   bug(
     "touch-gets-a-new-edition",
     "A touch of a strong key changes its ETag and fencing token.",
-    12,
+    13,
     {
       file: "cluster/keys/strong/leader.ts",
       find: "payload, () => ({ edition, retries })",
@@ -71,4 +71,9 @@ export const TOUCH: readonly PlantedBug[] = [
       replace: "true",
     },
   ),
+  bug("touch-at-any-node", "A touch may end before the first replica has it.", 12, {
+    file: "cluster/keys/replicated/touch-state.ts",
+    find: "first === node.id ||",
+    replace: "true ||",
+  }),
 ];

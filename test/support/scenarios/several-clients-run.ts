@@ -161,7 +161,8 @@ const RACES: Readonly<Record<string, (race: Race) => Promise<void>>> = {
 
   async "a collected tombstone is no other writer"({ kind, key, handles: [a], run, entry }) {
     if (kind !== "strong" || !key.startsWith("0/")) return;
-    await a.delete(key);
+    // A value tells the handle that its bucket is no cache.
+    await a.get((await a.add(0)).key);
     await a.get(key);
     await a.put(key, 1, { ttl: 1 });
     await run.cluster.sleep(3 * GC_DELAY_MS);

@@ -188,6 +188,26 @@ function outlastsWritesAtAStaleReplica(seed: number): void {
   run.expectValues(0, "ALL");
 }
 
+/** The other replicas could take a whole touch while the new version is on its way to them. */
+function holdsBesideADistantUpdate(seed: number): void {
+  const run = new TouchRun(seed, 3);
+  const { world, names } = run.cluster;
+  for (const to of names.slice(1)) world.network.path(names[0]!, to).faults = { delayMs: 20 };
+  for (let afterMs = 0; afterMs < 60; afterMs += 4) {
+    const place = run.place("plain", ([first]) => first === 0);
+    run.store(place, "30", { "X-Consistency": "ALL" });
+    const headers = { "If-Match": "*", "X-TTL": "keep" };
+    const update = run.cluster.send(0, `/v1/kv/${place}`, { method: "PUT", headers, body: "new" });
+    world.run(afterMs);
+    const promised = run.touch(1, place, "1h").headers.get("X-Expires-At");
+    world.runUntil(update);
+    check(
+      run.get(place).headers.get("X-Expires-At") === promised,
+      `an update undid the touch of ${place}`,
+    );
+  }
+}
+
 function keepsSiblingsAndCounts(seed: number): void {
   const run = new TouchRun(seed);
   run.makeBucket("both", { blindPut: "sibling", ttl: 60 });
@@ -350,6 +370,7 @@ export const TOUCH_SCENARIOS = [
   readsWithoutTheWriteLease,
   crossesALink,
   waitsForALinkedCluster,
+  holdsBesideADistantUpdate,
 ];
 
 /** Returns what is wrong, or "". */
