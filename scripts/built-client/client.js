@@ -3123,7 +3123,7 @@ async function inRoom({ fetchLimit }, request) {
     calls.leave();
   }
 }
-function countWatch({ platform, pool }) {
+function countWatch({ platform, pool }, signal) {
   const { fetchLimit } = platform;
   const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
   if (!fetchLimit || place.startsWith("https:"))
@@ -3132,7 +3132,15 @@ function countWatch({ platform, pool }) {
   if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
     throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`);
   watchCounts.set(place, count + 1);
-  return () => void watchCounts.set(place, watchCounts.get(place) - 1);
+  let isCounted = true;
+  const leave = () => {
+    if (isCounted)
+      watchCounts.set(place, watchCounts.get(place) - 1);
+    isCounted = false;
+    stopListening();
+  };
+  const stopListening = whenAborted(signal, leave);
+  return leave;
 }
 
 // src/client/operations/download.ts
@@ -3366,7 +3374,7 @@ class Calls {
       const query = { prefix, since: from, values: withValues ? 1 : undefined };
       return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
     };
-    const leaveRoom = countWatch(this.transport.options);
+    const leaveRoom = countWatch(this.transport.options, signal);
     try {
       yield* watchLines(open, this.platform, since, signal);
     } finally {

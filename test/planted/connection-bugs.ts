@@ -86,6 +86,13 @@ export const CONNECTIONS: readonly PlantedBug[] = [
     "hasSign(thrown, AWAY)",
   ),
   bug(
+    "aborted-watch-is-counted",
+    "An aborted watch keeps its request.",
+    "transport/fetch-room.ts",
+    "whenAborted(signal,",
+    "whenAborted(undefined,",
+  ),
+  bug(
     "edge-stubs-are-called",
     "The edge runtime is taken for Node.",
     "platform/next-render.ts",

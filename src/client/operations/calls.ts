@@ -155,7 +155,7 @@ export class Calls {
       const query = { prefix, since: from, values: withValues ? 1 : undefined };
       return this.any({ method: "GET", path, query, headers }, false, { signal }, readStream);
     };
-    const leaveRoom = countWatch(this.transport.options);
+    const leaveRoom = countWatch(this.transport.options, signal);
     try {
       yield* watchLines(open, this.platform, since, signal);
     } finally {

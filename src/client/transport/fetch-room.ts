@@ -3,7 +3,7 @@
  * node that hangs would also hold up the hedges, the probes and the application's own requests.
  */
 
-import type { Platform } from "../platform/platform.ts";
+import { type Platform, whenAborted } from "../platform/platform.ts";
 import { RequestError } from "../values/errors.ts";
 import { CallQueue } from "./call-queue.ts";
 import type { TransportOptions } from "./running-call.ts";
@@ -30,8 +30,14 @@ export async function inRoom<Result>(
   }
 }
 
-/** Counts a watch until the returned function is called. Throws if it would take the last request. */
-export function countWatch({ platform, pool }: TransportOptions): (() => void) | undefined {
+/**
+ * Counts a watch until the returned function is called, or its signal aborts: its reader may never resume it. Throws if
+ * it would take the last request.
+ */
+export function countWatch(
+  { platform, pool }: TransportOptions,
+  signal?: AbortSignal,
+): (() => void) | undefined {
   const { fetchLimit } = platform;
   const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
   // With TLS a browser may use HTTP/2, which has no such limit.
@@ -43,5 +49,12 @@ export function countWatch({ platform, pool }: TransportOptions): (() => void) |
       `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`,
     );
   watchCounts.set(place, count + 1);
-  return () => void watchCounts.set(place, watchCounts.get(place)! - 1);
+  let isCounted = true;
+  const leave = (): void => {
+    if (isCounted) watchCounts.set(place, watchCounts.get(place)! - 1);
+    isCounted = false;
+    stopListening();
+  };
+  const stopListening = whenAborted(signal, leave);
+  return leave;
 }

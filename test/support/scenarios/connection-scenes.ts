@@ -121,6 +121,27 @@ export const CONNECTION_SCENES: Readonly<Record<string, () => Promise<void>>> = 
     }
   },
 
+  async "an aborted watch frees its request once, whether or not its reader resumes it"() {
+    const fetchLimit = { count: 3, name: "the test", isPerNode: true };
+    const { bucket } = setUp(() => reply(200, '{"key":"k","deleted":true}\n'), {
+      platform: { fetchLimit },
+    });
+    for (let count = 0; count < 8; count++) {
+      const controller = new AbortController();
+      const watch = bucket.watch({ signal: controller.signal });
+      await watch.next();
+      controller.abort();
+      if (count % 2) await watch.return();
+    }
+    const watches = [bucket.watch(), bucket.watch(), bucket.watch()];
+    assert.deepEqual(await Promise.all(watches.map((watch) => retryOf(watch.next()))), [
+      "done",
+      "done",
+      "no",
+    ]);
+    await Promise.all(watches.map((watch) => watch.return()));
+  },
+
   async "the edge runtime needs neither process nor setImmediate"() {
     let hasRun = false;
     Reflect.set(globalThis, "EdgeRuntime", "edge-runtime");
