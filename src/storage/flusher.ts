@@ -1,5 +1,5 @@
 /**
- * Turns frozen memSSTables into level-0 tables, oldest first, one at a time.
+ * Turns frozen memtables into level-0 tables, oldest first, one at a time.
  *
  *   worker writes and syncs the table -> manifest edit (table in, segment out) -> view swap -> segment unlinked
  *
@@ -7,6 +7,7 @@
  */
 import { HutchError, messageOf } from "../base/errors.ts";
 import { Histogram } from "../base/metrics.ts";
+import { LevelSizes } from "./compaction/level-sizes.ts";
 import { isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";
 import { flushInWorker } from "./memory/flush-memtable.ts";
@@ -121,7 +122,7 @@ export class Flusher {
     const { ports, options, manifest } = this.tables;
     const startMs = ports.clock.monoMs();
     await registered;
-    const { format } = manifest.state;
+    const { format, levels } = manifest.state;
     const table = await flushInWorker(
       ports,
       options,
@@ -129,6 +130,7 @@ export class Flusher {
       format,
       memtable,
       () => this.isUrgent,
+      new LevelSizes(levels, options).isUncompressed(0),
     );
     await this.tables.install({
       added: table === undefined ? [] : [{ level: 0, table }],

@@ -14,6 +14,7 @@ import { calling, changing, diskErrorOf, syncing } from "./disk-errors.ts";
 import { lockDescriptor } from "./disk-lock.ts";
 import { syncCalls } from "./durable-sync.ts";
 import { FileMaps } from "./file-maps.ts";
+import { unlinkInTurn } from "./freeing.ts";
 import { machineMemory } from "../memory/memory-guard.ts";
 import { PageCache } from "./page-cache.ts";
 
@@ -84,11 +85,8 @@ export class BunDisk implements Disk {
     const full = this.resolve(path);
     this.trust.require();
     this.maps.expectUnlink(full);
-    return new Promise((resolve, reject) => {
-      fs.unlink(full, (failure) => {
-        if (failure) reject(diskErrorOf("unlink", path, failure));
-        else resolve();
-      });
+    return unlinkInTurn(full).catch((failure: unknown) => {
+      throw diskErrorOf("unlink", path, failure);
     });
   }
 

@@ -11,6 +11,7 @@
 import * as fs from "node:fs";
 import { attempt } from "../../base/errors.ts";
 import { collectFully } from "../memory/full-collection.ts";
+import { closeInTurn } from "./freeing.ts";
 
 /** Deleted files may hold this share of the free space. */
 const FREE_SHARE_MAX = 1 / 32;
@@ -33,7 +34,7 @@ interface MappedFile {
 const ended = new FinalizationRegistry<MappedFile>((file) => {
   file.hasEnded = true;
   if (file.heldIn !== undefined) file.heldIn.bytes -= file.bytes;
-  if (file.descriptor >= 0) fs.close(file.descriptor, () => undefined);
+  if (file.descriptor >= 0) closeInTurn(file.descriptor);
 });
 
 export class FileMaps {

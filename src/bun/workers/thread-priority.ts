@@ -4,7 +4,7 @@
  * Any process may enter that class, but leaving it takes `RLIMIT_NICE` or `CAP_SYS_NICE`. A thread that could not
  * leave would starve on a busy host, so without that permission there is no `ThreadPriority`.
  */
-import type { Library } from "bun:ffi";
+import { type Library, ptr } from "bun:ffi";
 import { readlinkSync } from "node:fs";
 import { availableParallelism, getPriority } from "node:os";
 import { attempt } from "../../base/errors.ts";
@@ -16,21 +16,19 @@ const SCHED_IDLE = 5;
 const CAP_SYS_NICE = 23n;
 /** A limit of this much allows the nice value 0. */
 const NICE_LIMIT_BASE = 20;
-/** The C library has no functions for these system calls. */
-const IO_PRIORITY_CALLS: Readonly<Record<string, { set: number; get: number }>> = {
-  x64: { set: 251, get: 252 },
-  arm64: { set: 30, get: 31 },
-};
+/** The C library has no functions for the I/O priority, and those of musl for the scheduling class always fail. */
+const CALL_NUMBERS = new Map([
+  ["x64", { setIo: 251, getIo: 252, setClass: 144, getClass: 145 }],
+  ["arm64", { setIo: 30, getIo: 31, setClass: 119, getClass: 120 }],
+]).get(process.arch);
 const IOPRIO_WHO_PROCESS = 1;
 const IO_CLASS_SHIFT = 13;
 /** The class "best effort" at its default level. */
 const IO_PRIORITY_NORMAL = (2 << IO_CLASS_SHIFT) | 4;
-/** A `struct sched_param` with the priority 0, and room for the members that musl adds. */
-const NO_PARAMETERS = new Int32Array(16);
+/** A `struct sched_param` with the priority 0. A buffer of its own never moves. */
+const NO_PARAMETERS = new Int32Array(new ArrayBuffer(4));
 
 const SYMBOLS = {
-  sched_getscheduler: { args: ["i32"], returns: "i32" },
-  sched_setscheduler: { args: ["i32", "i32", "ptr"], returns: "i32" },
   syscall: { args: ["i64", "i64", "i64", "i64"], returns: "i32" },
 } as const;
 
@@ -73,14 +71,16 @@ export class ThreadPriority {
     if (attempt(Error, () => readlinkSync("/proc/self")) !== `${process.pid}`) return undefined;
     if (!mayLeaveIdle(textOf, getPriority())) return undefined;
     const calls = cFunctions(SYMBOLS);
-    if (calls?.sched_getscheduler(threadId) !== SCHED_OTHER) return undefined;
+    if (calls === undefined || CALL_NUMBERS === undefined) return undefined;
+    if (calls.syscall(CALL_NUMBERS.getClass, threadId, 0, 0) !== SCHED_OTHER) return undefined;
     return keepIoPriority(calls, threadId) ? new ThreadPriority(calls, threadId) : undefined;
   }
 
   /** Returns false if the system refuses the change. */
   setIdle(isIdle: boolean): boolean {
     const policy = isIdle ? SCHED_IDLE : SCHED_OTHER;
-    return this.#calls.sched_setscheduler(this.#threadId, policy, NO_PARAMETERS) === 0;
+    const { setClass } = CALL_NUMBERS!; // `of` has checked it
+    return this.#calls.syscall(setClass, this.#threadId, policy, ptr(NO_PARAMETERS)) === 0;
   }
 
   /** `undefined` if it cannot be read just now, as when no descriptor is left. */
@@ -111,9 +111,7 @@ export function mayLeaveIdle(read: (file: string) => string, nice: number): bool
  * for seconds, and with them a sync of the log that shares their journal commit. Returns false if that may happen.
  */
 function keepIoPriority(calls: Calls, threadId: number): boolean {
-  const numbers = IO_PRIORITY_CALLS[process.arch];
-  if (numbers === undefined) return false;
-  if (calls.syscall(numbers.get, IOPRIO_WHO_PROCESS, threadId, 0) >> IO_CLASS_SHIFT > 0)
-    return true;
-  return calls.syscall(numbers.set, IOPRIO_WHO_PROCESS, threadId, IO_PRIORITY_NORMAL) === 0;
+  const { getIo, setIo } = CALL_NUMBERS!; // the caller has checked it
+  if (calls.syscall(getIo, IOPRIO_WHO_PROCESS, threadId, 0) >> IO_CLASS_SHIFT > 0) return true;
+  return calls.syscall(setIo, IOPRIO_WHO_PROCESS, threadId, IO_PRIORITY_NORMAL) === 0;
 }

@@ -9,16 +9,23 @@ const COLLECT_EVERY_BYTES = 4 * 1024 * 1024;
 
 export function tidyCompression(codec: Compression): Compression {
   let garbageBytes = 0;
+  // It runs before a call, because an output that survived a young collection would stay until a full one.
+  const expect = (bytes: number): void => {
+    if (garbageBytes >= COLLECT_EVERY_BYTES) {
+      garbageBytes = 0;
+      edenGC();
+    }
+    garbageBytes += bytes;
+  };
   return {
     ...codec,
     compress(bytes) {
-      // Before the call, because an output that survived a young collection would stay until a full one.
-      if (garbageBytes >= COLLECT_EVERY_BYTES) {
-        garbageBytes = 0;
-        edenGC();
-      }
-      garbageBytes += bytes.length;
+      expect(bytes.length);
       return codec.compress(bytes);
+    },
+    decompress(frame, decodedBytes) {
+      expect(decodedBytes);
+      return codec.decompress(frame, decodedBytes);
     },
   };
 }

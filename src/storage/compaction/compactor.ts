@@ -216,6 +216,7 @@ export class Compactor {
       tableBytesMax: sizes.tableBytes(compaction.targetLevel),
       splitKey: compaction.splitKey,
       blockBytes: options.blockBytes,
+      isUncompressed: sizes.isUncompressed(compaction.targetLevel),
       tableVersion: options.tableVersion,
       isBottommost: compaction.isBottommost,
       bytesPerSecond: options.compactionBytesPerSecond,

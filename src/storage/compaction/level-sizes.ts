@@ -22,6 +22,9 @@ const RUN_TABLES = 4;
 /** ... but no more than this part of the last level. With its overlap that is about 3 %, within the disk reserve. */
 const RUN_SHARE_MAX = 1 / 200;
 
+/** The last level is at least so many times `levelBaseBytes`, the usual size of level 0, before any is uncompressed. */
+const UNCOMPRESSED_SPAN_MIN = GROWTH_MIN ** 2;
+
 export type CompactionOptions = Pick<
   StoreOptions,
   "level0Trigger" | "levelBaseBytes" | "tableBytes" | "tableVersion"
@@ -45,6 +48,12 @@ export class LevelSizes {
 
   targetBytes(level: number): number {
     return this.lastBytes / this.growth ** (LAST_LEVEL - level);
+  }
+
+  /** In a large store, the levels above the last two hold a twentieth of the bytes, and take most of the writes. */
+  isUncompressed(level: number): boolean {
+    const isLarge = this.lastBytes >= UNCOMPRESSED_SPAN_MIN * this.options.levelBaseBytes;
+    return isLarge && level < LAST_LEVEL - 1;
   }
 
   /** The size at which a compaction into `level` starts its next table. */

@@ -8,6 +8,7 @@
  *   table: it is never copied forward, and never left out silently.
  * - All or nothing: on any failure, a full disk included, the outputs written so far are removed. Inputs are never
  *   touched; they go when the outputs are in the manifest.
+ * - A block that comes out unchanged is decoded like any other, but not compressed again.
  * - Values in blobs stay where they are, except those in `wastedBlobs`, which are rewritten.
  * - A delete entry may be dropped only if no older table can hold its key (`isBottommost`). Only `retain` knows what a
  *   value means, and whether it may be dropped.
@@ -46,6 +47,8 @@ export interface MergeJob {
   /** No output has both a smaller key and one from this key on. */
   readonly splitKey?: Uint8Array | undefined;
   readonly blockBytes: number;
+  /** New blocks are not compressed. */
+  readonly isUncompressed?: boolean;
   /** Of the outputs. */
   readonly tableVersion: number;
   /** No table outside `inputs` holds older entries of these keys: delete entries are dropped. */
@@ -81,6 +84,8 @@ export type Retain = (
 
 /** The rate limiter is asked every so many bytes. */
 const STEP_BYTES = 64 * 1024;
+/** After so many blocks in a row from one input, the next one is likely to stay unchanged too. */
+const UNDISTURBED_BLOCKS_MIN = 2;
 
 /** Throws `CorruptionError` for a damaged input, `DiskError` (`no-space` among others) from the outputs. */
 export async function mergeTables(
@@ -94,11 +99,13 @@ export async function mergeTables(
   const blobs = new BlobReader(environment.disk, compression);
   const outputs = new MergeOutputs(environment, job, compression, blobs, dueOf);
   try {
-    const options = { mode: "read", cache: new BlockCache(0), compression, blobs } as const;
+    const options = { mode: "scan", cache: new BlockCache(0), compression, blobs } as const;
     // One by one, so that those already open are closed when the next does not open.
     for (const input of job.inputs) tables.push(Table.open(environment.disk, input, options));
-    const source = new MergingIterator(tables.map((table) => new TableIterator(table, true)));
-    await outputs.takeAll(source, retain);
+    await outputs.takeAll(
+      tables.map((table) => new TableIterator(table, true)),
+      retain,
+    );
     return { ...outputs.finish(), bytesRead: levelBytes(job.inputs) };
   } catch (thrown) {
     outputs.remove();
@@ -139,6 +146,9 @@ class MergeOutputs {
   private readonly dueOf: DueOf;
   private readonly finished: TableMetadata[] = [];
   private writer: TableWriter | undefined;
+  /** The input of the last entry, and how many of its blocks have begun since an entry of another one. */
+  private lastRun: TableIterator | undefined;
+  private undisturbedBlocks = 0;
 
   constructor(
     environment: JobEnvironment,
@@ -155,7 +165,8 @@ class MergeOutputs {
   }
 
   /** Every entry that is still needed. */
-  async takeAll(source: EntryIterator, retain: Retain): Promise<void> {
+  async takeAll(runs: readonly TableIterator[], retain: Retain): Promise<void> {
+    const source = new MergingIterator(runs);
     const limiter = new RateLimiter(
       this.environment.clock,
       this.job.bytesPerSecond,
@@ -169,8 +180,10 @@ class MergeOutputs {
         splitKey = undefined;
       }
       const reference = referenceOf(source);
-      if (isRetained(source, reference, retain)) stepBytes += this.put(source, reference);
+      if (isRetained(source, reference, retain))
+        stepBytes += this.put(runs[source.runIndex]!, reference);
       else if (!this.job.isBottommost) this.delete(source);
+      else this.lastRun = undefined;
       stepBytes += source.keyEnd - source.keyStart;
       if (stepBytes < STEP_BYTES) continue;
       await limiter.spend(stepBytes);
@@ -179,9 +192,10 @@ class MergeOutputs {
   }
 
   /** Returns how many bytes of the value were moved. */
-  private put(entry: EntryIterator, reference: BlobReference | undefined): number {
+  private put(entry: TableIterator, reference: BlobReference | undefined): number {
     const { keyBytes, keyStart, keyEnd, kind, sequence } = entry;
     const writer = this.open();
+    this.offerBlock(writer, entry);
     if (reference !== undefined && this.job.wastedBlobs.has(reference.blobId)) {
       const value = this.blobs.read(reference);
       writer.add(keyBytes, keyStart, keyEnd, PUT_ENTRY, sequence, value, 0, value.length);
@@ -196,6 +210,16 @@ class MergeOutputs {
     const { valueBytes, valueStart, valueEnd } = entry;
     writer.add(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
     return valueEnd - valueStart;
+  }
+
+  /** An entry of another input shifts the limits of all later blocks, so they are aligned again where that pays. */
+  private offerBlock(writer: TableWriter, run: TableIterator): void {
+    if (run !== this.lastRun) this.undisturbedBlocks = 0;
+    this.lastRun = run;
+    const block = run.enteredBlock;
+    if (block === undefined) return;
+    const isAligned = this.undisturbedBlocks++ >= UNDISTURBED_BLOCKS_MIN;
+    writer.offer({ content: block.bytes, section: block.section }, isAligned);
   }
 
   /** The reference comes from a table of version 1: its value is read once, for the upgrade. */
@@ -226,7 +250,7 @@ class MergeOutputs {
     if (this.isFull()) this.endTable();
     this.writer ??= new TableWriter(this.environment.disk, this.nextId(), {
       blockBytes: this.job.blockBytes,
-      compression: this.compression,
+      compression: this.job.isUncompressed === true ? undefined : this.compression,
       origin: "compaction",
       createdMs: this.environment.clock.wallMs(),
       blobValueBytes: this.job.blobValueBytes,

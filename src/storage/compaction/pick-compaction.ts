@@ -67,7 +67,7 @@ export function mergeLevel0(levels: Levels, { baseLevel }: LevelSizes): Compacti
 
 /**
  * Compacts the tables of `level` with the most `worth` for the work into the next level. They are only moved if they
- * overlap nothing there, unless a rewrite would drop deletes or upgrade their format.
+ * overlap nothing there, unless a rewrite would drop deletes, compress them or upgrade their format.
  */
 export function pushDown(
   levels: Levels,
@@ -81,7 +81,11 @@ export function pushDown(
   const merge = mergeInto(levels, level, source, level + 1);
   const mayMove = ({ deletionCount, version }: TableMetadata): boolean =>
     version >= sizes.options.tableVersion && (deletionCount === 0 || !merge.isBottommost);
-  return { ...merge, isMove: merge.inputs.length === source.length && source.every(mayMove) };
+  const isAlike = sizes.isUncompressed(level) === sizes.isUncompressed(level + 1);
+  return {
+    ...merge,
+    isMove: isAlike && merge.inputs.length === source.length && source.every(mayMove),
+  };
 }
 
 /**

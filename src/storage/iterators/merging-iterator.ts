@@ -33,6 +33,11 @@ export class MergingIterator extends EntryIterator {
     return this.runs[this.heap[0]!]!.valueBytes;
   }
 
+  /** The position among the runs of the one that has the current entry. */
+  get runIndex(): number {
+    return this.heap[0]!;
+  }
+
   override isValueCached(): boolean {
     return this.runs[this.heap[0]!]!.isValueCached();
   }

@@ -30,6 +30,7 @@ export interface FlushJob {
   /** See `TableWriterOptions`. */
   readonly blobValueBytes: number;
   readonly tableVersion: number;
+  readonly isUncompressed?: boolean;
 }
 
 /** Flushes `memtable` in a worker, for a store of that format. Returns `undefined` as `flushMemtable` does. */
@@ -40,6 +41,7 @@ export function flushInWorker(
   format: number,
   memtable: Memtable,
   isUrgent?: () => boolean,
+  isUncompressed = false,
 ): Promise<TableMetadata | undefined> {
   const job: FlushJob = {
     memory: memtable.bytes.buffer as SharedArrayBuffer, // made by Memtable
@@ -48,6 +50,7 @@ export function flushInWorker(
     blockBytes: options.blockBytes,
     blobValueBytes: blobValueBytesAt(options, format),
     tableVersion: options.tableVersion,
+    isUncompressed,
   };
   return workers.run<FlushJob, TableMetadata | undefined>("flush", job, isUrgent);
 }
@@ -68,7 +71,7 @@ export async function flushMemtable(
     blobValueBytes: job.blobValueBytes,
     version: job.tableVersion,
     dueOf,
-    compression,
+    compression: job.isUncompressed === true ? undefined : compression,
     origin: "flush",
     createdMs: environment.clock.wallMs(),
   });

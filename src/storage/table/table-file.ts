@@ -31,11 +31,17 @@ import { isSectionIntact, tableSalt, TRAILER_BYTES } from "./section.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 import { decodeProperties, type TableProperties } from "./table-properties.ts";
 
+/** A system call for each block would take a fifth of a compaction's time. */
+const AHEAD_BYTES = 256 * 1024;
+
 export class TableFile {
   readonly file: DiskFile;
   readonly footer: Footer;
   readonly footerBytes: Uint8Array;
   readonly salt: number;
+  /** The bytes from `aheadOffset` on that `readSectionAhead` has read last, and not verified. */
+  private ahead: Uint8Array = EMPTY_BYTES;
+  private aheadOffset = 0;
 
   private constructor(file: DiskFile, footer: Footer, footerBytes: Uint8Array) {
     this.file = file;
@@ -104,6 +110,20 @@ export class TableFile {
     if (!isSectionIntact(bytes, 0, length, this.salt, offset))
       throw damagedSection(this.path, offset);
     return bytes;
+  }
+
+  /** As `readSection`, for a data block whose successors are read next. */
+  readSectionAhead(offset: number, length: number): Uint8Array {
+    if (offset < this.aheadOffset || offset + length > this.aheadOffset + this.ahead.length) {
+      // The piece doubles, because a reader of a short range needs few blocks of the upper levels.
+      const wanted = Math.min(2 * this.ahead.length, AHEAD_BYTES, this.footer.indexOffset - offset);
+      this.ahead = readBytes(this.file, offset, Math.max(length, wanted));
+      this.aheadOffset = offset;
+    }
+    const start = offset - this.aheadOffset;
+    if (!isSectionIntact(this.ahead, start, start + length, this.salt, offset))
+      throw damagedSection(this.path, offset);
+    return this.ahead.subarray(start, start + length);
   }
 
   /** The uncompressed content of the block at `[offset, end)`, verified. */

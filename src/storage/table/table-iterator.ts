@@ -68,6 +68,11 @@ export class TableIterator extends EntryIterator {
     return this.isStub ? (this.farBytes ??= this.loadWholeBlock()) : this.block.bytes;
   }
 
+  /** The block whose first entry a forward move has just reached; `undefined` on any other entry. */
+  get enteredBlock(): LoadedBlock | undefined {
+    return this.cursor.entryOffset === this.cursor.start ? this.block : undefined;
+  }
+
   override isValueCached(): boolean {
     const { reference, probe } = this;
     if (reference === undefined || probe === undefined || this.farBytes !== undefined) return true;

@@ -8,7 +8,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
-import { compareRanges } from "../../base/bytes.ts";
+import { compareRanges, equalBytes } from "../../base/bytes.ts";
 import { BlockBuilder } from "../../kernels/block-kernels.ts";
 import { bloomAdd, bloomBytesFor, hashKey } from "../../kernels/kernels.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -71,6 +71,13 @@ const ENTRY_BYTES_MAX = BLOCK_BYTES_MAX - 64;
 const PROPERTIES_BYTES_ESTIMATE = 128;
 const HASH_WORDS = 4;
 
+/** A verified block of another table. */
+export interface OriginalBlock {
+  readonly content: Uint8Array;
+  /** With its trailer. */
+  readonly section: Uint8Array;
+}
+
 export class TableWriter {
   private readonly disk: Disk;
   private readonly id: number;
@@ -96,6 +103,9 @@ export class TableWriter {
   private largestSequence = 0;
   private lastKey = new Uint8Array(256);
   private lastKeyLength = 0;
+  /** The block that begins with the next entry, and the one that began with the first entry of the open block. */
+  private offered: OriginalBlock | undefined;
+  private original: OriginalBlock | undefined;
   private isFinished = false;
   entryCount = 0;
 
@@ -163,6 +173,18 @@ export class TableWriter {
     this.summaries?.add(this.keyHash[2]!, sequence, dueMs);
   }
 
+  /**
+   * The next entry is the first of this block. A block that comes out equal to it keeps its compressed bytes.
+   *
+   * @param isAligned the open block ends here, even if it has room
+   */
+  offer(block: OriginalBlock, isAligned: boolean): void {
+    if (block.section.at(-TRAILER_BYTES) !== ZSTD) return;
+    const isWorthKeeping = 2 * block.content.length > this.options.blockBytes;
+    if (isAligned && isWorthKeeping && this.block.count > 0) this.endBlock();
+    this.offered = block;
+  }
+
   /** Adds an entry whose value already lies in a blob. A reference without a due time counts as always due. */
   addReference(
     keyBytes: Uint8Array,
@@ -195,8 +217,11 @@ export class TableWriter {
     assert(entryBytes <= ENTRY_BYTES_MAX, "an entry fits into a block");
     if (this.block.count > 0 && this.block.sizeBytes + entryBytes > this.options.blockBytes)
       this.endBlock();
-    if (this.block.count === 0)
+    if (this.block.count === 0) {
       this.index.begin(keyBytes, keyStart, keyEnd - keyStart, this.lastKey, this.lastKeyLength);
+      this.original = this.offered;
+    }
+    this.offered = undefined;
     this.block.add(keyBytes, keyStart, keyEnd, kind, sequence, valueBytes, valueStart, valueEnd);
     this.rememberHash(keyBytes, keyStart, keyEnd);
     this.rememberKey(keyBytes, keyStart, keyEnd);
@@ -265,8 +290,7 @@ export class TableWriter {
 
   private endBlock(): void {
     const content = this.block.finish();
-    const { compression } = this.options;
-    const packed = compression === undefined ? undefined : compressContent(compression, content);
+    const packed = this.pack(content);
     const bytes =
       packed === undefined
         ? this.writeSection(content, UNCOMPRESSED)
@@ -276,6 +300,14 @@ export class TableWriter {
     this.contentBytes += content.length;
     this.block.reset();
     if (this.output.length >= APPEND_BYTES) this.append();
+  }
+
+  private pack(content: Uint8Array): Uint8Array | undefined {
+    const { original } = this;
+    const { compression } = this.options;
+    if (original !== undefined && equalBytes(original.content, content))
+      return original.section.subarray(0, -TRAILER_BYTES);
+    return compression === undefined ? undefined : compressContent(compression, content);
   }
 
   /** Puts a section with its trailer into the output; returns its length. */

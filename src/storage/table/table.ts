@@ -42,7 +42,8 @@ import type { CacheProbe } from "../cold/cache-probe.ts";
 export type ReadMode = "map" | "read";
 
 export interface TableOptions {
-  readonly mode: ReadMode;
+  /** `scan` is `read` for a job that only iterates forwards: it reads ahead, and loads no Bloom filter. */
+  readonly mode: ReadMode | "scan";
   readonly cache: BlockCache;
   readonly compression: Compression;
   readonly blobs: BlobReader;
@@ -56,6 +57,8 @@ export class LoadedBlock {
   bytes: Uint8Array = EMPTY_BYTES;
   start = 0;
   end = 0;
+  /** The block as its file has it; only in mode `scan`. */
+  section: Uint8Array = EMPTY_BYTES;
 
   set(bytes: Uint8Array, start = 0, end: number = bytes.length): void {
     this.bytes = bytes;
@@ -95,6 +98,7 @@ export class Table {
   readonly blobs: BlobReader;
   /** Empty while blocks are read by `pread`. */
   private map: Uint8Array = EMPTY_BYTES;
+  private readonly isScanned: boolean;
   private isOpen = true;
 
   private constructor(
@@ -114,7 +118,10 @@ export class Table {
     const stored = attempt(CorruptionError, () => tableFile.readDirectory());
     this.index = new SparseIndex(tableFile, stored ?? tableFile.deriveDirectory(), options.cache);
     this.createdMs = tableFile.readProperties().createdMs;
-    const bloom = attempt(CorruptionError, () => tableFile.readBloomFilter());
+    this.isScanned = options.mode === "scan";
+    const bloom = this.isScanned
+      ? EMPTY_BYTES
+      : attempt(CorruptionError, () => tableFile.readBloomFilter());
     const hasLostDirectory = stored === undefined && tableFile.footer.directoryBytes > 0;
     this.needsRewrite = bloom === undefined || hasLostDirectory;
     this.bloom = bloom ?? EMPTY_BYTES;
@@ -298,7 +305,7 @@ export class Table {
     const { cache, cacheKey, compression } = this;
     const offset = this.index.blockOffset(index);
     const end = this.index.blockEnd(index);
-    if (this.isMapped && !isLargeBlock(this.map, offset, end)) {
+    if (this.isScanned || (this.isMapped && !isLargeBlock(this.map, offset, end))) {
       this.loadBlock(index, block);
       return false;
     }
@@ -320,8 +327,11 @@ export class Table {
     const end = this.index.blockEnd(index);
     const { map, compression } = this;
     const { path } = this.tableFile;
-    if (!this.isMapped)
-      return block.set(unpackBlock(this.readSection(offset, end), compression, path, offset));
+    if (!this.isMapped) {
+      const section = this.readSection(offset, end);
+      if (this.isScanned) block.section = section;
+      return block.set(unpackBlock(section, compression, path, offset));
+    }
     this.expectIntact(offset, end);
     if (map[end - TRAILER_BYTES] === UNCOMPRESSED) block.set(map, offset, end - TRAILER_BYTES);
     else block.set(unpackBlock(map, compression, path, offset, offset, end));
@@ -335,6 +345,7 @@ export class Table {
 
   /** The section at `[offset, end)` of the file, verified. */
   private readSection(offset: number, end: number): Uint8Array {
+    if (this.isScanned) return this.tableFile.readSectionAhead(offset, end - offset);
     if (!this.isMapped) {
       this.unmappedBytesRead += end - offset;
       return this.tableFile.readSection(offset, end - offset);
