@@ -7,6 +7,7 @@ import { Strain } from "./interface/admin/strain.ts";
 import { SharedCursors } from "./whole-buckets/listing/shared-cursors.ts";
 import { SharedScripts } from "./whole-buckets/broadcast/shared-scripts.ts";
 import { AntiEntropy } from "./repair/anti-entropy/anti-entropy.ts";
+import { missedTopics } from "./repair/anti-entropy/missed-writes.ts";
 import type { ClockCheck } from "./local/clocks/clock-check.ts";
 import { ClientRequests } from "./interface/clients/client-requests.ts";
 import { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
@@ -68,7 +69,7 @@ export class ClusterNode {
     this.peers = peers;
     this.load = load;
     this.tombstones = new Tombstones(node);
-    const antiEntropy = new AntiEntropy(node, this.tombstones);
+    const antiEntropy = (this.antiEntropy = new AntiEntropy(node, this.tombstones));
     const handoff = new HintedHandoff(node, antiEntropy);
     this.horizon = new HorizonKeeper(node, antiEntropy, this.tombstones.facts.firstOwnedMs);
     const buckets = new BucketExchange(node);
@@ -96,7 +97,6 @@ export class ClusterNode {
     this.cursors = new SharedCursors(node);
     this.scripts = new SharedScripts(node);
     this.channels = new SharedChannels(node);
-    this.antiEntropy = antiEntropy;
     this.membership = membership;
     this.clients = clients;
     this.mechanisms = new MechanismList([
@@ -119,6 +119,7 @@ export class ClusterNode {
       this.strain,
       this.cursors,
       this.scripts,
+      { topics: missedTopics(node, antiEntropy.answers, clients.feed.clock) },
       { topics: rememberedTopics(node) },
       // `node.ts` stops the channels and defines their metrics, also for a lone node.
       { topics: this.channels.topics },

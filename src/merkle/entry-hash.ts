@@ -29,6 +29,14 @@ const DIRECT_BYTES_MAX = 512;
 const DIRECT = 0;
 const DIGESTED = 1;
 
+const keyWords = new Uint32Array(4);
+
+/** @param leafCount a power of two */
+export function leafOf(internalKey: Uint8Array, leafCount: number): number {
+  hashKey(internalKey, 0, internalKey.length, keyWords);
+  return keyWords[2]! & (leafCount - 1);
+}
+
 export class EntryHasher {
   private readonly secret: Uint8Array;
   private readonly leafMask: number;
@@ -64,8 +72,7 @@ export class EntryHasher {
   }
 
   leafOf(internalKey: Uint8Array): number {
-    hashKey(internalKey, 0, internalKey.length, this.words);
-    return this.words[2]! & this.leafMask;
+    return leafOf(internalKey, this.leafMask + 1);
   }
 
   /** 32 bits that identify the secret and the leaf count. Hashers with equal fingerprints produce comparable hashes. */

@@ -12,6 +12,8 @@ export interface Clock {
    * the platform cannot tell.
    */
   sleptMs?(): number;
+  /** The time so far in which this thread ran or waited for a core. A call may read a file. Absent in a simulation. */
+  busyMs?(): number;
   /** Runs `callback` once, `delayMs` from now (0 = in a later turn). A negative delay is a programmer error. */
   after(delayMs: number, callback: () => void): Timer;
   /** Settles `delayMs` from now. */

@@ -18,14 +18,26 @@ export interface JobEnvironment {
 export type JobFunction<Job, Result> = (environment: JobEnvironment, job: Job) => Promise<Result>;
 
 /** The table is heterogeneous; each caller knows the types of its kind. */
-export type JobTable = Readonly<
-  Record<string, { readonly lane: string; readonly run: JobFunction<never, unknown> }>
->;
+export type JobTable = Readonly<Record<string, JobKind>>;
+
+export interface JobKind {
+  readonly lane: string;
+  /** The lane is a pool: it runs so many jobs at once where there are cores, and its workers start on demand. */
+  readonly threadsMax?: number;
+  readonly run: JobFunction<never, unknown>;
+}
+
+/** A result whose buffers move to the event loop without a copy. */
+export interface Transferring {
+  readonly transferred: readonly ArrayBuffer[];
+}
 
 export interface Workers {
+  /** The workers that the system lets yield their core; absent where there are no threads. */
+  readonly yieldingCount?: number;
   /**
-   * Starts a worker for every lane, so that later jobs need no new file descriptors. A failure surfaces in the first
-   * job.
+   * Starts a worker for every lane that is no pool, so that later jobs need no new file descriptors. A failure surfaces
+   * in the first job.
    */
   prepare(): Promise<void>;
   /**

@@ -43,8 +43,8 @@ export class SimWorkers implements Workers {
     assert(entry !== undefined, `there are jobs of kind "${kind}"`);
     this.refuseWhenClosed(kind);
     const cloned = structuredClone(job);
-    const lane = this.lanes.get(entry.lane) ?? new OneByOne();
-    this.lanes.set(entry.lane, lane);
+    const thread = entry.threadsMax === undefined ? 0 : this.options.prng.below(entry.threadsMax);
+    const lane = this.lanes.getOrInsertComputed(`${entry.lane}/${thread}`, () => new OneByOne());
     const result = await lane.run(() => {
       this.refuseWhenClosed(kind);
       // The caller knows the types of its kind (ports/workers.ts).

@@ -17,7 +17,6 @@
 import { Prng } from "../base/prng.ts";
 import { zstdCompression } from "../bun/compression.ts";
 import { messageOf } from "../base/errors.ts";
-import { dueOfEntry, retainEntries } from "../causality/retention.ts";
 import type { Config } from "../config.ts";
 import { formatAddress } from "../config/setting-kinds.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
@@ -29,7 +28,7 @@ import { seededEndOfTurn } from "../simulated-world/end-of-turn.ts";
 import type { Heal } from "../simulated-world/network.ts";
 import { SimProcess } from "../simulated-world/scheduler.ts";
 import { type SimNode, SimWorld } from "../simulated-world/world.ts";
-import { createStorageJobs } from "../storage/jobs.ts";
+import { createNodeJobs } from "../node/node-jobs.ts";
 import { type Flags, type SimClusterOptions, configOf, withLivingSeeds } from "./cluster-config.ts";
 import type { Explanation, HeldHints } from "../checkers/calm.ts";
 import type { Answer, Heard } from "./clients.ts";
@@ -89,9 +88,7 @@ export class SimCluster {
   constructor(seed: number | string, options: SimClusterOptions = {}) {
     const { nodes = 5, prefix = "n", world } = options;
     this.seed = seed;
-    this.world =
-      world ??
-      new SimWorld(seed, { jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry) });
+    this.world = world ?? new SimWorld(seed, { jobs: createNodeJobs(zstdCompression) });
     this.options = options;
     for (let i = 0; i < nodes; i++) this.equip(`${prefix}${i + 1}`, options.seeds ?? this.founders);
   }

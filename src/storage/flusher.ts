@@ -68,6 +68,12 @@ export class Flusher {
     return this.ending.promise;
   }
 
+  /** Resolves when the memtables that are frozen now are flushed. Rejects as `next` does. */
+  async flushFrozen(): Promise<void> {
+    const last = this.queue.at(-1);
+    while (this.queue.some((frozen) => frozen === last)) await this.next();
+  }
+
   private tellWaiting(failure?: unknown): void {
     const { ending } = this;
     this.ending = undefined;

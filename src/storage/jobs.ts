@@ -22,6 +22,9 @@ export type Retention = (parameters: RetentionParameters) => Retain;
 
 export const keepEverything: Retention = () => () => true;
 
+/** One thread for each table that can be pending. */
+export const TRANSFER_LANE = { lane: "transfer", threadsMax: 3 } as const;
+
 /** Flushes have a lane of their own: they never wait for a compaction. */
 export function createStorageJobs(
   compression: Compression,
@@ -39,7 +42,7 @@ export function createStorageJobs(
         mergeTables(environment, job, compression, retention(job.retention), dueOf),
     },
     ingest: {
-      lane: "background",
+      ...TRANSFER_LANE,
       run: (environment, job: IngestJob) =>
         writeSortedEntries(environment, job, compression, dueOf),
     },

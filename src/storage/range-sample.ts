@@ -50,7 +50,11 @@ export function sampleRange(
 }
 
 /** The tables of a sorted level that overlap the range. */
-function within(level: readonly Table[], lower: Uint8Array, upper: Uint8Array): readonly Table[] {
+export function within(
+  level: readonly Table[],
+  lower: Uint8Array,
+  upper: Uint8Array,
+): readonly Table[] {
   let first = 0;
   for (let high = level.length; first < high;) {
     const middle = (first + high) >>> 1;

@@ -63,13 +63,6 @@ export class ReadPath {
     }
   }
 
-  /** Is there any entry of `key`, a delete entry included? */
-  hasEntry(view: StoreView, key: Uint8Array): boolean {
-    hashKey(key, 0, key.length, this.hash);
-    const isIn = (memtable: Memtable): boolean => memtable.find(key, this.hash[0]!, this.found);
-    return isIn(view.active) || view.frozen.some(isIn) || this.findInTables(view, key);
-  }
-
   private find(view: StoreView, key: Uint8Array): StoreRead | undefined {
     hashKey(key, 0, key.length, this.hash);
     const hash = this.hash[0]!;

@@ -33,6 +33,7 @@ import type { LogOwner } from "./log/log-format.ts";
 import type { Memtable } from "./memory/memtable.ts";
 import type { StoreOptions } from "./options.ts";
 import { type Damage, Quarantine } from "./quarantine.ts";
+import { Ranges } from "./range/ranges.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
 import { recover, removeOrphans } from "./recovery.ts";
 import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrubber.ts";
@@ -55,7 +56,10 @@ export type { ScanIterator } from "./iterators/scan-iterator.ts";
 export type { VisibleIterator } from "./iterators/visible-iterator.ts";
 export { type LostRange, clipRange, lostRangeOf, removeHealed } from "./levels/lost-ranges.ts";
 export { type ClusterIds, originIdOf } from "./fork.ts";
-export type { Installer, PendingTable } from "./ingest/ingestion.ts";
+export type { Installer, PendingTable } from "./ingest/pending-table.ts";
+export type { TableFiller } from "./ingest/table-filler.ts";
+export type { RangeEntries } from "./range/range-entries.ts";
+export type { Bounds } from "./range/range-parts.ts";
 export type { WritePurpose } from "./space-guard.ts";
 export type { Damage } from "./quarantine.ts";
 export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
@@ -95,6 +99,7 @@ export class Store {
   readonly diskSnapshots: DiskSnapshots;
   /** Sorted entries straight into tables. */
   readonly ingestion: Ingestion;
+  readonly ranges: Ranges;
   /** No earlier process has written to it. */
   readonly isNew: boolean;
   private ageTimer: Timer | undefined;
@@ -112,10 +117,11 @@ export class Store {
     this.quarantine = new Quarantine(tables);
     this.scrubber = new Scrubber(tables, this.quarantine);
     this.compactor = new Compactor(tables, this.quarantine, this.admission, this.space);
-    this.idleCompaction = new IdleCompaction(tables, this.writePath, this.compactor, this.space);
-    const { writePath, flusher, space } = this;
+    const { writePath, flusher, space, compactor } = this;
     this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
-    this.ingestion = new Ingestion(tables, writePath, this.compactor, this.diskSnapshots);
+    this.ranges = new Ranges(tables, writePath, flusher, compactor);
+    this.ingestion = new Ingestion(tables, writePath, compactor, this.diskSnapshots, this.ranges);
+    this.idleCompaction = new IdleCompaction(tables, writePath, compactor, space, this.ingestion);
     this.onFailure(() => this.admission.wake());
   }
 
@@ -500,6 +506,8 @@ export class Store {
       compactionBytesRead: compactor.bytesRead,
       compactionBytesWritten: compactor.bytesWritten,
       isCompacting: compactor.isRunning,
+      /** The workers that the system lets yield their core. */
+      yieldingWorkers: this.tables.ports.workers.yieldingCount ?? 0,
       quarantinedTables: quarantine.quarantinedCount,
       lostRanges: current.lostRanges.length,
       mappedTables: this.tables.mappedCount,

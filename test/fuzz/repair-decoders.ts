@@ -4,7 +4,8 @@ import { concatBytes } from "../../src/base/bytes.ts";
 import * as collect from "../../src/cluster/repair/tombstones/collect-messages.ts";
 import * as exchange from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";
 import * as held from "../../src/cluster/repair/tombstones/held-messages.ts";
-import * as ship from "../../src/cluster/membership/layout/ship-messages.ts";
+import { MISSED, OUTAGE_START } from "../../src/cluster/repair/anti-entropy/missed-writes.ts";
+import * as ship from "../../src/cluster/membership/shipping/ship-messages.ts";
 import { arbitraryActor } from "../support/models/arbitrary-record.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder } from "./decoder.ts";
@@ -154,14 +155,14 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "shipped page",
-    covers: ["cluster/membership/layout/ship-messages.ts SHIP"],
+    covers: ["cluster/membership/shipping/ship-messages.ts SHIP"],
     valid: fc
       .record({
         tree: fc.record({ partition: fc.constant(PARTITION), n: copies }),
         version: whole,
         ownedSince: whole,
         gcFloor: whole,
-        page: fc.option(fc.record({ lower: bytes, upper: bytes, records: scanned }), {
+        page: fc.option(fc.record({ lower: bytes, upper: bytes, records: bytes }), {
           nil: undefined,
         }),
       })
@@ -171,8 +172,34 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
     refusals: ["decode"],
   }),
   decoder({
+    name: "records of a shipped page",
+    covers: ["cluster/membership/shipping/ship-messages.ts pageRecords"],
+    valid: scanned.map(ship.pageRecords(PARTITION).encode),
+    ...ship.pageRecords(PARTITION),
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "request for missed writes",
+    covers: ["cluster/repair/anti-entropy/missed-writes.ts MISSED"],
+    valid: fc
+      .oneof(
+        fc.constant({ kind: "outage" as const }),
+        fc.record({ kind: fc.constant("records" as const), sinceMs: whole, comparison: bytes }),
+      )
+      .map(MISSED.encode),
+    ...MISSED,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "start of an outage",
+    covers: ["cluster/repair/anti-entropy/missed-writes.ts OUTAGE_START"],
+    valid: whole.map(OUTAGE_START.encode),
+    ...OUTAGE_START,
+    refusals: ["decode"],
+  }),
+  decoder({
     name: "progress of a shipment",
-    covers: ["cluster/membership/layout/ship-messages.ts SHIP_PROGRESS"],
+    covers: ["cluster/membership/shipping/ship-messages.ts SHIP_PROGRESS"],
     valid: progress.map(ship.SHIP_PROGRESS.encode),
     decode: ship.SHIP_PROGRESS.decode,
     encode: ship.SHIP_PROGRESS.encode,
@@ -180,7 +207,7 @@ export const REPAIR_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "saved progress of a shipment",
-    covers: ["cluster/membership/layout/ship-messages.ts SAVED_PROGRESS"],
+    covers: ["cluster/membership/shipping/ship-messages.ts SAVED_PROGRESS"],
     valid: fc.record({ version: whole, progress }).map(ship.SAVED_PROGRESS.encode),
     decode: ship.SAVED_PROGRESS.decode,
     encode: ship.SAVED_PROGRESS.encode,

@@ -115,6 +115,7 @@ export const OWN_RUN_NAMES = [
   "rare situations",
   "ingestion",
   "shipping",
+  "moving replicas",
   "faulty node",
   "second faults",
   "recovery",

@@ -52,6 +52,7 @@ import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
 import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
+import { runMoving } from "../support/scenarios/moving-scenarios.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
@@ -172,6 +173,7 @@ export const OWN_RUNS = {
   "rare situations": (seed) => runRareSituations(seed),
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
+  "moving replicas": (seed) => runMoving(seed),
   "faulty node": (seed) => runFaultyNode(seed),
   "second faults": (seed) => runSecondFaults(seed),
   recovery: (seed) => runRecovery(seed),

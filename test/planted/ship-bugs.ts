@@ -1,8 +1,12 @@
-/** Mistakes in the ingestion of tables, and in filling a new replica with them. */
-import type { PlantedBug } from "./bugs.ts";
+/** Mistakes in the work on key ranges, and in filling, dropping and catching up a replica. */
+import type { OwnRun, PlantedBug } from "./bugs.ts";
 
 const INGESTION = "storage/ingest/ingestion.ts";
-const SHIPPED = "cluster/membership/layout/shipped-table.ts";
+const UNPACK = "cluster/membership/shipping/unpack-pages.ts";
+const VERDICTS = "cluster/membership/shipping/leaf-verdicts.ts";
+const HANDOVER = "cluster/membership/layout/handover.ts";
+const DROP = "storage/compaction/range-drop.ts";
+const SHIPPED = "cluster/membership/shipping/shipped-table.ts";
 
 const IN_THE_STORE: readonly PlantedBug[] = [
   {
@@ -11,10 +15,10 @@ const IN_THE_STORE: readonly PlantedBug[] = [
     foundBy: "ingestion",
     edits: [
       {
-        file: INGESTION,
-        find: "return this.reader.hasEntry(this.tables.views.current, key);",
-        replace: `const { views, ports } = this.tables;
-    return this.reader.get(views.current, key, ports.clock, { record() {} }) !== undefined;`,
+        file: "storage/ingest/table-filler.ts",
+        find: "return compareBytes(stored.key, key) > 0;",
+        replace:
+          "return compareBytes(stored.key, key) > 0 || (stored.isValid && !stored.isVisible);",
       },
     ],
   },
@@ -25,8 +29,8 @@ const IN_THE_STORE: readonly PlantedBug[] = [
     edits: [
       {
         file: INGESTION,
-        find: "const leftOut = superseded.slice(0, count);",
-        replace: "const leftOut = new Uint8Array(count);",
+        find: ".slice(0, table.entries.count);",
+        replace: ".slice(0, table.entries.count).map((mark) => mark & 2);",
       },
     ],
   },
@@ -60,8 +64,8 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     edits: [
       {
         file: SHIPPED,
-        find: "for (const { key, value } of this.pending.superseded()) this.toggle(key, value);",
-        replace: "",
+        find: "{ key, value } of this.#pending.superseded()",
+        replace: "{ key, value } of []",
       },
     ],
   },
@@ -83,8 +87,8 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     foundBy: "shipping",
     edits: [
       {
-        file: SHIPPED,
-        find: "this.diedAtMs = Math.min(this.diedAtMs, deathOf(record));",
+        file: UNPACK,
+        find: "summary.diedAtMs = Math.min(summary.diedAtMs, deathOf(encoded));",
         replace: "",
       },
     ],
@@ -103,4 +107,217 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
   },
 ];
 
-export const SHIPPING: readonly PlantedBug[] = [...IN_THE_STORE, ...IN_THE_CLUSTER];
+type Row = readonly [name: string, what: string, file: string, find: string, replace: string];
+
+function bugOf([name, what, file, find, replace]: Row, foundBy: OwnRun, firstSeed = 1): PlantedBug {
+  return { name, what, foundBy, firstSeed, edits: [{ file, find, replace }] };
+}
+
+const inRanges = (...row: Row): PlantedBug => bugOf(row, "ingestion");
+/** @param scenario its position in `MOVING_SCENARIOS` */
+const moving = (scenario: number, ...row: Row): PlantedBug =>
+  bugOf(row, "moving replicas", scenario);
+
+const IN_RANGES: readonly PlantedBug[] = [
+  inRanges(
+    "write-during-fill-unnoted",
+    "A key that is written while a worker fills the table stays in it.",
+    "storage/ingest/pending-table.ts",
+    "for (const key of this.#noted.splice(0)) this.written(key);",
+    "",
+  ),
+  inRanges(
+    "range-without-deletes",
+    "A worker reads a range without the delete entries of the memtables.",
+    "storage/range/range-parts.ts",
+    "block.add(key,",
+    "if (kind === 0 || !withValues) block.add(key,",
+  ),
+  inRanges(
+    "range-beyond-its-tables",
+    "A range goes on behind the last table that its worker has.",
+    "storage/range/range-parts.ts",
+    "overlapping.slice(0, LEVEL_TABLES_MAX)",
+    "overlapping.slice(0, 1)",
+  ),
+  inRanges(
+    "reader-awaits-one-table",
+    "A reader waits only for the last of several tables that are written.",
+    INGESTION,
+    "[...this.reserved, reservation]",
+    "[reservation]",
+  ),
+  inRanges(
+    "drop-from-the-top",
+    "A drop takes the newest entries first, and older values return.",
+    DROP,
+    "tables.findLastIndex(",
+    "tables.findIndex(",
+  ),
+  inRanges(
+    "drop-newest-flush-first",
+    "A drop begins level 0 at its newest table.",
+    DROP,
+    "level === 0 ? -1 : 0",
+    "0",
+  ),
+  inRanges(
+    "drop-trusts-compaction",
+    "The output of any compaction counts as free of the dropped ranges.",
+    DROP,
+    "dropped === undefined && ",
+    "false && ",
+  ),
+  inRanges(
+    "drop-without-flush",
+    "A drop leaves the entries of the memtables.",
+    "storage/range/ranges.ts",
+    "await this.#flusher.flushFrozen();",
+    "",
+  ),
+  inRanges(
+    "changed-block-copied",
+    "A block that begins like its original gets the original's bytes.",
+    "storage/table/table-writer.ts",
+    " && equalBytes(original.content, content)",
+    "",
+  ),
+];
+
+const MOVING: readonly PlantedBug[] = [
+  moving(
+    0,
+    "no-leaf-confirmed",
+    "Each old value of a replaced sender costs a vote.",
+    VERDICTS,
+    "confirmed[leaf] = 1;",
+    "confirmed[leaf] = 0;",
+  ),
+  moving(
+    1,
+    "unequal-leaf-confirmed",
+    "A sender vouches for a leaf in which the other replicas differ.",
+    VERDICTS,
+    "equal.length >= needed",
+    "voters.length >= needed",
+  ),
+  moving(
+    1,
+    "shipped-without-verdict",
+    "A worker takes an old value that no replica vouches for.",
+    UNPACK,
+    "needsVerdict(record, provenance) ||",
+    "",
+  ),
+  moving(
+    2,
+    "shipped-never-trimmed",
+    "Shipped values get no entry in the index by expiry.",
+    UNPACK,
+    "if (trimMs < Infinity)",
+    "if (false)",
+  ),
+  moving(
+    3,
+    "crdts-before-format",
+    "A table with CRDTs is stored under format 1.",
+    SHIPPED,
+    "if (this.#summary.hasPieces)",
+    "if (false)",
+  ),
+  moving(
+    4,
+    "shipped-lww-siblings",
+    "A table takes siblings that a merge would have collapsed.",
+    UNPACK,
+    "lwwBuckets.has(bucket)",
+    "false",
+  ),
+  moving(
+    5,
+    "shipping-awaits-hints",
+    "Shipping begins only when the hints are delivered.",
+    HANDOVER,
+    "const isShipped = await",
+    "const isShipped = (await this.areHintsDelivered()) && await",
+  ),
+  moving(
+    5,
+    "hints-for-removed-node",
+    "Each write during a replacement stores a hint for the lost node.",
+    "cluster/keys/replicated/replication-plan.ts",
+    "!this.set.view.state.removed.has(owner)",
+    "true",
+  ),
+  moving(
+    6,
+    "handover-hints-throttled",
+    "Hints that hold up a handover keep their low rate.",
+    "cluster/repair/handoff/hint-sender.ts",
+    "isHandingOver || this.isAwaited",
+    "this.isAwaited",
+  ),
+  moving(
+    7,
+    "transfer-limit-ignored",
+    "Pages are sent without regard to the operator's limit.",
+    "cluster/peers/pacing/transfer-pace.ts",
+    "if (this.bytesPerSecond === 0) return;",
+    "return;",
+  ),
+  moving(
+    8,
+    "collected-under-pending-table",
+    "A tombstone is collected before a shipped value has met it.",
+    "cluster/repair/tombstones/collect-answers.ts",
+    "ingestion.isPending(internalKey)",
+    "false",
+  ),
+  moving(
+    10,
+    "lost-range-shipped",
+    "A worker sends the older values that survive in a lost range.",
+    "storage/range/range-parts.ts",
+    "lostRanges: view.lostRanges",
+    "lostRanges: []",
+  ),
+  moving(
+    11,
+    "tables-starve-compaction",
+    "Further tables overtake a compaction that waits.",
+    "base/one-by-one.ts",
+    "last?.ended === this.#queue.ended &&",
+    "last !== undefined &&",
+  ),
+  moving(
+    12,
+    "range-drop-keeps-actor",
+    "A node keeps its actor after it has dropped partitions by range.",
+    HANDOVER,
+    "this.hasDropped = true;",
+    "",
+  ),
+  moving(
+    13,
+    "outage-dated-by-its-loss",
+    "An outage is taken to begin when its hints expire.",
+    "cluster/local/hints/hint-needs-repair.ts",
+    "this.accounts.of(target).oldestMs",
+    "Infinity",
+  ),
+  moving(
+    14,
+    "missed-writes-decide",
+    "A returning member serves without the Merkle exchange.",
+    "cluster/repair/anti-entropy/anti-entropy.ts",
+    "if (await this.repairTree(tree, options))",
+    "if (missedSinceMs !== undefined || (await this.repairTree(tree, options)))",
+  ),
+];
+
+export const SHIPPING: readonly PlantedBug[] = [
+  ...IN_THE_STORE,
+  ...IN_RANGES,
+  ...IN_THE_CLUSTER,
+  ...MOVING,
+];

@@ -5,7 +5,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { parseKeyFile } from "../../src/cluster/peers/sealed/key-ring.ts";
 import type { Config } from "../../src/config.ts";
 import { formatAddress } from "../../src/config/setting-kinds.ts";
@@ -17,7 +16,7 @@ import { WALL_START_MS } from "../../src/simulated-world/clock.ts";
 import { DiskImage, type Entry, Inode } from "../../src/simulated-world/disk-image.ts";
 import { type SimNode, SimWorld } from "../../src/simulated-world/world.ts";
 import { peerPortsOf } from "../../src/simulator/cluster.ts";
-import { createStorageJobs } from "../../src/storage/jobs.ts";
+import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { NODES } from "./cluster.ts";
 import type { Send } from "./reads.ts";
 
@@ -30,7 +29,7 @@ export const isWhole = ({ nodes, partitions }: ClusterSummary): boolean =>
 
 export class OpenedCluster {
   readonly world = new SimWorld("released", {
-    jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry),
+    jobs: createNodeJobs(zstdCompression),
   });
   readonly #release: string;
   readonly #atMs: number;

@@ -1,8 +1,7 @@
 /** Whole nodes in virtual time through what can go wrong, one by one; runs over seeds are in `cluster.test.ts`. */
 import { describe, expect, test } from "bun:test";
-import { createStorageJobs } from "../../src/storage/jobs.ts";
+import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
@@ -387,7 +386,7 @@ describe("who answers", () => {
 
 describe("networks", () => {
   test("two clusters that share a seed address do not merge", () => {
-    const jobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);
+    const jobs = createNodeJobs(zstdCompression);
     const world = new SimWorld("two clusters", { jobs });
     const left = new SimCluster("left", { world, nodes: 3, prefix: "l", basePort: 7101 }).form();
     const seeds = [7201, 7202, 7203].map((port) => `127.0.0.1:${port}`);

@@ -1,23 +1,26 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
-import { zstdCompression } from "../../src/bun/compression.ts";
+import { HutchError } from "../../src/base/errors.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { PENDING_TABLES_MAX } from "../../src/storage/ingest/ingestion.ts";
-import { createStorageJobs, keepEverything } from "../../src/storage/jobs.ts";
+import { NOTED_KEYS_MAX } from "../../src/storage/ingest/pending-table.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
+import { RANGE_JOBS, boundsOf, pieceOf } from "../support/range-jobs.ts";
 import { runIngestion } from "../support/scenarios/ingest-run.ts";
 import { openStore } from "../harness/parts/open-store.ts";
 
 function emptyStore() {
-  const world = new SimWorld(1, { jobs: createStorageJobs(zstdCompression, keepEverything) });
+  const world = new SimWorld(1, { jobs: RANGE_JOBS });
   return { world, store: world.runUntil(openStore(world.node("a"))).store };
 }
 
 test("an ingested table goes into the last level, and costs the log one small batch", () => {
   const { world, store } = emptyStore();
-  const table = store.ingestion.begin(utf8("a"), utf8("b"))!;
-  for (let i = 10; i < 40; i++) expect(table.add(utf8(`a${i}`), new Uint8Array(100))).toBe(true);
+  const table = store.ingestion.begin(boundsOf("a", "b"))!;
+  for (let i = 10; i < 40; i++)
+    expect(table.load(pieceOf(`a${i}`, "\0".repeat(100)), 1)).toBe(true);
+  world.runUntil(table.fill("fill", table.bounds, null));
   expect(store.get(utf8("a10"))).toBeUndefined();
   const reserve = () => store.apply(new WriteBatch().put(utf8("note"), utf8("")));
   world.runUntil(table.install({ reserve, installed: () => undefined }));
@@ -27,17 +30,37 @@ test("an ingested table goes into the last level, and costs the log one small ba
   expect([memtableEntries, lastSequence]).toEqual([1, 1]);
 });
 
-test("PendingTable.add() refuses keys out of order or range, and what exceeds its memory", () => {
-  const { ingestion } = emptyStore().store;
-  const table = ingestion.begin(utf8("b"), utf8("c"))!;
-  const taken = ["a", "b2", "b1", "b2", "c"].filter((key) => table.add(utf8(key), utf8("x")));
-  expect(taken).toEqual(["b2"]);
-  expect(table.add(utf8("b3"), new Uint8Array(ingestion.tableBytes))).toBe(false);
+test("a pending table refuses keys out of order or range, and what exceeds its memory", () => {
+  const { world, store } = emptyStore();
+  const table = store.ingestion.begin(boundsOf("b", "c"))!;
+  for (const key of ["a", "b2", "b1", "b2", "c"]) table.load(pieceOf(key, "x"), 1);
+  expect(table.load(new Uint8Array(store.ingestion.tableBytes), 1)).toBe(false);
+  expect(table.load(new Uint8Array(1), store.ingestion.tableBytes)).toBe(false);
+  expect(world.runUntil(table.fill("fill", table.bounds, null))).toEqual(["b2"]);
+});
+
+test("the filling of a table fails if more of its keys are written meanwhile than it can note", () => {
+  const { world, store } = emptyStore();
+  const table = store.ingestion.begin(boundsOf("a", "b"))!;
+  const filling = table.fill("fill", table.bounds, null).catch(({ code }) => code);
+  for (let i = 0; i <= NOTED_KEYS_MAX; i++) table.written(utf8("a"));
+  expect(world.runUntil(filling)).toBe("overloaded");
+  table.close();
+});
+
+test("a table whose batch is rolled back at once fails with disk-full", () => {
+  const { world, store } = emptyStore();
+  const table = store.ingestion.begin(boundsOf("a", "b"))!;
+  world.runUntil(table.fill("fill", table.bounds, null));
+  const reserve = () => Promise.reject(new HutchError("disk-full", "no space"));
+  const installing = table.install({ reserve, installed: () => undefined });
+  expect(world.runUntil(installing.catch(({ code }) => code))).toBe("disk-full");
 });
 
 test("Ingestion.begin() refuses an overlapping range, and more tables than its maximum", () => {
   const { ingestion } = emptyStore().store;
-  const begin = (at: number) => ingestion.begin(new Uint8Array([at]), new Uint8Array([at + 2]));
+  const begin = (at: number) =>
+    ingestion.begin({ lower: Uint8Array.of(at), upper: Uint8Array.of(at + 2) });
   const first = begin(0)!;
   expect(begin(1)).toBeUndefined();
   for (let i = 1; i < PENDING_TABLES_MAX; i++) expect(begin(2 * i)).toBeDefined();
@@ -46,7 +69,7 @@ test("Ingestion.begin() refuses an overlapping range, and more tables than its m
   expect(begin(100)).toBeDefined();
 });
 
-/** A full disk rolls back the batch of a table in the call that applies it. */
+/** It found the batch that is rolled back at once. */
 const ROLLED_BACK_SEED = 503809999;
 
 test.each([freshSeed(), freshSeed() + 1, ROLLED_BACK_SEED])(

@@ -1,10 +1,9 @@
 /** Two or more clusters in one simulated world, with a bucket that they share. */
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
-import { createStorageJobs } from "../../src/storage/jobs.ts";
+import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { FarCalls, originOf } from "./far-calls.ts";
 
 export const SHOP = "shop";
@@ -16,7 +15,7 @@ export class LinkedClusters {
   readonly sides: readonly SimCluster[];
 
   constructor(seed: string, names: readonly string[] = ["eu", "us"], flags: Flags = {}, nodes = 3) {
-    const jobs = createStorageJobs(zstdCompression, retainEntries, dueOfEntry);
+    const jobs = createNodeJobs(zstdCompression);
     this.world = new SimWorld(seed, { jobs });
     const calls = new FarCalls();
     this.sides = names.map((name, at) => {

@@ -1,6 +1,5 @@
 /** A node in virtual time, for scenarios: start it, talk to it, break its machine. */
 import { zstdCompression } from "../../src/bun/compression.ts";
-import { dueOfEntry, retainEntries } from "../../src/causality/retention.ts";
 import type { Config, SettingKey } from "../../src/config.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
@@ -9,7 +8,7 @@ import type { NodePorts } from "../../src/node/node-ports.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Compression } from "../../src/storage/table/compression.ts";
-import { createStorageJobs } from "../../src/storage/jobs.ts";
+import { createNodeJobs } from "../../src/node/node-jobs.ts";
 
 export class NodeOnSim {
   readonly world: SimWorld;
@@ -32,7 +31,7 @@ export class NodeOnSim {
       flags: { diskReserveBytes: "4KiB", ...flags } as never,
     }).config;
     this.world = new SimWorld(seed, {
-      jobs: createStorageJobs(compression, retainEntries, dueOfEntry),
+      jobs: createNodeJobs(compression),
     });
     this.machine = this.world.node("n1", { offsetMs: 0, driftPpm: 0 });
     this.node = this.start();

@@ -73,7 +73,7 @@ const FOLDERS: Readonly<Record<string, FolderRule>> = {
   node: {
     folders: [
       ...["base", "kernels", "ports", "ring", "gossip", "quorum", "administration"],
-      ...["redis", "storage", "cluster", "http", "config"],
+      ...["causality", "redis", "storage", "cluster", "http", "config"],
     ],
   },
   index: { folders: ["*"] },

@@ -2,6 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { machineSleepMeter } from "./sleep-meter.ts";
+import { threadTimes } from "./thread-times.ts";
 
 /** `setTimeout` takes a signed 32-bit count of milliseconds; a longer delay is split into several timers. */
 const LEG_MS_MAX = 2 ** 31 - 1;
@@ -19,6 +20,11 @@ export class BunClock implements Clock {
 
   sleptMs(): number {
     return this.sleepMeter.sleptMs();
+  }
+
+  busyMs(): number {
+    const { ranMs, waitedMs } = threadTimes();
+    return ranMs + waitedMs;
   }
 
   after(delayMs: number, callback: () => void): Timer {

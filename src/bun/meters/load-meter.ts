@@ -9,21 +9,12 @@
 import { availableParallelism, loadavg } from "node:os";
 import type { Histogram } from "../../base/metrics.ts";
 import type { LoadMeter, Usage } from "../../ports/load-meter.ts";
-import { controlGroupCores, textOf } from "../memory/control-group.ts";
+import { type ThreadTimes, threadTimes } from "../clock/thread-times.ts";
+import { controlGroupCores } from "../memory/control-group.ts";
 import type { MemoryGuard } from "../memory/memory-guard.ts";
 
-/**
- * The statistics of the reading thread: `ran waited slices`, the first two in nanoseconds. Not
- * every kernel has it.
- */
-const SCHEDULER = "/proc/thread-self/schedstat";
-const NANOSECONDS_IN_MS = 1e6;
-const MICROSECONDS_IN_MS = 1e3;
-
-interface Totals {
+interface Totals extends ThreadTimes {
   readonly timeMs: number;
-  readonly ranMs: number;
-  readonly waitedMs: number;
   readonly lateMs: number;
 }
 
@@ -58,12 +49,6 @@ export class BunLoadMeter implements LoadMeter {
   }
 
   #totals(): Totals {
-    const { user, system } = process.threadCpuUsage();
-    return {
-      timeMs: performance.now(),
-      ranMs: (user + system) / MICROSECONDS_IN_MS,
-      waitedMs: Number(textOf(SCHEDULER).split(" ")[1] ?? 0) / NANOSECONDS_IN_MS,
-      lateMs: this.#lag.sumMs,
-    };
+    return { timeMs: performance.now(), ...threadTimes(), lateMs: this.#lag.sumMs };
   }
 }

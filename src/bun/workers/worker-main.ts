@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { describeError, type JobFailure } from "../../ports/job-failure.ts";
-import type { JobEnvironment, JobTable } from "../../ports/workers.ts";
+import type { JobEnvironment, JobTable, Transferring } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import { BunDisk } from "../disk/disk.ts";
 import { ownThreadId } from "./thread-priority.ts";
@@ -25,6 +25,7 @@ export interface WorkerJob {
   readonly type: "job";
   readonly kind: string;
   readonly job: unknown;
+  readonly isPooled: boolean;
 }
 
 export type WorkerRequest = WorkerInit | WorkerJob;
@@ -37,6 +38,9 @@ export type WorkerReply =
   | { readonly type: "done"; readonly result: unknown }
   | { readonly type: "failed"; readonly failure: JobFailure };
 
+/** A full collection costs as much as a short job, so a pool waits this long for the next one. */
+const POOL_IDLE_MS = 1000;
+
 declare const self: Worker;
 
 interface Ready {
@@ -45,6 +49,7 @@ interface Ready {
 }
 
 let ready: Promise<Ready> | undefined;
+let collection: ReturnType<typeof setTimeout> | undefined;
 
 self.onmessage = ({ data }: MessageEvent<WorkerRequest>): void => {
   if (data.type === "init") {
@@ -55,12 +60,15 @@ self.onmessage = ({ data }: MessageEvent<WorkerRequest>): void => {
     );
   } else {
     // A worker that waits allocates nothing, so the runtime would keep the job's garbage and its memtable.
-    void answer(data).then(() => setImmediate(() => Bun.gc(true)));
+    if (data.isPooled) clearTimeout(collection);
+    void answer(data).then(
+      () => (collection = setTimeout(() => Bun.gc(true), data.isPooled ? POOL_IDLE_MS : 0)),
+    );
   }
 };
 
-function reply(message: WorkerReply): void {
-  postMessage(message);
+function reply(message: WorkerReply, transferred: readonly ArrayBuffer[] = []): void {
+  self.postMessage(message, [...transferred]);
 }
 
 async function prepare({ root, jobsModule, jobsExport }: WorkerInit): Promise<Ready> {
@@ -78,7 +86,8 @@ async function answer({ kind, job }: WorkerJob): Promise<void> {
     const entry = loaded.table[kind];
     assert(entry !== undefined, `there are jobs of kind "${kind}"`);
     // The caller knows the types of its kind (ports/workers.ts).
-    reply({ type: "done", result: await entry.run(loaded.environment, job as never) });
+    const result = await entry.run(loaded.environment, job as never);
+    reply({ type: "done", result }, (result as Partial<Transferring> | undefined)?.transferred);
   } catch (thrown) {
     reply({ type: "failed", failure: describeError(thrown) });
   }

@@ -1,5 +1,5 @@
 /**
- * One worker thread per lane, started by `prepare` or with the lane's first job, and kept.
+ * One worker thread per lane, started by `prepare` or with the lane's first job, and kept. A pool is several lanes.
  *
  *   run(kind, job) -> queue of its lane -> worker, one job at a time -> result or rebuilt error
  *
@@ -9,11 +9,12 @@
  *
  * A worker has a disk of its own on the same directory. A sync that fails there ends the trust in ours as well.
  */
+import { availableParallelism } from "node:os";
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
 import { DiskError } from "../../ports/disk.ts";
 import { type JobFailure, rebuildError } from "../../ports/job-failure.ts";
-import type { JobTable, Workers } from "../../ports/workers.ts";
+import type { JobKind, JobTable, Workers } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import type { BunDisk } from "../disk/disk.ts";
 import { addressOf } from "../own-files.ts";
@@ -52,7 +53,10 @@ export class BunWorkers implements Workers {
   }
 
   async prepare(): Promise<void> {
-    const names = new Set(Object.values(this.options.jobs).map(({ lane }) => lane));
+    const kinds = Object.values(this.options.jobs).filter(
+      ({ threadsMax }) => threadsMax === undefined,
+    );
+    const names = new Set(kinds.map(({ lane }) => lane));
     await Promise.all([...names].map((name) => this.lane(name).prepare()));
   }
 
@@ -60,13 +64,25 @@ export class BunWorkers implements Workers {
     const entry = Object.hasOwn(this.options.jobs, kind) ? this.options.jobs[kind] : undefined;
     assert(entry !== undefined, `there are jobs of kind "${kind}"`);
     if (this.isClosed) throw refusal(kind, "shutting-down", "the workers are closed");
+    const message = { type: "job", kind, job, isPooled: entry.threadsMax !== undefined } as const;
     // The caller knows the types of its kind (ports/workers.ts).
-    return (await this.lane(entry.lane).run(kind, job, isUrgent)) as Result;
+    return (await this.laneFor(entry).run(message, isUrgent)) as Result;
   }
 
   async close(): Promise<void> {
     this.isClosed = true;
     await Promise.all([...this.lanes.values()].map((lane) => lane.close()));
+  }
+
+  get yieldingCount(): number {
+    return [...this.lanes.values()].filter(({ mayYield }) => mayYield).length;
+  }
+
+  private laneFor({ lane, threadsMax }: JobKind): Lane {
+    if (threadsMax === undefined) return this.lane(lane);
+    const length = Math.min(threadsMax, availableParallelism());
+    const pool = Array.from({ length }, (_, at) => this.lane(`${lane}/${at}`));
+    return pool.reduce((best, next) => (next.jobCount < best.jobCount ? next : best));
   }
 
   private lane(name: string): Lane {
@@ -104,6 +120,14 @@ class Lane {
     this.disk = disk;
   }
 
+  get jobCount(): number {
+    return this.queue.length + (this.running === undefined ? 0 : 1);
+  }
+
+  get mayYield(): boolean {
+    return this.thread !== undefined;
+  }
+
   /** Settles when the worker has loaded what it needs, or is gone. */
   prepare(): Promise<void> {
     if (this.worker !== undefined) return Promise.resolve();
@@ -113,13 +137,13 @@ class Lane {
     return new Promise((resolve) => this.whenStarted.push(resolve));
   }
 
-  run(kind: string, job: unknown, isUrgent?: () => boolean): Promise<unknown> {
+  run(message: WorkerJob, isUrgent?: () => boolean): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (this.queue.length >= LANE_QUEUE_MAX) {
-        reject(refusal(kind, "overloaded", `${LANE_QUEUE_MAX} jobs are waiting`));
+        reject(refusal(message.kind, "overloaded", `${LANE_QUEUE_MAX} jobs are waiting`));
         return;
       }
-      this.queue.push({ message: { type: "job", kind, job }, isUrgent, resolve, reject });
+      this.queue.push({ message, isUrgent, resolve, reject });
       this.startNext();
     });
   }

@@ -4,10 +4,9 @@
 
 import { zstdCompression } from "../../bun/compression.ts";
 import { tidyCompression } from "../../bun/workers/tidy-compression.ts";
-import { dueOfEntry, retainEntries } from "../../causality/retention.ts";
-import { createStorageJobs } from "../../storage/jobs.ts";
+import { createNodeJobs } from "../../node/node-jobs.ts";
 import "../../bun/native-kernels.ts";
 
 const compression = Bun.isMainThread ? zstdCompression : tidyCompression(zstdCompression);
 
-export const storageJobs = createStorageJobs(compression, retainEntries, dueOfEntry);
+export const storageJobs = createNodeJobs(compression);

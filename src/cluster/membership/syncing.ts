@@ -33,6 +33,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";
+import { askForOutage } from "../repair/anti-entropy/missed-writes.ts";
 import { askForHorizon, checkDisk } from "../repair/horizon/rollback-check.ts";
 import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
@@ -69,7 +70,9 @@ class SyncSession {
   readonly accuser: NodeId | undefined;
   /** The latest generation of this node that other nodes have reported. */
   lastGeneration = 0;
-  /** A node had to drop hints for this one. */
+  /** The nodes that had to drop hints for this one. */
+  readonly incomplete = new Set<NodeId>();
+  /** Hints were dropped, or are not waited for. */
   wereHintsLost = false;
   /** The hints that other nodes report may only say that they cannot call this one. */
   areLinksBroken = false;
@@ -301,7 +304,8 @@ export class Syncing {
     session.lastGeneration = Math.max(session.lastGeneration, lastGeneration);
     if (lastGeneration > this.knownGeneration && this.node.data.state.phase !== "rebuilding")
       this.rolledBack(node, lastGeneration);
-    if (isIncomplete) session.wereHintsLost = true;
+    if (isIncomplete) session.incomplete.add(node);
+    session.wereHintsLost ||= isIncomplete;
     if (count === 0) session.done.add(node);
     else if (count < (session.held.get(node) ?? Infinity)) {
       session.pauseMs = Math.min(session.pauseMs, ARRIVING_PAUSE_MS);
@@ -323,7 +327,8 @@ export class Syncing {
     // The node knows all its partitions and buckets only when it has acknowledged that version.
     if (this.node.view.state.trackers.of(this.node.id).ack < this.absentIn) return false;
     try {
-      if (!(await this.antiEntropy.catchUp(phase === "rebuilding"))) return false;
+      const sinceMs = await askForOutage(this.node, [...session.incomplete]);
+      if (!(await this.antiEntropy.catchUp(phase === "rebuilding", sinceMs))) return false;
       await this.tellRepaired(session);
       return true;
     } catch (thrown) {

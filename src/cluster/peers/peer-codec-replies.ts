@@ -69,6 +69,7 @@ export const REPLY_CODES = {
   horizon: 156,
   losses: 158,
   outage: 159,
+  missed: 160,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -70,6 +70,7 @@ export const REQUEST_CODES = {
   losses: 32,
   list: 33,
   outage: 34,
+  missed: 35,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -143,7 +143,7 @@ export const TOPIC_KINDS = {
   inventory: BODY,
   /** How far has the receiver collected the tombstones of a bucket (`node/floor-exchange.ts`)? */
   floors: BODY,
-  /** Sorted records for a new replica to write into SSTables (`layout/ship-messages.ts`). */
+  /** Sorted records for a new replica to write into SSTables (`shipping/ship-messages.ts`). */
   ship: BODY,
   /** Which protocol versions does the receiver remember of members that are down (`node/remembered-versions.ts`)? */
   versions: BODY,
@@ -161,6 +161,8 @@ export const TOPIC_KINDS = {
   losses: BODY,
   /** Which members does the receiver see down, and for how long (`layout/automatic-removal.ts`)? */
   outage: BODY,
+  /** Since when has the sender missed writes, and which (`anti-entropy/missed-writes.ts`)? */
+  missed: BODY,
 };
 
 const SCAN_FIELDS = {

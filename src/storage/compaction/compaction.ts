@@ -10,6 +10,7 @@ import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";
+import type { Bounds } from "../range/range-parts.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 
 /** Tables of one level that are chosen together. Each takes a descriptor in the worker. */
@@ -24,7 +25,10 @@ export interface Compaction {
   readonly isBottommost: boolean;
   /** The inputs change their level by an edit of the manifest. No file is read or written. */
   readonly isMove?: boolean;
-  /** See `MergeJob`. */
+  /** The inputs leave the store unread. */
+  readonly isRemoval?: boolean;
+  /** See `MergeJob` for these two. */
+  readonly dropped?: readonly Bounds[];
   readonly splitKey?: Uint8Array;
   /** If omitted, no value moves out of a blob. */
   readonly wastedBlobs?: ReadonlySet<number>;

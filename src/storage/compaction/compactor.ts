@@ -8,6 +8,7 @@
  * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step for which the
  * disk has no room is made smaller (`fit-compaction.ts`), and a disk without room for the smallest is waited out.
  */
+import { assert } from "../../base/assert.ts";
 import { CorruptionError, messageOf, attempt } from "../../base/errors.ts";
 import { Histogram } from "../../base/metrics.ts";
 import { DiskError } from "../../ports/disk.ts";
@@ -28,6 +29,7 @@ import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
 import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
 import { pickFullStep } from "./pick-full.ts";
+import type { RangeDrop } from "./range-drop.ts";
 import { isHurried } from "./rate-limiter.ts";
 
 const RETRY_MS = 5000;
@@ -45,6 +47,7 @@ export class Compactor {
   private readonly space: SpaceGuard;
   private readonly inherited = new InheritedBytes();
   private running: Promise<void> | undefined;
+  private dropping: RangeDrop | undefined;
   private isMerging = false;
   private isStopped = false;
   compactionCount = 0;
@@ -75,12 +78,23 @@ export class Compactor {
    * Merges all current tables into the last level, which also drops every entry that retention rejects. Other
    * compactions alternate with its steps.
    */
-  async compactAll(): Promise<void> {
+  compactAll(): Promise<void> {
+    const start = this.tables.manifest.state;
+    return this.compactBy((levels, options) => pickFullStep(levels, options, start));
+  }
+
+  /** One drop at a time. */
+  async drop(drop: RangeDrop): Promise<void> {
+    assert(this.dropping === undefined, "drops do not overlap");
+    this.dropping = drop;
+    await this.compactBy((levels) => drop.pick(levels)).finally(() => (this.dropping = undefined));
+  }
+
+  private async compactBy(pick: IdlePick): Promise<void> {
     const { manifest, options, changes, failStop } = this.tables;
-    const start = manifest.state;
     const step = (): Promise<boolean> => {
       failStop.refuseStopped();
-      return this.compact(pickFullStep(manifest.state.levels, options, start));
+      return this.compact(pick(manifest.state.levels, options));
     };
     while (await changes.run(step)) continue;
     this.kick();
@@ -171,6 +185,7 @@ export class Compactor {
     if (step === undefined) return false;
     const compaction = this.fitted(step);
     if (compaction.isMove === true) await this.install(compaction, compaction.inputs);
+    else if (compaction.isRemoval === true) await this.install(compaction, []);
     else {
       this.isMerging = true;
       await this.merge(compaction).finally(() => (this.isMerging = false));
@@ -188,6 +203,7 @@ export class Compactor {
       () => this.isStopped || isHurried(this.tables.hurry),
     );
     await this.install(compaction, result.outputs);
+    this.dropping?.compacted(compaction, result.outputs);
     this.compactionCount++;
     this.times.record(ports.clock.monoMs() - startMs);
     this.bytesRead += result.bytesRead;
@@ -213,7 +229,10 @@ export class Compactor {
       inputs: compaction.inputs,
       firstOutputId: manifest.reserveFileIds(OUTPUTS_MAX),
       outputIdCount: OUTPUTS_MAX,
-      tableBytesMax: sizes.tableBytes(compaction.targetLevel),
+      // Each table of level 0 counts towards its slowdown.
+      tableBytesMax:
+        compaction.targetLevel === 0 ? Infinity : sizes.tableBytes(compaction.targetLevel),
+      dropped: compaction.dropped,
       splitKey: compaction.splitKey,
       blockBytes: options.blockBytes,
       isUncompressed: sizes.isUncompressed(compaction.targetLevel),

@@ -10,6 +10,7 @@
  * While the disk refuses puts, every deletion is worth a step that fits, because no new write will cause one.
  */
 import type { Timer } from "../../ports/clock.ts";
+import type { Ingestion } from "../ingest/ingestion.ts";
 import { levelBytes } from "../levels/levels.ts";
 import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
@@ -27,6 +28,7 @@ export class IdleCompaction {
   private readonly writePath: WritePath;
   private readonly compactor: Compactor;
   private readonly space: SpaceGuard;
+  private readonly ingestion: Ingestion;
   private timer: Timer | undefined;
   private isStopped = false;
   private restMs = 0;
@@ -34,7 +36,14 @@ export class IdleCompaction {
   private reclaimAtMs = 0;
   private tidyAtMs = 0;
 
-  constructor(tables: TableSet, writePath: WritePath, compactor: Compactor, space: SpaceGuard) {
+  constructor(
+    tables: TableSet,
+    writePath: WritePath,
+    compactor: Compactor,
+    space: SpaceGuard,
+    ingestion: Ingestion,
+  ) {
+    this.ingestion = ingestion;
     this.space = space;
     this.tables = tables;
     this.writePath = writePath;
@@ -63,7 +72,8 @@ export class IdleCompaction {
 
   private async work(): Promise<void> {
     if (this.nowMs >= this.reclaimAtMs) await this.reclaim();
-    if (this.nowMs >= this.tidyAtMs) await this.tidy();
+    // Joined neighbours would span the gaps of the last level into which further tables are ingested.
+    if (this.nowMs >= this.tidyAtMs && !this.ingestion.isActive) await this.tidy();
     // The next check finds these deletes in level 0.
     if (this.nowMs >= this.reclaimAtMs && !this.isStopped) this.flushDeletions();
   }

@@ -25,6 +25,7 @@ import {
 } from "../iterators/entry-iterator.ts";
 import { MergingIterator } from "../iterators/merging-iterator.ts";
 import { levelBytes } from "../levels/levels.ts";
+import type { Bounds } from "../range/range-parts.ts";
 import { removeTable } from "../remove-unused.ts";
 import { BlockCache } from "../table/block-cache.ts";
 import { alwaysDue, type DueOf } from "../table/block-summary.ts";
@@ -46,6 +47,8 @@ export interface MergeJob {
   readonly tableBytesMax: number;
   /** No output has both a smaller key and one from this key on. */
   readonly splitKey?: Uint8Array | undefined;
+  /** All entries of these ranges are left out; ascending and disjoint. */
+  readonly dropped?: readonly Bounds[] | undefined;
   readonly blockBytes: number;
   /** New blocks are not compressed. */
   readonly isUncompressed?: boolean;
@@ -120,6 +123,19 @@ function hasReached({ keyBytes, keyStart, keyEnd }: EntryIterator, key: Uint8Arr
   return compareBytes(keyBytes.subarray(keyStart, keyEnd), key) >= 0;
 }
 
+/**
+ * Returns whether `source` has a further entry.
+ *
+ * @param ahead the ranges that it has not passed yet, with the nearest last
+ */
+function skipDropped(source: EntryIterator, ahead: Bounds[]): boolean {
+  while (source.isValid && ahead.length > 0 && hasReached(source, ahead.at(-1)!.lower)) {
+    const { upper } = ahead.pop()!;
+    if (!hasReached(source, upper)) source.seek(upper);
+  }
+  return source.isValid;
+}
+
 function referenceOf(entry: EntryIterator): BlobReference | undefined {
   if (entry.kind !== BLOB_ENTRY) return undefined;
   return decodeReference(entry.valueBytes, entry.valueStart, entry.valueEnd);
@@ -174,7 +190,8 @@ class MergeOutputs {
     );
     let stepBytes = 0;
     let { splitKey } = this.job;
-    for (source.seekToFirst(); source.isValid; source.next()) {
+    const dropped = this.job.dropped?.toReversed() ?? [];
+    for (source.seekToFirst(); skipDropped(source, dropped); source.next()) {
       if (splitKey !== undefined && hasReached(source, splitKey)) {
         this.endTable();
         splitKey = undefined;

@@ -4,6 +4,7 @@
  *   memory   key | value | key | value | ...
  *   bounds   entry i has its key in [bounds[2i], bounds[2i + 1]) and its value from there to bounds[2i + 2]
  */
+import { assert } from "../../base/assert.ts";
 import { bisect } from "../../base/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
@@ -19,11 +20,32 @@ const ENTRY_BYTES_MIN = 64;
 /** Pieces of a table that decide whether its blocks are compressed. */
 const SAMPLES = 64;
 
+/** The marks of entries. An entry is left out when the table is filled, or superseded by a later write. */
+export const TAKEN = 0;
+export const SUPERSEDED = 1;
+export const LEFT_OUT = 2;
+
+/** What the event loop and the workers share. */
+export interface SharedEntries {
+  readonly memory: SharedArrayBuffer;
+  readonly bounds: Uint32Array;
+  readonly marks: Uint8Array;
+}
+
+export function sharedEntries(capacityBytes: number): SharedEntries {
+  const countMax = Math.ceil(capacityBytes / ENTRY_BYTES_MIN);
+  return {
+    memory: new SharedArrayBuffer(capacityBytes),
+    bounds: new Uint32Array(new SharedArrayBuffer(4 * (2 * countMax + 1))),
+    marks: new Uint8Array(new SharedArrayBuffer(countMax)),
+  };
+}
+
 export interface IngestJob {
   readonly memory: SharedArrayBuffer;
   readonly bounds: Uint32Array;
-  /** One for each entry; 1 for an entry that is left out. */
-  readonly superseded: Uint8Array;
+  /** One for each entry, as they were when the table got its sequence. */
+  readonly marks: Uint8Array;
   /** Of all entries. */
   readonly sequence: number;
   readonly tableId: number;
@@ -35,28 +57,14 @@ export interface IngestJob {
 
 export class SortedEntries {
   count = 0;
-  readonly memory: SharedArrayBuffer;
-  readonly bounds: Uint32Array;
-  readonly superseded: Uint8Array;
-  private readonly bytes: Uint8Array;
+  readonly shared: SharedEntries;
+  readonly bytes: Uint8Array;
+  private readonly bounds: Uint32Array;
 
-  constructor(capacityBytes: number) {
-    const countMax = Math.ceil(capacityBytes / ENTRY_BYTES_MIN);
-    this.memory = new SharedArrayBuffer(capacityBytes);
-    this.bytes = new Uint8Array(this.memory);
-    this.bounds = new Uint32Array(2 * countMax + 1);
-    this.superseded = new Uint8Array(countMax);
-  }
-
-  /** Of all keys and values. */
-  get usedBytes(): number {
-    return this.bounds[2 * this.count]!;
-  }
-
-  hasRoomFor(count: number, bytes: number): boolean {
-    return (
-      this.count + count <= this.superseded.length && this.usedBytes + bytes <= this.bytes.length
-    );
+  constructor(shared: SharedEntries) {
+    this.shared = shared;
+    this.bytes = new Uint8Array(shared.memory);
+    this.bounds = shared.bounds;
   }
 
   /** Is `key` above all keys so far? */
@@ -64,14 +72,20 @@ export class SortedEntries {
     return this.count === 0 || this.compare(this.count - 1, key) < 0;
   }
 
-  /** Requires `hasRoomFor` and `isNext`. */
-  add(key: Uint8Array, value: Uint8Array): void {
-    const { count, usedBytes } = this;
-    this.bytes.set(key, usedBytes);
-    this.bytes.set(value, usedBytes + key.length);
-    this.bounds[2 * count + 1] = usedBytes + key.length;
-    this.bounds[2 * count + 2] = usedBytes + key.length + value.length;
-    this.superseded[count] = 0;
+  /** Key and value are views of `bytes` behind the entries so far, in this order. They move, and the views are void. */
+  add(key: Uint8Array, value: Uint8Array, mark: number): void {
+    const { count, bytes, bounds } = this;
+    const start = bounds[2 * count]!;
+    assert(count < this.shared.marks.length && this.isNext(key), "entries fit, and ascend");
+    assert(
+      start <= key.byteOffset && key.byteOffset < value.byteOffset,
+      "no unread byte is overwritten",
+    );
+    bytes.copyWithin(start, key.byteOffset, key.byteOffset + key.length);
+    bytes.copyWithin(start + key.length, value.byteOffset, value.byteOffset + value.length);
+    bounds[2 * count + 1] = start + key.length;
+    bounds[2 * count + 2] = start + key.length + value.length;
+    this.shared.marks[count] = mark;
     this.count++;
   }
 
@@ -103,8 +117,8 @@ export async function writeSortedEntries(
   compression: Compression,
   dueOf: DueOf,
 ): Promise<TableMetadata | undefined> {
-  const { bounds, superseded, sequence, blockBytes, blobValueBytes } = job;
-  if (!superseded.includes(0)) return undefined;
+  const { bounds, marks, sequence, blockBytes, blobValueBytes } = job;
+  if (!marks.includes(TAKEN)) return undefined;
   const bytes = new Uint8Array(job.memory);
   const writer = new TableWriter(disk, job.tableId, {
     blockBytes,
@@ -116,8 +130,8 @@ export async function writeSortedEntries(
     createdMs: clock.wallMs(),
   });
   try {
-    for (let i = 0; i < superseded.length; i++) {
-      if (superseded[i] === 1) continue;
+    for (let i = 0; i < marks.length; i++) {
+      if (marks[i] !== TAKEN) continue;
       const keyEnd = bounds[2 * i + 1]!;
       const valueEnd = bounds[2 * i + 2]!;
       writer.add(bytes, bounds[2 * i]!, keyEnd, PUT_ENTRY, sequence, bytes, keyEnd, valueEnd);

@@ -98,7 +98,8 @@ function emptyStore(): Store {
     whenAllCached: () => undefined,
     whenPageCached: () => undefined,
     whenDurable: () => undefined,
-    ingestion: { whenVisible: () => undefined },
+    ingestion: { whenVisible: () => undefined, isPending: () => false },
+    ranges: { bytesIn: () => 0 },
   };
   return store as unknown as Store;
 }

@@ -241,3 +241,44 @@ describe("mergeTables", () => {
     expect(outputs.map((output) => hex(output.smallestKey))).toEqual(["", "00", hex(utf8("a"))]);
   });
 });
+
+describe("mergeTables() compresses only the blocks that have changed", () => {
+  const entryOf = (index: number, sequence: number) =>
+    put(`key${1000 + index}`, sequence, `${sequence}`.repeat(40));
+  const old = Array.from({ length: 1000 }, (_, index) => entryOf(2 * index, 1));
+
+  async function compressedBlocks(
+    newer: Entry[],
+    changes: Partial<MergeJob> = {},
+  ): Promise<number> {
+    const disk = new SimDisk();
+    const options = { blockBytes: 256, compression: zstdCompression };
+    const inputs = [writeTable(disk, 1, old, options), writeTable(disk, 2, newer, options)];
+    let count = 0;
+    const counting = {
+      ...zstdCompression,
+      compress: (bytes) => (count++, zstdCompression.compress(bytes)),
+    };
+    const { outputs } = await mergeTables(
+      { disk, clock: new StepClock() },
+      jobOf(inputs, changes),
+      counting,
+    );
+    expect(contentOf(disk, outputs)).toEqual(
+      expectedContent([...old, ...newer], false, () => true),
+    );
+    return count;
+  }
+
+  test("after a value of the same length", async () => {
+    expect(await compressedBlocks([entryOf(2, 2)])).toBe(1);
+  });
+
+  test("after a new key, which shifts the limits of the blocks", async () => {
+    expect(await compressedBlocks([entryOf(3, 2)])).toBeWithin(1, 6);
+  });
+
+  test("and none in an uncompressed level", async () => {
+    expect(await compressedBlocks([entryOf(3, 2)], { isUncompressed: true })).toBe(0);
+  });
+});

@@ -1,14 +1,13 @@
 /**
- * One store that ingests tables while the same keys are written, deleted, flushed and compacted, with disk snapshots, a
- * disk that fills up, kills and power losses. A model knows for each key which values it may have.
+ * One store that ingests tables, and reads and drops ranges, while the same keys are written, deleted, flushed and
+ * compacted, with disk snapshots, a disk that fills up, kills and power losses.
+ * A model knows for each key which values it may have.
  */
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
 import { HutchError, messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { zstdCompression } from "../../../src/bun/compression.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { type SimNode, SimWorld } from "../../../src/simulated-world/world.ts";
-import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
 import { BLOBS_FROM_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import {
   type PendingTable,
@@ -17,6 +16,7 @@ import {
   WriteBatch,
 } from "../../../src/storage/store.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
+import { RANGE_JOBS, boundsOf, pieceOf } from "../range-jobs.ts";
 import { copyOfSnapshot } from "../snapshot-copy.ts";
 
 const LIVES = 5;
@@ -43,6 +43,8 @@ export class IngestRun {
   /** Keys that were written since a pending table took them. */
   readonly #written = new Set<string>();
   readonly #snapshots: string[] = [];
+  /** The ranges that are being dropped, to which nothing is written. */
+  #dropping: number[] = [];
   #wrong = "";
   #ranges = 0;
   #serial = 0;
@@ -52,8 +54,7 @@ export class IngestRun {
   constructor(seed: number) {
     const prng = new Prng(`ingest/${seed}`);
     this.#prng = prng;
-    const jobs = createStorageJobs(zstdCompression, keepEverything);
-    this.#world = new SimWorld(`ingest/${seed}`, { jobs });
+    this.#world = new SimWorld(`ingest/${seed}`, { jobs: RANGE_JOBS });
     this.#machine = this.#world.node("a");
     this.#options = {
       ...SMALL_OPTIONS,
@@ -84,6 +85,9 @@ export class IngestRun {
     this.#repeat(3, () => this.#write(store));
     this.#repeat(2, () => this.#ingest(store));
     this.#repeat(2, () => this.#ingest(store));
+    this.#dropping = [];
+    this.#repeat(20, () => this.#readRange(store));
+    this.#repeat(80, () => this.#drop(store));
     this.#repeat(2, () => this.#follow(store));
     this.#repeat(40, async () => void this.#check(store));
     this.#repeat(150, () => this.#snapshot(opened));
@@ -149,6 +153,7 @@ export class IngestRun {
     await store.admit();
     const range = Math.max(0, this.#ranges + prng.between(-4, 2));
     const key = keyOf(prng.chance(0.8) ? range : prng.below(range + 1), prng.below(KEYS));
+    if (this.#dropping.includes(rangeOf(key))) return;
     const text = prng.chance(0.3) ? ABSENT : this.#newText();
     const batch = new WriteBatch();
     if (text === ABSENT) batch.delete(utf8(key));
@@ -162,18 +167,26 @@ export class IngestRun {
   async #ingest(store: Store): Promise<void> {
     await store.admit();
     const range = this.#ranges++;
-    const table = store.ingestion.begin(utf8(keyOf(range, 0)), utf8(keyOf(range, KEYS)))!;
-    const taken = new Map<string, string>();
+    const table = store.ingestion.begin(boundsOfRange(range))!;
+    const loaded = new Map<string, string>();
     try {
       for (let i = 0; i < KEYS; i++) {
         const [key, text] = [keyOf(range, i), this.#newText()];
-        const isPresent = store.get(utf8(key)) !== undefined;
-        this.#written.delete(key);
-        if (table.add(utf8(key), utf8(text))) taken.set(key, text);
-        else this.counts.refused++;
-        if (isPresent && taken.has(key)) this.#complain(`${key} was taken, and had a value`);
+        if (table.load(pieceOf(key, text), 1)) loaded.set(key, text);
         if (i % 8 === 0) await this.#machine.clock.sleep(this.#prng.float() * 3);
       }
+      const present = [...loaded.keys()].filter((key) => store.get(utf8(key)) !== undefined);
+      for (const key of loaded.keys()) this.#written.delete(key);
+      const keys = await table.fill<null, string[]>("fill", table.bounds, null);
+      const taken = new Map(keys.map((key) => [key, loaded.get(key)!]));
+      for (const key of present)
+        if (taken.has(key)) this.#complain(`${key} was taken, and had a value`);
+      const leftOut = [...table.leftOut()].filter(
+        ({ key, value }) => loaded.get(utf8Text(key)!) === utf8Text(value),
+      );
+      if (leftOut.length + taken.size !== loaded.size)
+        this.#complain(`entries of range ${range} have vanished`);
+      this.counts.refused += leftOut.length;
       this.counts.failed++;
       await this.#install(store, table, taken);
       this.counts.failed--;
@@ -208,6 +221,34 @@ export class IngestRun {
         this.counts.superseded += superseded.size;
       },
     });
+  }
+
+  /** A worker has to see what a scan sees at the same moment. */
+  async #readRange(store: Store): Promise<void> {
+    const lower = keyOf(this.#prng.below(this.#ranges + 1), this.#prng.below(KEYS));
+    const scanned = [...this.#scan(store)];
+    const { visible, upper } = await store.ranges.read("list", boundsOf(lower, "9"), null);
+    const wanted = scanned.filter(([key]) => key >= lower && key < upper);
+    if (upper <= lower || !Bun.deepEquals(visible, wanted))
+      this.#complain(`a worker reads other entries from ${lower} to ${upper} than a scan`);
+  }
+
+  /** Meanwhile, and after a crash, each key has its value or none. */
+  async #drop(store: Store): Promise<void> {
+    const ranges = Array.from({ length: this.#ranges }, (_, range) => range).filter(
+      (range) => this.#prng.chance(0.3) && !store.ingestion.isPending(utf8(keyOf(range, 0))),
+    );
+    const keys = [...this.#values.keys()].filter((key) => ranges.includes(rangeOf(key)));
+    const durables = keys.map((key) => this.#propose(key, ABSENT));
+    this.#dropping = ranges;
+    const isWanted = () => (this.#check(store), true);
+    const isDropped = await store.ranges
+      .drop(ranges.map(boundsOfRange), isWanted)
+      .finally(() => (this.#dropping = []));
+    if (!isDropped) return;
+    for (const durable of durables) durable();
+    for (const key of keys)
+      if (textIn(store, key) !== ABSENT) this.#complain(`${key} has survived its drop`);
   }
 
   async #follow(store: Store): Promise<void> {
@@ -275,6 +316,9 @@ export class IngestRun {
 
 const keyOf = (range: number, index: number): string =>
   `${`${range}`.padStart(4, "0")}/${`${index}`.padStart(2, "0")}`;
+
+const rangeOf = (key: string): number => Number.parseInt(key, 10);
+const boundsOfRange = (range: number) => boundsOf(keyOf(range, 0), keyOf(range, KEYS));
 
 function textIn(store: Store, key: string): string {
   const stored = store.get(utf8(key));

@@ -9,7 +9,6 @@
  *   is in the union of the siblings for ever (no lost update), and there are never more siblings than clients (S4).
  */
 import { zstdCompression } from "../../../src/bun/compression.ts";
-import { dueOfEntry, retainEntries } from "../../../src/causality/retention.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { loadConfig } from "../../../src/config/load-config.ts";
 import type { Config } from "../../../src/config.ts";
@@ -17,7 +16,7 @@ import { startNode } from "../../../src/node.ts";
 import type { Node } from "../../../src/node.ts";
 import { SimWorld } from "../../../src/simulated-world/world.ts";
 import type { SimNode } from "../../../src/simulated-world/world.ts";
-import { createStorageJobs } from "../../../src/storage/jobs.ts";
+import { createNodeJobs } from "../../../src/node/node-jobs.ts";
 
 export interface NodeRunOptions {
   readonly seed: number | string;
@@ -75,7 +74,7 @@ class NodeRun {
     this.options = options;
     this.prng = new Prng(`node-run/${options.seed}`);
     this.world = new SimWorld(options.seed, {
-      jobs: createStorageJobs(zstdCompression, retainEntries, dueOfEntry),
+      jobs: createNodeJobs(zstdCompression),
     });
     this.machine = this.world.node("n1");
     this.registers = Array.from({ length: 12 }, (_, i) => ({

@@ -1,6 +1,7 @@
 /**
- * A node joins a cluster, or replaces a member, and gets its partitions by shipping. Meanwhile clients write the same
- * keys, a watcher follows the new node, and either side loses power or runs out of disk space as a table is written.
+ * A node joins a cluster, or replaces a member, and gets its partitions by shipping. Meanwhile clients write and delete the
+ * same keys, a watcher follows the new node, and either side loses power, runs out of disk space or has a bad block
+ * as a page is packed or a table is filled or written.
  *
  * Checked all the time: a trusted Merkle tree of the new node is that of its records. Checked at the end: all replicas
  * agree and have every acknowledged write, the watcher has heard of every record, and expired keys are collected.
@@ -8,12 +9,19 @@
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { boundsIn } from "../../../src/cluster/local/keyspace/partition-scan.ts";
 import { ChangeFeed } from "../../../src/cluster/whole-buckets/watching/change-feed.ts";
 import type { FeedPosition } from "../../../src/cluster/whole-buckets/watching/changes-message.ts";
 import { bucketPrefix, PARTITION_BYTES } from "../../../src/ring/partition.ts";
 import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { contentsOf, differencesIn, hasAnythingDead } from "../../../src/simulator/contents.ts";
+import {
+  contentsOf,
+  differencesIn,
+  hasAnythingDead,
+  hasLosses,
+} from "../../../src/simulator/contents.ts";
+import { damageOf } from "../disk-damage.ts";
 
 const KEYS = 240;
 const EXPIRING_KEYS = 24;
@@ -22,7 +30,7 @@ const GC_DELAY_MS = 20_000;
 const LOOK_MS = 20;
 const PARTITIONS = Array.from({ length: 16 }, (_, partition) => partition);
 const FILL_MS_MAX = 120_000;
-const FAULTS = ["none", "receiver", "sender", "full disk", "rebuild"] as const;
+const FAULTS = ["none", "receiver", "sender", "full disk", "rebuild", "damage"] as const;
 export type ShipFault = (typeof FAULTS)[number];
 
 const FLAGS = {
@@ -77,17 +85,18 @@ export class ShipRun {
     return wrong || this.#judge();
   }
 
-  async #put(key: string): Promise<void> {
-    const body = this.#prng.bytes(this.#prng.between(10, 300)).toHex();
+  async #put(key: string, method = "PUT"): Promise<void> {
+    const body = method === "DELETE" ? "" : this.#prng.bytes(this.#prng.between(10, 300)).toHex();
     this.#values.getOrInsert(key, []).push(body);
-    const heard = await this.cluster.send(0, `/v1/kv/b/${key}`, { method: "PUT", body });
+    const heard = await this.cluster.send(0, `/v1/kv/b/${key}`, { method, body: body || null });
     if (typeof heard !== "string" && heard.status < 300) this.#values.set(key, [body]);
   }
 
   /** Only while tables are pending, so that most keys reach the new node by shipping alone. */
   async #write(keys: readonly string[]): Promise<void> {
     while (!this.#isFilled) {
-      if (this.#isShipping()) await this.#put(this.#prng.pick(keys));
+      if (this.#isShipping())
+        await this.#put(this.#prng.pick(keys), this.#prng.chance(0.2) ? "DELETE" : "PUT");
       await this.cluster.sleep(this.#prng.between(1, 4));
     }
   }
@@ -95,15 +104,17 @@ export class ShipRun {
   #isShipping(): boolean {
     if (!this.cluster.isStarted(this.#receiver)) return false;
     const { ingestion } = this.cluster.node(this.#receiver).inside.store;
-    return PARTITIONS.some((partition) => ingestion.isPending(new Uint8Array([0, partition])));
+    return PARTITIONS.some((partition) => ingestion.isPending(boundsIn(partition).lower));
   }
 
   #fill(): string {
     const { cluster } = this;
     const nth = this.#prng.between(1, 5);
-    cluster.machines[this.#receiver]!.onJob = (kind, stage) => {
-      if (kind === "ingest" && stage === "begins" && ++this.#tables === nth) this.#strike();
-    };
+    const job = this.#prng.pick(["pack", "unpack", "ingest", "ingest"]);
+    for (const machine of cluster.machines)
+      machine.onJob = (kind, stage) => {
+        if (kind === job && stage === "begins" && ++this.#tables === nth) this.#strike();
+      };
     const endMs = cluster.nowMs + FILL_MS_MAX;
     while (this.#tables === 0 || !this.#isAtRest()) {
       if (cluster.nowMs > endMs) return `the node is not filled, after ${this.#tables} tables`;
@@ -121,12 +132,16 @@ export class ShipRun {
     return cluster.present.every((i) => cluster.isStarted(i)) && cluster.isOneLayout();
   }
 
-  /** A table is about to be written. */
+  /** A job is about to begin. */
   #strike(): void {
     const { cluster } = this;
     const { disk } = cluster.machines[this.#receiver]!;
     const { trees } = cluster.clusterOf(this.#receiver).antiEntropy;
     if (this.#fault === "rebuild") return trees.rebuildAll("test");
+    if (this.#fault === "damage") {
+      const table = this.#prng.pick(cluster.node(1).inside.store.tableFiles);
+      return void damageOf(cluster.machines[1]!.disk).flipBits(table, 2);
+    }
     if (this.#fault === "full disk") {
       disk.faults.quotaBytes -= disk.freeBytes() - this.#prng.between(0, 5000);
       return cluster.after(this.#prng.between(5, 2000), () => (disk.faults.quotaBytes = 2 ** 40));
@@ -188,12 +203,17 @@ export class ShipRun {
 
   #judge(): string {
     const { cluster } = this;
+    if (this.#fault === "damage") {
+      cluster.world.runUntil(cluster.node(1).inside.store.scrub());
+      cluster.waitFor("the damage is healed", () => !hasLosses(cluster), FILL_MS_MAX);
+    }
     cluster.quiesce();
     for (const place of contentsOf(cluster, this.#receiver).records.keys())
       if (place.startsWith("b/") && !this.#heard.has(place.slice(2)))
         return `the watcher of the new node has not heard of ${place}`;
     for (const [key, values] of this.#values) {
-      const { text } = cluster.request(this.#receiver, `/v1/kv/b/${key}?r=all`);
+      const read = cluster.request(this.#receiver, `/v1/kv/b/${key}?r=all`);
+      const text = read.status === 404 ? "" : read.text;
       if (!values.includes(text)) return `${key} is "${text}", want one of ${values.join()}`;
     }
     cluster.world.run(TTL_SECONDS * 1000 + GC_DELAY_MS + 5000);

@@ -18,6 +18,11 @@ const GAUGES: readonly Fact[] = [
   ["wal_segments", "Segments of the log", "walSegments"],
   ["wal_bytes", "Bytes of the current log segment", "walBytes"],
   ["mapped_tables", "Tables that are read through memory maps", "mappedTables"],
+  [
+    "yielding_workers",
+    "Workers that may yield their core to requests; 0 without the permission",
+    "yieldingWorkers",
+  ],
   ["pinned_views", "Old versions of the table set that readers hold", "pinnedViews"],
   ["quarantined_tables", "Tables set aside because of damage since the start", "quarantinedTables"],
   ["lost_ranges", "Ranges of keys that were damaged and are not healed yet", "lostRanges"],

@@ -37,6 +37,7 @@ export class ClientRequests implements Mechanism {
   /** The node's name, as users see it. */
   readonly nodeId: string;
   readonly keys: KeyRequests;
+  readonly feed: ChangeFeed;
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
   readonly backups: KeyRestore;
@@ -76,7 +77,7 @@ export class ClientRequests implements Mechanism {
 
     const listing = new Listing(node);
     const inventory = new BucketInventory(node, listing);
-    const feed = new ChangeFeed(node);
+    const feed = (this.feed = new ChangeFeed(node));
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
 

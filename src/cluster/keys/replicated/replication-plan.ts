@@ -84,8 +84,13 @@ export class ReplicationPlan implements MintPlan {
         // A coordinating fallback node replaces the first replica that is down, and is not used as a fallback again.
         this.#actAs(set.actingFor(owner, set.view.self));
         this.ownHints.push(owner);
-      } else if (!isSloppy || this.addFallback(owner) === undefined) this.ownHints.push(owner);
+      } else if (!isSloppy || this.addFallback(owner) === undefined) this.#keepHintFor(owner);
     }
+  }
+
+  /** The hint for a removed node would only go to the other replicas, to which a replica hands over its own record. */
+  #keepHintFor(owner: NodeId): void {
+    if (!this.set.hasSelf || !this.set.view.state.removed.has(owner)) this.ownHints.push(owner);
   }
 
   #actAs(replica: ActingReplica): void {

@@ -12,6 +12,8 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import { type VisibleIterator, WriteBatch, type Store } from "../../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
+import { ownEntry } from "../keyspace/replica-store.ts";
+import type { HintAccounts } from "./hint-accounts.ts";
 import { type Message, message, u64 } from "../../../base/message-table.ts";
 
 /** By node id. */
@@ -19,7 +21,7 @@ export const MARKS = new OwnTable("needs-repair/", {
   afterDamage: "kept",
   afterRestore: "amended",
 });
-/** The first loss, Unix ms. */
+/** The Unix ms of the first loss, or of the oldest hint that was held then, which may be dropped later. */
 const MARK: Message<number> = message(u64, 1);
 
 /** The reason of a loss that this node repairs itself (`backlog-repair.ts`). */
@@ -28,6 +30,7 @@ export const BACKLOG_LOSS = "backlog";
 export class NeedsRepair {
   private readonly store: Store;
   private readonly clock: Clock;
+  private readonly accounts: HintAccounts;
   private readonly logger: Logger;
   /** The losses of each marked target since the start. A mark that was found at startup counts as one. */
   private readonly losses = new Map<NodeId, number>();
@@ -41,7 +44,8 @@ export class NeedsRepair {
   /** Called when a mark could not be written; a later `saved` writes it. */
   onUnsaved: () => void = () => undefined;
 
-  constructor(store: Store, clock: Clock, logger: Logger) {
+  constructor(store: Store, clock: Clock, logger: Logger, accounts: HintAccounts) {
+    this.accounts = accounts;
     this.store = store;
     this.clock = clock;
     this.logger = logger;
@@ -64,6 +68,12 @@ export class NeedsRepair {
     return this.losses.has(target) || (this.areAllMarked && !this.repaired.has(target));
   }
 
+  /** The time in the target's mark; 0 without one. Throws `CorruptionError`. */
+  async sinceMs(target: NodeId): Promise<number> {
+    await this.store.whenCached(MARKS.key(target));
+    return ownEntry(this.store, MARKS.key(target), MARK) ?? 0;
+  }
+
   isOnlyBacklog(target: NodeId): boolean {
     return this.onlyBacklog.has(target) && !this.areAllMarked;
   }
@@ -81,7 +91,8 @@ export class NeedsRepair {
 
   private putInto(batch: WriteBatch, target: NodeId): () => void {
     if (this.written.has(target)) return () => undefined;
-    batch.put(MARKS.key(target), MARK.encode(this.clock.wallMs()));
+    const sinceMs = Math.min(this.clock.wallMs(), this.accounts.of(target).oldestMs);
+    batch.put(MARKS.key(target), MARK.encode(sinceMs));
     this.written.add(target);
     return () => void this.written.delete(target);
   }

@@ -102,7 +102,7 @@ export class HintStore {
     this.options = options;
     this.clock = clock;
     this.logger = logger;
-    this.needsRepair = new NeedsRepair(store, clock, logger);
+    this.needsRepair = new NeedsRepair(store, clock, logger, this.accounts);
     this.load();
   }
 

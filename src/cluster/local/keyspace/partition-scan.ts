@@ -13,6 +13,7 @@ import { EMPTY_BYTES, compareBytes } from "../../../base/bytes.ts";
 import { HINT_KEY_MARK } from "../../../causality/retention.ts";
 import { internalKeyOf, partitionIn } from "../../../ring/partition.ts";
 import type {
+  Bounds,
   EntryIterator,
   ScanIterator,
   Selection,
@@ -189,11 +190,20 @@ export function whenPageCached(
   bytesMax: number,
 ): Promise<void> | undefined {
   const { lower, upper } = within(partition, range);
-  return store.whenPageCached({ lower, upper: upper!, entriesMax, bytesMax }); // `within` gives an upper
+  return store.whenPageCached({ lower, upper, entriesMax, bytesMax });
+}
+
+/** The buckets of `partition` between two internal keys. An empty key stands for their start, or their end. */
+export function boundsIn(
+  partition: number,
+  lower: Uint8Array = EMPTY_BYTES,
+  upper: Uint8Array = EMPTY_BYTES,
+): Bounds {
+  return within(partition, { lower, upper: upper.length === 0 ? undefined : upper });
 }
 
 /** The part of `range` that lies in the buckets of `partition`. */
-function within(partition: number, { lower, upper }: KeyRange): Required<KeyRange> {
+function within(partition: number, { lower, upper }: KeyRange): Bounds {
   const from = internalKeyOf(partition, BUCKETS_LOWER, EMPTY_BYTES);
   const to = internalKeyOf(partition, BUCKETS_UPPER, EMPTY_BYTES);
   return {

@@ -13,6 +13,7 @@ import { TurnWork } from "../../../redis/limits/turn-work.ts";
 import type { Store } from "../../../storage/store.ts";
 import { BackgroundPace } from "../../peers/pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../../peers/pacing/deadlines.ts";
+import { TransferPace } from "../../peers/pacing/transfer-pace.ts";
 import type { StoredReply } from "../../peers/peer-messages.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type Decision, decideTogether } from "../replica/shared-batch.ts";
@@ -47,10 +48,13 @@ export class NodeWork {
     inFlight: 0,
     operations: 0,
     awaitsQuorum: () => awaitsQuorum(this.#views.view),
+    syncs: () => this.#store.times.sync,
   };
   readonly pace: BackgroundPace;
+  readonly transfers: TransferPace;
   readonly deadlines: Deadlines;
   readonly #clock: Clock;
+  readonly #store: Store;
   readonly #views: ViewHolder;
 
   /** @param stages if omitted, they run in a microtask */
@@ -59,6 +63,7 @@ export class NodeWork {
     stages = new Stages(clock, (run) => void Promise.resolve().then(run)),
   ) {
     this.#clock = clock;
+    this.#store = store;
     this.#views = cluster.views;
     this.stages = stages;
     const { writer } = data.replica;
@@ -70,6 +75,7 @@ export class NodeWork {
     this.turnWork = TurnWork.of(clock);
     this.storedReply = { kind: "stored", isDurable: config.isDurable };
     this.pace = new BackgroundPace(clock, this.foreground);
+    this.transfers = new TransferPace(clock, this.pace);
     this.deadlines = new Deadlines(clock);
   }
 

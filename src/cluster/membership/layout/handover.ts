@@ -7,74 +7,75 @@
  *                 because the removed ones may have formed a write's quorum. All old replicas push, so the target gets
  *                 the union of their data. A node begins with the partitions of which it is the first live replica. By
  *                 the time it gets to the rest, other nodes have moved most of that data.
- *   dropForeign   Deletes, in chunks, the partitions that this node replicates in no active layout, and likewise single
+ *   dropForeign   Deletes the partitions that this node replicates in no active layout, and likewise single
  *                 buckets with a lower replication factor. Nothing is stored there until that is done, so leftovers
- *                 never mix with new data if the partition returns.
+ *                 never mix with new data if the partition returns. Large partitions go by range, the rest by key.
  *
- * A push ships the bulk of a large partition (`ship-sender.ts`), and ends with a Merkle exchange, which alone decides
- * that it is complete. An interrupted push resumes, even after a restart. A push begins only when this node has
- * delivered its hints, because a hint is data too, and its target may be about to leave.
+ * The bulk of the large partitions is shipped first (`shipments.ts`). A Merkle exchange then decides alone that a push
+ * is complete. An interrupted push resumes, even after a restart. The exchanges begin only when this node has delivered
+ * its hints, because a hint is data too, and its target may be about to leave.
  *
  * Absent members get no pushes. The other new replicas of their moving partitions get one from every old replica, so
  * that a majority has all data (passed over). `stranded-records.ts` sends the data that no push covers.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
-import { isSharedWith } from "../../repair/anti-entropy/held-trees.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { handOverTerms } from "../../keys/strong/hand-over-terms.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
-import { PartitionScan, whenPageCached } from "../../local/keyspace/partition-scan.ts";
+import { PartitionScan, boundsIn, whenPageCached } from "../../local/keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
-import { ShipSender } from "./ship-sender.ts";
+import { type Push, Shipments } from "../shipping/shipments.ts";
 import { StrandedRecords } from "./stranded-records.ts";
 
 /** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
 const PUSHES_MAX = 12;
-/** Concurrent pushes that ship. Each keeps a scan and the connection busy, and a receiver accepts no more. */
-const SHIPMENTS_MAX = 3;
+/** A partition is dropped by range if it has this part of a table: 1 MiB by default. */
+const RANGE_SHARE_MIN = 1 / 32;
 /** The partitions that a drop checks in one turn of the event loop. */
 const DROP_PARTITIONS = 256;
 const DROP_KEYS = 256;
 const DROP_BYTES = 1024 * 1024;
 const EVERYTHING: KeyRange = { lower: EMPTY_BYTES, upper: undefined };
 
-interface Push {
-  readonly partition: number;
-  readonly target: NodeId;
-  /** This node is the first live replica of the partition. */
-  readonly isFirst: boolean;
-}
-
 export class Handover {
   /** The progress of the current layout change. */
   done = 0;
   total = 0;
-  bytesSent = 0;
-  /** The total over all layout changes. */
-  bytesSentEver = 0;
+  shipments: Shipments;
+  /** The bytes that the Merkle exchanges of this layout change have sent, and all bytes of the earlier changes. */
+  private exchangedBytes = 0;
+  private earlierBytes = 0;
   private readonly node: LocalNode;
   private readonly antiEntropy: AntiEntropy;
-  private readonly shipments = new Semaphore(SHIPMENTS_MAX);
   private readonly stranded: StrandedRecords;
   private hasDropped = false;
   /** The running drop has seen no key between the last partition that it read and this one. */
   private emptyBelow = 0;
-  /** The hints that must be delivered before the handover for a layout version. */
-  private awaited = { version: 0, hintsUpToMs: 0 };
+  /** The hints that must be delivered before the handover for the version of `shipments`. */
+  private hintsUpToMs = 0;
   private isStopped = false;
 
   constructor(node: LocalNode, antiEntropy: AntiEntropy) {
     this.node = node;
     this.antiEntropy = antiEntropy;
     this.stranded = new StrandedRecords(node);
+    this.shipments = new Shipments(antiEntropy, 0);
+  }
+
+  /** In the current layout change. */
+  get bytesSent(): number {
+    return this.shipments.bytesSent + this.exchangedBytes;
+  }
+
+  get bytesSentEver(): number {
+    return this.earlierBytes + this.bytesSent;
   }
 
   stop(): void {
@@ -83,31 +84,43 @@ export class Handover {
 
   /** Returns true when the new replicas have all data, and false if the handover must be retried or is obsolete. */
   async run(version: number, isWanted: () => boolean): Promise<boolean> {
-    if (this.node.data.state.phase !== "serving" || !(await this.areHintsDelivered(version)))
-      return false;
+    if (!this.isServing) return false;
+    if (this.shipments.version !== version) this.begin(version);
     const mayContinue = (): boolean => isWanted() && !this.isStopped;
+    const isShipped = await this.shipments.run(this.plan(), mayContinue);
+    if (!isShipped || !this.isServing || !(await this.areHintsDelivered())) return false;
     if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
     if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;
     const pushes = this.plan();
     this.total = pushes.length;
     this.done = 0;
-    this.bytesSent = 0;
     for (const isFirst of [true, false]) {
       const open = pushes.filter((push) => push.isFirst === isFirst);
       if (!(await this.pushAll(open, mayContinue))) return false;
     }
-    return this.areHintsDelivered(version);
+    return this.areHintsDelivered();
+  }
+
+  private get isServing(): boolean {
+    return this.node.data.state.phase === "serving";
+  }
+
+  private begin(version: number): void {
+    this.earlierBytes = this.bytesSentEver;
+    this.exchangedBytes = this.done = 0;
+    this.total = this.plan().length;
+    this.shipments = new Shipments(this.antiEntropy, version);
+    this.hintsUpToMs = this.node.data.hints.newestMs;
   }
 
   /**
-   * Covers the hints that existed at the first call for this version. Later writes also have a quorum among the new
+   * Covers the hints that existed when the handover began. Later writes also have a quorum among the new
    * replicas, because all nodes had acknowledged the layout.
    */
-  private async areHintsDelivered(version: number): Promise<boolean> {
+  private async areHintsDelivered(): Promise<boolean> {
     const { view } = this.node;
     const { hints } = this.node.data;
-    if (this.awaited.version !== version) this.awaited = { version, hintsUpToMs: hints.newestMs };
-    return !(await hints.holdsUpTo(this.awaited.hintsUpToMs, view.state.absences));
+    return !(await hints.holdsUpTo(this.hintsUpToMs, view.state.absences));
   }
 
   private plan(): Push[] {
@@ -137,18 +150,16 @@ export class Handover {
   private async pushAll(pushes: readonly Push[], mayContinue: () => boolean): Promise<boolean> {
     let isComplete = true;
     await forEachConcurrently(PUSHES_MAX, pushes, async (push) => {
-      if (mayContinue() && isComplete && !(await this.push(push, mayContinue))) isComplete = false;
+      if (mayContinue() && isComplete && !(await this.push(push))) isComplete = false;
     });
     return isComplete && mayContinue();
   }
 
-  private async push({ partition, target }: Push, mayContinue: () => boolean): Promise<boolean> {
+  private async push({ partition, target }: Push): Promise<boolean> {
     try {
-      if (!(await this.ship(partition, target, mayContinue))) return false;
       const { isComplete, bytesSent } = await this.antiEntropy.push(partition, target);
       if (isComplete) await handOverTerms(this.node, partition, target);
-      this.bytesSent += bytesSent;
-      this.bytesSentEver += bytesSent;
+      this.exchangedBytes += bytesSent;
       if (isComplete) this.done++;
       else this.node.logger.debug("push_incomplete", { partition, target });
       return isComplete;
@@ -156,34 +167,6 @@ export class Handover {
       this.node.logger.info("handover_waits", { partition, target, reason: messageOf(thrown) });
       return false;
     }
-  }
-
-  /** Ships the trees of which `target` is a new replica. Returns false if that must be retried. */
-  private async ship(
-    partition: number,
-    target: NodeId,
-    mayContinue: () => boolean,
-  ): Promise<boolean> {
-    const { view } = this.node;
-    const { copies } = this.node.cluster;
-    for (const n of copies.all()) {
-      const tree = { partition, n };
-      if (!isSharedWith(this.node, target, tree) || view.owners(partition, n).includes(target))
-        continue;
-      const calls = this.antiEntropy.callsTo(target);
-      const sender = new ShipSender(
-        this.antiEntropy.side,
-        calls,
-        tree,
-        view.layout.version,
-        mayContinue,
-      );
-      const hasEnded = await this.shipments.run(() => sender.run());
-      this.bytesSent += calls.result.bytesSent;
-      this.bytesSentEver += calls.result.bytesSent;
-      if (!hasEnded || !mayContinue()) return false;
-    }
-    return true;
   }
 
   /** Deletes the data that this node replicates in no active layout. */
@@ -212,18 +195,51 @@ export class Handover {
     // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
     if (installing !== undefined) await installing;
+    const large: number[] = [];
     this.emptyBelow = 0;
     for (let partition = 0; partition < identity.q && !this.isStopped; partition++) {
       // An empty partition never waits for the disk. Its work is not charged, so clients do not delay a layout change.
       if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
       const foreign = copies.all().filter((n) => isForeign(partition, n));
       if (foreign.length === 0) continue;
-      if (foreign.length === copies.all().length) await this.dropPartition(partition);
-      else await this.dropBuckets(partition, (bucket) => foreign.includes(copies.copiesOf(bucket)));
+      if (foreign.length < copies.all().length)
+        await this.dropBuckets(partition, (bucket) => foreign.includes(copies.copiesOf(bucket)));
+      else if (
+        this.isLarge(partition) &&
+        (await this.nextBucket(partition, EMPTY_BYTES)) !== undefined
+      )
+        large.push(partition);
+      else await this.dropPartition(partition);
     }
+    if (large.length > 0 && !this.isStopped) await this.dropRanges(large);
     // If dropped keys return, writes to them need a new actor.
     if (this.hasDropped) replica.name.renew();
     this.hasDropped = false;
+  }
+
+  /** A drop by range needs a little disk space before it frees any. */
+  private isLarge(partition: number): boolean {
+    const { store } = this.node;
+    if (partition < this.emptyBelow || !store.hasRoomFor("delete")) return false;
+    return (
+      store.ranges.bytesIn(boundsIn(partition)) >= store.ingestion.tableBytes * RANGE_SHARE_MIN
+    );
+  }
+
+  /** The partitions go together, so that an SSTable with several of them is rewritten once. */
+  private async dropRanges(partitions: readonly number[]): Promise<void> {
+    const { store, cluster, logger } = this.node;
+    for (const partition of partitions) {
+      cluster.leftOver.begin(partition);
+      this.antiEntropy.trees.forget(partition);
+    }
+    this.hasDropped = true;
+    const ranges = partitions.map((partition) => boundsIn(partition));
+    if (!(await store.ranges.drop(ranges, () => !this.isStopped)))
+      logger.warn("partitions_dropped_by_key", { reason: "no disk space or descriptor is left" });
+    this.emptyBelow = 0;
+    // This finds whatever is left, and ends each drop.
+    for (const partition of partitions) if (!this.isStopped) await this.dropPartition(partition);
   }
 
   private async dropPartition(partition: number): Promise<void> {

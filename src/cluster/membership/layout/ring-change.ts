@@ -12,7 +12,7 @@ import type { PeerReply, PeerRequest } from "../../peers/peer-messages.ts";
 import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
 import { LayoutManager } from "./layout-manager.ts";
-import { ShipReceiver } from "./ship-receiver.ts";
+import { ShipReceiver } from "../shipping/ship-receiver.ts";
 
 /** The requests whose sender has chosen this node by its own layouts, and counts the reply. */
 const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([

@@ -6,8 +6,9 @@
  *                    nothing, or a busy cluster would stay unequal for ever
  *                    1 as well while clients wait for a quorum that only catching up can bring back
  *                    1 as well while a node without clients sends or stores a shipment, which makes its loop late
- *   busy             the largest of: operations under way, operations a second, lateness of the loop, each as a part of
- *                    what counts as full
+ *   busy             the largest of: the time in which the event loop is not idle, without this work; its lateness; the
+ *                    time of the log's syncs; each as a part of what counts as full. A simulated loop takes no time, so
+ *                    the operations of clients stand for it there
  *   bytes a second   at most `bytesPerSecond` times the share, on the network and the disks: what
  *                    one node streams, several others write
  *
@@ -21,7 +22,12 @@ import { Pace } from "./pace.ts";
 /** Background work never takes more of a busy node, and never less. */
 export const SHARE_MIN = 0.1;
 export const REPAIR_BYTES_PER_SECOND = 64 * 1024 * 1024;
-/** With so many operations of clients under way, so many a second, or a loop so late, a node is busy. */
+/** A node is busy if its event loop runs, or waits for a core, for this part of the time. */
+const USED_BUSY = 0.8;
+/** A mean sync up to the first time is that of an idle disk, and from the second on that of a busy one. */
+const SYNC_IDLE_MS = 5;
+const SYNC_BUSY_MS = 25;
+/** Where the clock cannot measure the loop, so many operations under way, or so many a second, make a node busy. */
 const IN_FLIGHT_BUSY = 8;
 const OPERATIONS_PER_SECOND_BUSY = 300;
 const LATE_BUSY_MS = 12;
@@ -47,6 +53,8 @@ export interface ForegroundLoad {
   readonly operations: number;
   /** Clients cannot be served before a node has caught up, so making room for them would only prolong that. */
   awaitsQuorum?(): boolean;
+  /** The syncs of the log so far. */
+  syncs?(): { readonly count: number; readonly sumMs: number };
 }
 
 export class BackgroundPace {
@@ -59,10 +67,12 @@ export class BackgroundPace {
   /** Owed, and too short for a timer so far. */
   private savedMs = 0;
   private sampledAtMs: number;
-  private operationsAtSample: number;
+  private totals: Totals;
   private perSecond = 0;
+  private used = 0;
+  private syncMs = 0;
   private lateMs = 0;
-  /** That this node is sending or storing (`layout/ship-sender.ts`). */
+  /** That this node is sending or storing (`shipping/ship-sender.ts`). */
   shipments = 0;
   /** ms of work and of rest so far, and bytes. */
   readonly counters = { workMs: 0, restMs: 0, bytes: 0 };
@@ -72,7 +82,12 @@ export class BackgroundPace {
     this.load = load;
     this.bytesPerSecond = bytesPerSecond;
     this.sampledAtMs = this.clock.monoMs();
-    this.operationsAtSample = load.operations;
+    this.totals = {
+      operations: load.operations,
+      usedMs: clock.busyMs?.() ?? 0,
+      syncCount: 0,
+      syncMs: 0,
+    };
   }
 
   /** The part of the time that background work may take now, `SHARE_MIN` to 1. */
@@ -83,8 +98,16 @@ export class BackgroundPace {
     const hasNoClients = inFlight === 0 && this.perSecond < OPERATIONS_PER_SECOND_IDLE;
     if (this.shipments > 0 && hasNoClients) return 1;
     const late = Math.max(0, this.lateMs - LATE_IDLE_MS) / (LATE_BUSY_MS - LATE_IDLE_MS);
-    const rate = this.perSecond / OPERATIONS_PER_SECOND_BUSY;
-    const busy = Math.min(1, Math.max(inFlight / IN_FLIGHT_BUSY, rate, late));
+    const estimated = Math.max(
+      inFlight / IN_FLIGHT_BUSY,
+      this.perSecond / OPERATIONS_PER_SECOND_BUSY,
+    );
+    const disk = (this.syncMs - SYNC_IDLE_MS) / (SYNC_BUSY_MS - SYNC_IDLE_MS);
+    const measured = hasNoClients ? 0 : Math.max(this.used / USED_BUSY, disk);
+    const busy = Math.min(
+      1,
+      Math.max(this.clock.busyMs === undefined ? estimated : measured, late),
+    );
     return 1 - (1 - SHARE_MIN) * busy;
   }
 
@@ -125,11 +148,29 @@ export class BackgroundPace {
     const nowMs = this.clock.monoMs();
     const passedMs = nowMs - this.sampledAtMs;
     if (passedMs < SAMPLE_MS) return;
-    const perSecond = ((operations - this.operationsAtSample) * 1000) / passedMs;
+    const before = this.totals;
+    const now = (this.totals = this.totalsAt(operations));
+    const perSecond = ((operations - before.operations) * 1000) / passedMs;
+    const syncMs = (now.syncMs - before.syncMs) / Math.max(1, now.syncCount - before.syncCount);
     // A long time without a question says everything by itself.
     const weight = passedMs > 10 * SAMPLE_MS ? 1 : SMOOTHING;
     this.perSecond += weight * (perSecond - this.perSecond);
+    this.used += weight * ((now.usedMs - before.usedMs) / passedMs - this.used);
+    this.syncMs += weight * (syncMs - this.syncMs);
     this.sampledAtMs = nowMs;
-    this.operationsAtSample = operations;
   }
+
+  private totalsAt(operations: number): Totals {
+    const busyMs = this.clock.busyMs?.();
+    if (busyMs === undefined) return { ...this.totals, operations };
+    const { count: syncCount = 0, sumMs: syncMs = 0 } = this.load.syncs?.() ?? {};
+    return { operations, usedMs: busyMs - this.counters.workMs, syncCount, syncMs };
+  }
+}
+
+interface Totals {
+  readonly operations: number;
+  readonly usedMs: number;
+  readonly syncCount: number;
+  readonly syncMs: number;
 }

@@ -35,6 +35,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Tombstones } from "../tombstones/tombstones.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
+import { MissedWrites } from "./missed-writes.ts";
 import { RepairLog, type RepairReport, type RepairRound } from "./repair-log.ts";
 import { TreeExchange } from "./tree-exchange.ts";
 
@@ -53,6 +54,15 @@ export interface RepairOptions {
   readonly hasForgotten?: boolean;
   /** A range that is lost here. Only this range is repaired, key by key, and corrupt records count as absent. */
   readonly heal?: KeyRange;
+  /** The start of this node's outage, in Unix ms (`missed-writes.ts`). */
+  readonly missedSinceMs?: number | undefined;
+  /** Is counted up. */
+  readonly progress?: TreeProgress;
+}
+
+export interface TreeProgress {
+  done: number;
+  total: number;
 }
 
 export interface PushResult {
@@ -62,7 +72,10 @@ export interface PushResult {
 
 export class AntiEntropy implements Mechanism {
   readonly trees: MerkleIndex;
+  readonly answers: ExchangeAnswers;
   readonly topics: Topics;
+  /** Set while this node fetches the writes that it has missed. */
+  catchingUp: TreeProgress | undefined;
   private readonly node: LocalNode;
   readonly side: ExchangeSide;
   readonly log: RepairLog;
@@ -82,7 +95,8 @@ export class AntiEntropy implements Mechanism {
     this.node = node;
     this.trees = new MerkleIndex(node);
     this.side = new ExchangeSide(node, this.trees, tombstones);
-    this.topics = new ExchangeAnswers(this.side).answerers;
+    this.answers = new ExchangeAnswers(this.side);
+    this.topics = this.answers.answerers;
     this.log = new RepairLog(() => clock.wallMs());
     replica.writer.observers.push(this.trees);
     events.bucketsChanged.on(() => this.trees.bucketsChanged());
@@ -280,8 +294,17 @@ export class AntiEntropy implements Mechanism {
   /**
    * Fetches the writes that this node may have missed from a quorum of replicas. Returns false if it must be retried.
    */
-  catchUp(hasForgotten: boolean): Promise<boolean> {
-    return this.repairPartitions(partitionsHeld(this.node), { hasForgotten });
+  async catchUp(hasForgotten: boolean, missedSinceMs?: number): Promise<boolean> {
+    const progress = (this.catchingUp = { done: 0, total: 0 });
+    try {
+      return await this.repairPartitions(partitionsHeld(this.node), {
+        hasForgotten,
+        missedSinceMs,
+        progress,
+      });
+    } finally {
+      if (this.catchingUp === progress) this.catchingUp = undefined;
+    }
   }
 
   /**
@@ -292,11 +315,28 @@ export class AntiEntropy implements Mechanism {
    */
   async repairPartitions(partitions: readonly number[], options: RepairOptions): Promise<boolean> {
     const owners = this.otherOwners(new Set(partitions));
-    let isComplete = true;
+    const { missedSinceMs, progress = { done: 0, total: 0 } } = options;
+    progress.total = owners.length;
     await forEachConcurrently(EXCHANGES_MAX, owners, async (tree) => {
-      if (!(await this.repairTree(tree, options))) isComplete = false;
+      if (missedSinceMs !== undefined) await this.fetchMissed(tree, missedSinceMs);
+      if (await this.repairTree(tree, options)) progress.done++;
     });
-    return isComplete && !this.isStopped;
+    return progress.done === progress.total && !this.isStopped;
+  }
+
+  /** The serving replicas take turns by partition. After a failure, the exchange that follows does the work. */
+  private async fetchMissed({ tree }: SharedTree, sinceMs: number): Promise<void> {
+    const { view, peers, id } = this.node;
+    const isSource = (peer: NodeId): boolean =>
+      peer !== id && view.isServing(peer) && peers.isReachable(peer);
+    const sources = view.owners(tree.partition, tree.n).filter(isSource);
+    const peer = sources[tree.partition % sources.length];
+    if (peer === undefined) return;
+    const fetching = new MissedWrites(this.side, this.callsTo(peer), tree, sinceMs).run();
+    this.inFlight.set(fetching, pairName(peer, tree));
+    const result = await fetching.finally(() => this.inFlight.delete(fetching));
+    this.log.addTraffic(result);
+    this.log.totals.keysReceived += result.keysReceived;
   }
 
   private async repairTree({ tree, others }: SharedTree, options: RepairOptions): Promise<boolean> {

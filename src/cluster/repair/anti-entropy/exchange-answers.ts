@@ -91,14 +91,15 @@ export class ExchangeAnswers {
     );
   }
 
-  private async compare(body: Uint8Array, budgetMs: number): Promise<Uint8Array> {
+  /** @param since only entries with a greater sequence take part */
+  async compare(body: Uint8Array, budgetMs: number, since = 0): Promise<Uint8Array> {
     const message = COMPARE.decode(body);
     this.checkHeld(message);
     if (this.comparing >= COMPARES_MAX)
       throw new HutchError("overloaded", "Cannot compare now: too many comparisons are under way");
     this.comparing++;
     try {
-      return compareReply(message).encode(await this.compareRange(message, budgetMs));
+      return compareReply(message).encode(await this.compareRange(message, budgetMs, since));
     } catch (thrown) {
       this.side.node.store.reportDamage(thrown);
       throw thrown;
@@ -107,7 +108,11 @@ export class ExchangeAnswers {
     }
   }
 
-  private async compareRange(message: CompareMessage, budgetMs: number): Promise<CompareReply> {
+  private async compareRange(
+    message: CompareMessage,
+    budgetMs: number,
+    since: number,
+  ): Promise<CompareReply> {
     const { clock } = this.side.node;
     const { pace } = this.side.node.work;
     const deadlineMs = clock.monoMs() + budgetMs * BUDGET_SHARE;
@@ -116,7 +121,7 @@ export class ExchangeAnswers {
     const slices = new Slices(clock, pace);
     const { lower, upper, leaves } = message;
     const range = { lower, upper: upper.length === 0 ? undefined : upper };
-    using scan = new TreeScan(this.side, message, leaves, range);
+    using scan = new TreeScan(this.side, message, leaves, range, since);
     let sequenceMax = 0;
     for (let visits = 0; await scan.hasEntry(); scan.next(), visits++) {
       const isLate = visits > 0 && clock.monoMs() >= deadlineMs;

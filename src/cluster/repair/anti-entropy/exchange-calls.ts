@@ -109,12 +109,13 @@ export class ExchangeCalls {
 
   private async askOnce(topic: Topic, body: Uint8Array): Promise<Uint8Array> {
     const { peers } = this.node;
-    const { pace } = this.node.work;
+    const { pace, transfers } = this.node.work;
     this.result.bytesSent += body.length;
     const answered = ask(peers, this.peer, { topic, body }, TIMEOUT_MS, "repair");
     const answer = await unlessAborted(answered, this.signal);
     this.result.bytesReceived += answer.length;
-    await pace.rest(0, body.length + answer.length);
+    const bytes = body.length + answer.length;
+    await (topic === "ship" ? transfers.carry(bytes) : pace.rest(0, bytes));
     return answer;
   }
 }

@@ -39,13 +39,8 @@ export interface MergeManyOptions {
   readonly deadlineMs: number;
   readonly isVerified?: boolean;
   readonly isHealing?: boolean;
-  /** Records of keys that are absent here are offered to `table`, and are not durable when the merge ends. */
-  readonly shipping?: { readonly table: RecordTaker; readonly suspects: Suspects } | undefined;
-}
-
-export interface RecordTaker {
-  /** False where the record has to go into a batch. `record` is valid during the call. */
-  take(place: KeyPlace, record: Uint8Array): boolean;
+  /** Set for shipped records, of which those that the sender vouches for share their batches too. */
+  readonly shipping?: Suspects;
 }
 
 export interface ManyMerged {
@@ -160,14 +155,13 @@ export class ManyMerge {
     }
     const isVerified =
       this.options.isVerified === true ||
-      shipping?.suspects.needsNoWitness(place, incoming, this.source) === true;
+      shipping?.needsNoWitness(place, incoming, this.source) === true;
     const options = { encoded: record, isFromPeer: true, isVerified, isHealing };
     const joined = replica.join(place, incoming, options);
     if (joined.after === undefined) {
       this.awaitLater(store.whenDurable(joined.stored!.sequence)); // so a record is stored
       return undefined;
     }
-    if (joined.stored === undefined && shipping?.table.take(place, joined.after)) return undefined;
     // `join` reuses its scratch buffer for the next record.
     const after = joined.after === record ? record : joined.after.slice();
     replica.writer.put(batch, place, joined.stored?.value, after);

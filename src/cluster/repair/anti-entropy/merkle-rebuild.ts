@@ -107,6 +107,10 @@ export class MerkleRebuilder {
     void this.run();
   }
 
+  isRequested(partition: number): boolean {
+    return this.waiting.has(partition) || this.current?.partition === partition;
+  }
+
   /** Partitions that are being built on request or wait for it. */
   get pendingCount(): number {
     return this.waiting.size + this.failed.size + (this.current === undefined ? 0 : 1);

@@ -25,10 +25,10 @@ import { HASHES, ROOTS, type TreeId, decodeHashes, rootVerdicts } from "./exchan
 import { RangeCompare, type RangeJob } from "./range-compare.ts";
 
 export class TreeExchange implements TreePair {
-  private readonly side: ExchangeSide;
-  private readonly tree: TreeId;
+  protected readonly side: ExchangeSide;
+  protected readonly tree: TreeId;
   private readonly options: ExchangeOptions;
-  private readonly calls: ExchangeCalls;
+  protected readonly calls: ExchangeCalls;
   private readonly merkle: MerkleExchange;
 
   constructor(side: ExchangeSide, calls: ExchangeCalls, tree: TreeId, options: ExchangeOptions) {

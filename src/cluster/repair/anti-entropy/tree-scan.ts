@@ -19,14 +19,20 @@ export class TreeScan extends PartitionScan {
   private readonly side: ExchangeSide;
   private readonly tree: TreeId;
   private readonly leaves: ReadonlySet<number> | undefined;
+  private readonly since: number;
   /** The key prefix of the current bucket. */
   private prefix: Uint8Array = EMPTY_BYTES;
   private isBucketInTree = false;
 
-  /** @param range of internal keys */
-  constructor(side: ExchangeSide, tree: TreeId, leaves: Leaves, range: KeyRange) {
+  /**
+   * @param range of internal keys
+   * @param since above 0, only entries with a greater sequence are wanted, and blocks without one are skipped
+   */
+  constructor(side: ExchangeSide, tree: TreeId, leaves: Leaves, range: KeyRange, since = 0) {
     const wanted = leaves && new Set(leaves);
-    super(side.node.store, [tree.partition], range, false, wanted && blocksWith(wanted, side));
+    const blocks = since > 0 ? blocksAfter(since) : wanted && blocksWith(wanted, side);
+    super(side.node.store, [tree.partition], range, false, blocks);
+    this.since = since;
     this.side = side;
     this.tree = tree;
     this.leaves = wanted;
@@ -36,6 +42,7 @@ export class TreeScan extends PartitionScan {
    * Does the entry fall into one of the leaves? Any other entry may be outdated, and only marks the scan's position.
    */
   get isWanted(): boolean {
+    if (this.since > 0 && this.sequence <= this.since) return false;
     return this.leaves === undefined || this.leaves.has(this.side.trees.leafOf(this.key));
   }
 
@@ -60,4 +67,8 @@ export class TreeScan extends PartitionScan {
 function blocksWith(leaves: ReadonlySet<number>, { trees }: ExchangeSide): Selection {
   const leafMask = trees.leafCount - 1;
   return { wants: () => true, wantsTag: (tag) => leaves.has(tag & leafMask) };
+}
+
+function blocksAfter(sequence: number): Selection {
+  return { wants: (_dueMs, sequenceMax) => sequenceMax > sequence };
 }

@@ -6,7 +6,7 @@
  *   after    Stop if nothing is left. Otherwise start another pass, after a pause that doubles while passes fail.
  *
  * A `SendWindow` bounds the records in flight. It is the only limit while the target waits for its hints before it
- * serves. A serving target gets them at `BYTES_PER_SECOND`.
+ * serves, or this node's handover waits for them. Otherwise a serving target gets them at `BYTES_PER_SECOND`.
  *
  * A hint goes to its target as long as that is a replica of the key. Otherwise it goes to all replicas, and is removed
  * when a majority has it. A hint is removed only if it is acknowledged and unchanged, so neither a crash nor a
@@ -93,6 +93,12 @@ export class HintSender {
     return this.shared.isAwaitedBy(this.target);
   }
 
+  private get isUrgent(): boolean {
+    const { view, id } = this.shared.node;
+    const isHandingOver = view.isChanging && view.state.trackers.of(id).sync < view.layout.version;
+    return isHandingOver || this.isAwaited;
+  }
+
   private async run(): Promise<void> {
     while (!this.isStopped) {
       await this.tryPass();
@@ -154,7 +160,7 @@ export class HintSender {
         if (!(await this.untilTurnOf(stored.value.length))) return;
         await this.begin(() => this.deliver(stored));
       }
-      if (this.isAwaited) continue;
+      if (this.isUrgent) continue;
       await Promise.all(this.flights);
       if (additions !== hints.additionsFor(this.target)) await this.pause(SUSPEND_MS);
       if (!this.maySend) return;
@@ -167,7 +173,7 @@ export class HintSender {
 
   /** Waits until the rate and the window allow a hint of this size. False where the pass has ended meanwhile. */
   private async untilTurnOf(bytes: number): Promise<boolean> {
-    if (!this.isAwaited) {
+    if (!this.isUrgent) {
       const nowMs = this.shared.node.clock.monoMs();
       await this.pause(this.pace.spend(bytes, BYTES_PER_SECOND / this.senderCount(), nowMs));
     }

@@ -75,6 +75,10 @@ export class CollectAnswers {
       return items.map(() => "later");
     // An absent member may hold older values of these keys, without being one of their replicas (passed over).
     if (view.state.isHeldByAbsent(request.partition)) return items.map(() => "later");
+    // A shipped record that waits for its table may be older than the tombstone, and must still meet it.
+    const { ingestion } = this.node.store;
+    if (items.some(({ internalKey }) => ingestion.isPending(internalKey)))
+      return items.map(() => "later");
     const isAboutLinked = request.step.endsWith("-linked");
     return request.step.startsWith("compare")
       ? this.compare(items, isAboutLinked)
@@ -118,8 +122,6 @@ export class CollectAnswers {
     if (!node.cluster.isOwner(item.place) || node.data.hints.read(item.internalKey) !== undefined)
       return "later";
     if (stored === undefined) {
-      // A shipped record of the key may have passed the merge gate under a lower floor.
-      if (node.store.ingestion.isPending(item.internalKey)) return "later";
       const { partition } = item.place;
       return item.newest <= facts.gcFloorOf(partition) ? "gone" : "other";
     }

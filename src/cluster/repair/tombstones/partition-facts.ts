@@ -34,7 +34,7 @@ import {
 export const FACTS = new OwnTable("facts/", { afterDamage: "rewritten", afterRestore: "kept" });
 const VERSION = 1;
 const FIELDS = struct({ gcFloor: u64, ownedSince: u64, rank: u8 });
-const ENTRY: Message<ValueOf<typeof FIELDS>> = message(FIELDS, VERSION);
+export const FACTS_ENTRY: Message<ValueOf<typeof FIELDS>> = message(FIELDS, VERSION);
 const ENTRY_BYTES = 1 + FIELDS.bytesMin;
 /** The highest floor that the floors of the buckets account for. Older versions raise floors and leave this entry. */
 export const ACCOUNTED = new OwnTable("floors-accounted", {
@@ -135,7 +135,7 @@ export class PartitionFacts {
   /** Returns false for an entry that is unreadable or of a later version. The other entries are unaffected. */
   private loadOne(partition: number, value: Uint8Array): boolean {
     if (value.length !== ENTRY_BYTES || value[0] !== VERSION) return false;
-    const { gcFloor, ownedSince, rank } = ENTRY.decode(value);
+    const { gcFloor, ownedSince, rank } = FACTS_ENTRY.decode(value);
     this.gcFloors[partition] = gcFloor;
     this.ownedSinces[partition] = ownedSince;
     this.ranks[partition] = rank;
@@ -260,7 +260,7 @@ export class PartitionFacts {
   private put(batch: WriteBatch, partition: number): void {
     const gcFloor = this.gcFloors[partition]!;
     const ownedSince = this.ownedSinces[partition]!;
-    const entry = ENTRY.encode({ gcFloor, ownedSince, rank: this.ranks[partition]! });
+    const entry = FACTS_ENTRY.encode({ gcFloor, ownedSince, rank: this.ranks[partition]! });
     batch.put(FACTS.key(partitionName(partition)), entry);
     this.noteIfProven(gcFloor);
     if (gcFloor === 0 || gcFloor < this.highestFloor) return;

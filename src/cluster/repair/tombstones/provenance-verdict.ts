@@ -18,6 +18,8 @@
  * never responds, and the second serves only after the verdict. Once all remaining replicas have responded, an entry
  * that no intact replica has is therefore rejected, unless a quorum has it or no intact replica can contradict it.
  */
+import { newLiveCounters } from "../../../causality/provenance.ts";
+import type { Record as State } from "../../../causality/record.ts";
 import type { AskedEntry, HeldAnswer, Knowledge } from "./held-messages.ts";
 
 export type Verdict = "real" | "superseded" | "refuted" | "doubtful" | "open";
@@ -64,6 +66,11 @@ export function verdictOf(
   return ownerCount - intactLacks < quorum ? "refuted" : "doubtful";
 }
 
+/** An entry that so many serving replicas list is real, whether the others lack it or do not respond. */
+export function listsNeeded(ownerCount: number, removedCount: number): number {
+  return Math.max(1, ownerCount - removedCount - Math.floor(ownerCount / 2));
+}
+
 function tallyOf(
   entry: AskedEntry,
   index: number,
@@ -93,4 +100,21 @@ function isRebuilding({ isServing, ownedSince }: HeldAnswer): boolean {
 /** Has a node with this `ownedSince` held the partition continuously since before the values were written? */
 export function isContinuous(ownedSince: number, { counters }: AskedEntry): boolean {
   return ownedSince > 0 && counters.every((counter) => ownedSince < counter);
+}
+
+/** What is known about records from one replica. */
+export interface Provenance {
+  readonly gcFloor: number;
+  /** The replica vouches for values that were written after this; 0 for none. */
+  readonly ownedSince: number;
+  readonly nowMs: number;
+}
+
+/** Would a replica that lacks the key have to ask the others about this record? */
+export function needsVerdict(record: State, { gcFloor, ownedSince, nowMs }: Provenance): boolean {
+  return record.some((entry) => {
+    if (entry.counterMax > gcFloor) return false;
+    const counters = newLiveCounters([], entry, nowMs);
+    return counters.length > 0 && !isContinuous(ownedSince, { actor: entry.actor, counters });
+  });
 }

@@ -102,6 +102,11 @@ export class SequenceClock {
     return Math.max(lastBefore(this.#pairs, ms), lastBefore(this.#fine, ms));
   }
 
+  /** As `sequenceAt`, for a reader that would rather miss the writes before the first pair than read everything. */
+  sequenceAbout(ms: number): number {
+    return Math.max(this.#pairs[0]!.sequence, lastBefore(this.#pairs, ms));
+  }
+
   /** Called while there are watchers: everything up to `sequence` is durable, and was applied by `ms`. */
   note(ms: number, sequence: number): void {
     if (ms - this.#pairs.at(-1)!.ms >= WATCHED_MS) void this.#keep({ ms, sequence });

@@ -59,7 +59,8 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     whenPageCached: () => undefined,
     onRollback: () => undefined,
     commitAfter: () => undefined,
-    ingestion: { whenVisible: () => undefined },
+    ingestion: { whenVisible: () => undefined, isPending: () => false },
+    ranges: { bytesIn: () => 0 },
     reportDamage: (thrown: unknown) => reported.push(thrown),
   };
   const clock = new ManualClock();

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { HutchError } from "../../../../src/base/errors.ts";
-import { ShipReceiver } from "../../../../src/cluster/membership/layout/ship-receiver.ts";
+import { ShipReceiver } from "../../../../src/cluster/membership/shipping/ship-receiver.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { contentsOf, differencesIn } from "../../../../src/simulator/contents.ts";
 import { freshSeed } from "../../../support/fresh-seeds.ts";

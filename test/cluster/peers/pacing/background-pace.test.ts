@@ -129,3 +129,28 @@ describe("BackgroundPace", () => {
     expect(isRested).toBe(true);
   });
 });
+
+describe("BackgroundPace on a clock that measures the event loop", () => {
+  function shareAt(used: number, syncMs: number): number {
+    const clock = Object.assign(new ManualClock(), { busyMs: () => used * clock.monoMs() });
+    const load = {
+      inFlight: 50,
+      operations: 0,
+      syncs: () => ({ count: 100, sumMs: 100 * syncMs }),
+    };
+    const pace = new BackgroundPace(clock, load);
+    load.operations = 100_000;
+    clock.advance(10_000);
+    return pace.share;
+  }
+
+  test("follows its idle time, however many operations there are", () => {
+    expect(shareAt(0.08, 1)).toBeCloseTo(0.91);
+    expect(shareAt(0.4, 1)).toBeCloseTo(0.55);
+    expect(shareAt(0.9, 1)).toBeCloseTo(SHARE_MIN);
+  });
+
+  test("gives way to a slow disk", () => {
+    expect(shareAt(0.08, 30)).toBeCloseTo(SHARE_MIN);
+  });
+});

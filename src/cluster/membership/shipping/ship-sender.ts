@@ -1,30 +1,35 @@
 /**
  * Sends the records of one tree to a new replica, page after page in key order, for it to write into SSTables
- * (`ship-receiver.ts`). The next page is read while one is under way.
+ * (`ship-receiver.ts`). The event loop only passes on what a worker has packed (`ship-pages.ts`).
  *
  * Shipping promises nothing. The Merkle exchange that follows finds every record that was not shipped, so a receiver
  * that refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
  */
-import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
-import { HutchError, messageOf } from "../../../base/errors.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { CorruptionError, HutchError, messageOf } from "../../../base/errors.ts";
 import type { ExchangeCalls } from "../../repair/anti-entropy/exchange-calls.ts";
 import type { TreeId } from "../../repair/anti-entropy/exchange-codec.ts";
 import type { ExchangeSide } from "../../repair/anti-entropy/exchange-side.ts";
+import { TreeScan } from "../../repair/anti-entropy/tree-scan.ts";
+import { boundsIn } from "../../local/keyspace/partition-scan.ts";
+import { Slices } from "../../peers/pacing/slices.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
-import { SHIP, SHIP_PROGRESS, type ShipPage, type ShipProgress } from "./ship-messages.ts";
-import { ShipPages } from "./ship-pages.ts";
+import { SHIP, SHIP_PROGRESS, type ShipProgress } from "./ship-messages.ts";
+import { ShipPages, type VouchedPage } from "./ship-pages.ts";
 
 /** A tree that would fill less than this part of a table is not shipped: 512 KiB by default. */
 const TABLE_SHARE_MIN = 1 / 64;
-/** A page that has waited longer for the receiver is read again. */
-const PAGE_AGE_MS_MAX = 1000;
+/** A partition whose SSTables are estimated at this part of a table is shipped without a count. */
+const LARGE_SHARE = 1 / 16;
 /** The pause before a busy receiver is asked again. */
 const BUSY_PAUSE_MS = 100;
 /** A receiver that is busy for longer gets the tree by the Merkle exchange. */
 const BUSY_MS_MAX = 3_600_000;
 
 export class ShipSender {
+  /** The receiver has the records before this key; empty at the start. */
+  cursor: Uint8Array = EMPTY_BYTES;
   private readonly side: ExchangeSide;
   private readonly calls: ExchangeCalls;
   private readonly tree: TreeId;
@@ -55,18 +60,10 @@ export class ShipSender {
     const { pace } = this.side.node.work;
     let isShipping = false;
     try {
-      using pages = new ShipPages(this.side.node, this.tree);
-      const first = await pages.read(EMPTY_BYTES);
-      const bytes = first.records.reduce(
-        (sum, { key, record }) => sum + key.length + record.length,
-        0,
-      );
-      const isSmall =
-        first.upper.length === 0 && bytes < store.ingestion.tableBytes * TABLE_SHARE_MIN;
-      if (isSmall) return true;
+      if (await this.isSmall()) return true;
       isShipping = true;
       pace.shipments++;
-      await this.ship(pages, first);
+      await this.ship();
       return true;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
@@ -79,36 +76,51 @@ export class ShipSender {
     }
   }
 
-  private async ship(pages: ShipPages, first: ShipPage): Promise<void> {
+  private async isSmall(): Promise<boolean> {
+    const { store, clock, work } = this.side.node;
+    const { tableBytes } = store.ingestion;
+    const isOnlyTree = this.side.node.cluster.copies.all().length === 1;
+    if (
+      isOnlyTree &&
+      store.ranges.bytesIn(boundsIn(this.tree.partition)) >= tableBytes * LARGE_SHARE
+    )
+      return false;
+    const slices = new Slices(clock, work.pace);
+    using scan = new TreeScan(this.side, this.tree, undefined, {
+      lower: EMPTY_BYTES,
+      upper: undefined,
+    });
+    for (let bytes = 0; await scan.hasEntry(); scan.next()) {
+      bytes += scan.key.length + scan.valueLength;
+      if (bytes >= tableBytes * TABLE_SHARE_MIN) return false;
+      await slices.add(scan.valueLength);
+    }
+    return true;
+  }
+
+  private async ship(): Promise<void> {
     const { clock } = this.side.node;
+    const pages = new ShipPages(this.side, this.tree);
     let wantedMs = clock.monoMs();
     let progress = await this.ask(undefined);
-    let ahead: ShipPage | undefined = first;
     while (progress.state !== "done" && this.mayContinue()) {
       if (progress.state === "busy") {
-        const waitedMs = clock.monoMs() - wantedMs;
-        if (waitedMs > BUSY_MS_MAX) return;
-        pages.release();
-        if (waitedMs > PAGE_AGE_MS_MAX) ahead = undefined;
+        if (clock.monoMs() - wantedMs > BUSY_MS_MAX) return;
         await this.calls.pause(BUSY_PAUSE_MS);
         progress = await this.ask(undefined);
         continue;
       }
-      const { cursor } = progress;
-      const page: ShipPage =
-        ahead !== undefined && equalBytes(ahead.lower, cursor) ? ahead : await pages.read(cursor);
-      const answer = this.ask(page);
-      const next = page.upper.length === 0 ? undefined : pages.read(page.upper);
-      await Promise.allSettled([answer, next]);
-      [progress, ahead] = await Promise.all([answer, next]);
+      this.cursor = progress.cursor.slice();
+      progress = await this.ask(await pages.read(this.cursor));
       wantedMs = clock.monoMs();
     }
   }
 
-  private async ask(page: ShipPage | undefined): Promise<ShipProgress> {
+  private async ask(page: VouchedPage | undefined): Promise<ShipProgress> {
     const { tree, version } = this;
     const { facts } = this.side;
-    const ownedSince = facts.vouchedSinceOf(tree.partition);
+    // A node that has noticed a loss since it packed the page takes its word back.
+    const ownedSince = facts.vouchedSinceOf(tree.partition) > 0 ? (page?.ownedSince ?? 0) : 0;
     const gcFloor = facts.gcFloorOf(tree.partition);
     const body = SHIP.encode({ tree, version, ownedSince, gcFloor, page });
     return SHIP_PROGRESS.decode(await this.calls.ask("ship", body));
@@ -117,7 +129,7 @@ export class ShipSender {
 
 /** Transient failures that would also stop the Merkle exchange. */
 function wouldStopExchange(thrown: unknown): boolean {
-  if (thrown instanceof PeerError) return true;
+  if (thrown instanceof PeerError || thrown instanceof CorruptionError) return true;
   const codes = ["disk-full", "overloaded", "shutting-down", "not-owner"];
   return thrown instanceof HutchError && codes.includes(thrown.code);
 }

@@ -4,67 +4,56 @@
  */
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import {
-  type Field,
   type Message,
   type ValueOf,
   bytes,
   choice,
   message,
   optional,
+  rest,
   struct,
   varint,
 } from "../../../base/message-table.ts";
 import { TREE, records } from "../../repair/anti-entropy/exchange-codec.ts";
+import type { ScannedEntry } from "../../peers/peer-messages.ts";
 
-const HEAD = struct({
+const HEAD = {
   tree: TREE,
   /** The version of the layout that makes the receiver a replica. */
   version: varint,
-  /** The HLC since which the sender has held the partition continuously. */
+  /** The sender vouches for the values of the page that were written after this HLC; 0 for none. */
   ownedSince: varint,
   /** The highest HLC of any tombstone that was collected in the partition. */
   gcFloor: varint,
-});
-
-const pageOf = (partition: number) =>
-  struct({
-    /** Inclusive: the cursor of the last response. */
-    lower: bytes,
-    /** Where the next page begins; empty after the last one. */
-    upper: bytes,
-    records: records(partition),
-  });
-export type ShipPage = ValueOf<ReturnType<typeof pageOf>>;
-
-export interface ShipRequest extends ValueOf<typeof HEAD> {
-  readonly page: ShipPage | undefined;
-}
-
-const REQUEST: Field<ShipRequest> = {
-  bytesMin: HEAD.bytesMin + 1,
-  write: (writer, request) => {
-    HEAD.write(writer, request);
-    optional(pageOf(request.tree.partition)).write(writer, request.page);
-  },
-  read: (reader) => {
-    const head = HEAD.read(reader);
-    return { ...head, page: optional(pageOf(head.tree.partition)).read(reader) };
-  },
 };
 
-/** More than the head, and than the lengths of one record. */
+const PAGE = struct({
+  /** Inclusive: the cursor of the last response. */
+  lower: bytes,
+  /** Where the next page begins; empty after the last one. */
+  upper: bytes,
+  /** For `pageRecords`. Workers encode and decode them. */
+  records: rest,
+});
+export type ShipPage = ValueOf<typeof PAGE>;
+
+export const pageRecords = (partition: number): Message<readonly ScannedEntry[]> =>
+  message(records(partition));
+
+const REQUEST = struct({ ...HEAD, page: optional(PAGE) });
+export type ShipRequest = ValueOf<typeof REQUEST>;
+
+/** More than the head and the lengths of a page's bounds. */
 const HEAD_BYTES_MAX = 64;
-const LENGTHS_BYTES_MAX = 8;
 
 export const SHIP: Message<ShipRequest> = {
   ...message(REQUEST),
   // A buffer that grew to the size of a page would copy it several times.
   encode: (request) => {
-    const { lower = [], upper = [], records: entries = [] } = request.page ?? {};
-    let bytesMax = HEAD_BYTES_MAX + lower.length + upper.length;
-    for (const { key, record } of entries)
-      bytesMax += LENGTHS_BYTES_MAX + key.length + record.length;
-    const writer = new ByteWriter(bytesMax);
+    const parts = request.page
+      ? [request.page.lower, request.page.upper, request.page.records]
+      : [];
+    const writer = new ByteWriter(parts.reduce((sum, { length }) => sum + length, HEAD_BYTES_MAX));
     REQUEST.write(writer, request);
     return writer.view();
   },

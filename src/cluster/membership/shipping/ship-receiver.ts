@@ -25,6 +25,7 @@ import {
   type ShipPage,
   type ShipProgress,
   type ShipRequest,
+  pageRecords,
 } from "./ship-messages.ts";
 import { ShippedTable } from "./shipped-table.ts";
 
@@ -119,6 +120,9 @@ export class ShipReceiver {
     const saved = attempt(CorruptionError, () => ownEntry(store, keyOf(tree), SAVED_PROGRESS));
     const progress = saved?.version === version ? saved.progress : moreFrom(EMPTY_BYTES);
     if (progress.state === "done") return DONE;
+    store.expectRoomFor("put");
+    // Each table would make the rebuild of the tree start over, and read all tables before it.
+    if (this.side.trees.rebuilder.isRequested(tree.partition)) return BUSY;
     const table = ShippedTable.begin(this.side, tree);
     if (table === undefined) return BUSY;
     const { cursor } = progress;
@@ -162,6 +166,7 @@ export class ShipReceiver {
     } catch (thrown) {
       const fields = { from: shipment.from, ...shipment.tree, reason: messageOf(thrown) };
       this.side.node.logger.info("shipment_failed", fields);
+      this.side.node.store.reportDamage(thrown);
       shipment.failure = thrown;
       throw thrown;
     } finally {
@@ -174,34 +179,33 @@ export class ShipReceiver {
 
   private async take(
     shipment: Shipment,
-    request: ShipRequest,
-    { lower, upper, records }: ShipPage,
+    { ownedSince }: ShipRequest,
+    page: ShipPage,
   ): Promise<ShipProgress> {
-    if (!shipment.table.isEmpty && !shipment.table.hasRoomFor(records)) {
-      await this.install(shipment, request, moreFrom(lower));
+    const { tree } = shipment;
+    if (!shipment.table.load(page, ownedSince)) {
+      await this.install(shipment, moreFrom(page.lower));
       shipment.table.close();
-      shipment.table = ShippedTable.begin(this.side, shipment.tree)!; // replaces the closed one
+      shipment.table = ShippedTable.begin(this.side, tree)!; // replaces the closed one
+      if (!shipment.table.load(page, ownedSince))
+        await this.merge(shipment, ownedSince, pageRecords(tree.partition).decode(page.records));
     }
-    await this.merge(shipment, request, records, shipment.table);
-    shipment.cursor = upper.slice();
-    if (upper.length > 0) return moreFrom(shipment.cursor);
-    await this.install(shipment, request, DONE);
+    shipment.cursor = page.upper.slice();
+    await this.side.node.work.transfers.carry(page.records.length);
+    if (page.upper.length > 0) return moreFrom(shipment.cursor);
+    await this.install(shipment, DONE);
     return DONE;
   }
 
   /** @param reached how far the tree has come with this table */
-  private async install(
-    shipment: Shipment,
-    request: ShipRequest,
-    reached: ShipProgress,
-  ): Promise<void> {
+  private async install(shipment: Shipment, reached: ShipProgress): Promise<void> {
     const { store } = this.side.node;
-    const { table, tree, version } = shipment;
+    const { table, tree, version, from } = shipment;
     const key = keyOf(tree);
     if (!table.isEmpty) {
-      const record = SAVED_PROGRESS.encode({ version, progress: moreFrom(table.firstKey) });
-      await table.install({ key, record });
-      for (const records of table.superseded()) await this.merge(shipment, request, records);
+      const record = SAVED_PROGRESS.encode({ version, progress: moreFrom(table.lower) });
+      await table.install(from, { key, record });
+      for (const records of table.unstored()) await this.merge(shipment, table.ownedSince, records);
     }
     const saved = SAVED_PROGRESS.encode({ version, progress: reached });
     await store.apply(new WriteBatch().put(key, saved));
@@ -210,14 +214,12 @@ export class ShipReceiver {
   /** The Merkle exchange will find the records that stay unsettled. */
   private async merge(
     { from }: Shipment,
-    { ownedSince }: ShipRequest,
+    ownedSince: number,
     records: readonly ScannedEntry[],
-    table?: ShippedTable,
   ): Promise<void> {
     const { node, suspects } = this.side;
     const deadlineMs = node.clock.monoMs() + MERGE_MS_MAX;
-    const shipping = table && { table, suspects };
-    await new ManyMerge(node, records, { from, ownedSince, deadlineMs, shipping }).run();
+    await new ManyMerge(node, records, { from, ownedSince, deadlineMs, shipping: suspects }).run();
   }
 
   private awaitSender(shipment: Shipment): void {
