@@ -5,9 +5,9 @@
  *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 5] [--warmup 10] [--patience 20]
  *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
  *
- *   --rows            cold, heap, crash, collect, repair, fill, expiry, model, flush, warm; all by default
+ *   --rows            cold, heap, crash, collect, repair, expiry, model, flush, warm; all by default
  *   --warmup          seconds of cold reads before the first round
- *   --patience        seconds after which background work is not awaited any longer, and a round of "fill" ends
+ *   --patience        seconds after which background work is not awaited any longer
  *   --expiry-gb-max   the largest store that expires as a whole: its keys take about a minute a GB to collect
  *   --beside          the version with which the warm rates are compared
  *   --checkout        the version whose nodes are measured, if not this one
@@ -23,7 +23,7 @@ import { type ColdRound, measureColdReads } from "./depth/cold-reads.ts";
 import { CONNECTIONS, type Setting } from "./depth/depth-node.ts";
 import { measureHeapPerKey } from "./depth/heap.ts";
 import { KVROCKS, KVROCKS_ADVICE, Kvrocks } from "./depth/kvrocks.ts";
-import { ControlGroups, type Limit, MIB, READ_BYTES_PER_SECOND } from "./depth/limits.ts";
+import { ControlGroups, type Limit } from "./depth/limits.ts";
 import { TABLES_OF_3_TB, measureManyTables } from "./depth/many-tables.ts";
 import { SESSION_COUNT, keyCountOf } from "./depth/records.ts";
 import { THIS_CHECKOUT } from "./depth/storage-code.ts";
@@ -40,7 +40,6 @@ const ROWS = [
   "collect",
   "repair",
   "expiry",
-  "fill",
   "model",
   "flush",
   "warm",
@@ -145,18 +144,6 @@ async function shareLine(what: string, outcome: Promise<background.Outcome>): Pr
   return [[what, `${(figure * 100).toFixed(1)} %${isFinished ? "" : ", UNFINISHED"}`, "10 %"]];
 }
 
-async function fillLines(store: BuiltStore): Promise<Line[]> {
-  const outcomes: background.Outcome[] = [];
-  while (outcomes.length < rounds) outcomes.push(await background.measureFilling(store, setting));
-  const rates = outcomes.map(({ figure }) => figure / MIB);
-  const limit = outcomes.every(({ isFinished }) => isFinished)
-    ? ""
-    : ` in the first ${options.patience} s`;
-  const text = rangeText(rates, (rate) => rate.toFixed(1)) + limit;
-  const goal = setting.limits.includes("disk") ? `${READ_BYTES_PER_SECOND / 2 / MIB}` : "";
-  return [["filling a node, MiB/s", text, goal]];
-}
-
 async function warmLines(): Promise<Line[]> {
   const what = (load: string): string => `warm ${load}, in times the other version`;
   if (options.beside === undefined || checkout !== THIS_CHECKOUT)
@@ -195,7 +182,6 @@ async function measureLiveStore(column: string, keyCount: number): Promise<void>
       background.measureRepair(store, setting),
     ),
   );
-  await measure("fill", column, () => fillLines(store));
 }
 
 async function expiryLines(gb: number, keyCount: number): Promise<Line[]> {
@@ -205,7 +191,7 @@ async function expiryLines(gb: number, keyCount: number): Promise<Line[]> {
   return await shareLine(what, background.measureExpiry(store, setting));
 }
 
-const LIVE_ROWS: readonly RowName[] = ["cold", "heap", "crash", "collect", "repair", "fill"];
+const LIVE_ROWS: readonly RowName[] = ["cold", "heap", "crash", "collect", "repair"];
 
 if (wanted.includes("cold") && KVROCKS === null) console.log(KVROCKS_ADVICE);
 for (const gb of sizes) {

@@ -16,6 +16,7 @@ const FILES = {
   "request-path": "request-path",
   overload: "overload",
   "catch-up": "catch-up",
+  recovery: "recovery",
   churn: "churn",
   "slow-node": "slow-node",
   availability: "availability",

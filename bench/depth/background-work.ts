@@ -96,23 +96,3 @@ export async function measureExpiry(store: BuiltStore, setting: Setting): Promis
   isFinished &&= await node.process.waitFor(hasSettled, SETTLED_MS + patienceMs);
   return { figure: directoryBytes(node.directory) / store.bytes, isFinished };
 }
-
-/**
- * An empty node joins and becomes a replica of every partition. The figure is the bytes of the store that it gains a
- * second, from its first records until it has all, or until the bench's patience ends.
- */
-export async function measureFilling(store: BuiltStore, setting: Setting): Promise<Outcome> {
-  await using full = new DepthNode(store, setting);
-  await using empty = new DepthNode(store, setting, store.emptyDirectory());
-  const flags = ["--seeds", full.peerAddress, "--preset", "local"];
-  await full.start(flags);
-  empty.spawn(flags);
-  const entries = (): Promise<number> => empty.metric("hutch_store_entries");
-  const hasBegun = async (): Promise<boolean> => (await entries().catch(() => 0)) > SESSION_COUNT;
-  await empty.process.expect("the new node receives records", hasBegun);
-  const [before, startMs] = [await entries(), performance.now()];
-  const isFull = async (): Promise<boolean> => (await entries()) >= store.keyCount;
-  const isFinished = await empty.process.waitFor(isFull, setting.patienceMs);
-  const bytes = (((await entries()) - before) * store.bytes) / store.keyCount;
-  return { figure: (bytes * 1000) / (performance.now() - startMs), isFinished };
-}

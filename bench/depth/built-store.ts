@@ -17,6 +17,12 @@ import { hlcOfWallMs } from "../../src/causality/hlc.ts";
 import { plainValue } from "../../src/causality/payload.ts";
 import { encodeSingle } from "../../src/causality/record.ts";
 import { dueOfEntry } from "../../src/causality/retention.ts";
+import { partitionName } from "../../src/cluster/local/keyspace/own-table.ts";
+import {
+  FACTS,
+  FACTS_ENTRY,
+  NO_RANK,
+} from "../../src/cluster/repair/tombstones/partition-facts.ts";
 import { SETTINGS } from "../../src/config.ts";
 import { EntryHasher } from "../../src/merkle/entry-hash.ts";
 import { MerkleForest } from "../../src/merkle/merkle-forest.ts";
@@ -38,10 +44,10 @@ import {
   BUCKET,
   SESSION_BUCKET,
   SESSION_COUNT,
-  STORED_BYTES,
+  VALUES,
+  type ValuesName,
   VALUE_BYTES,
   keyOf,
-  valueOf,
 } from "./records.ts";
 import { type StorageCode, loadStorageCode } from "./storage-code.ts";
 
@@ -54,6 +60,8 @@ const SESSION_VALUE = new Uint8Array(32);
 const WRITTEN_AGO_MS = 3_600_000;
 /** Less than the default `gc-delay`: only a node with a shorter one collects these keys. */
 const EXPIRED_AGO_MS = 60_000;
+/** More than the default `gc-delay`. */
+const AGED_MS = 30 * 86_400_000;
 const DESCRIPTION_FILE = "description";
 const GOLDEN_RATIO = 0.6180339887498949;
 
@@ -61,6 +69,13 @@ export interface StoreContents {
   readonly keyCount: number;
   /** Every key has expired, and not only the sessions. */
   readonly isExpired: boolean;
+  /** `base64` if omitted. */
+  readonly values?: ValuesName;
+  /**
+   * A third of the keys have a TTL, and all are older than a collected tombstone. They are also older than the nodes,
+   * which therefore cannot vouch for them, as after their own replacement.
+   */
+  readonly isAged?: boolean;
 }
 
 /** All that a copy needs besides the files. It is saved beside them. */
@@ -210,14 +225,14 @@ class Tables {
 async function writeRecords(
   tables: Tables,
   secret: Uint8Array,
-  { keyCount, isExpired }: StoreContents,
+  { keyCount, isExpired, values = "base64", isAged = false }: StoreContents,
 ): Promise<void> {
   const nowMs = Date.now();
   const actor = makeActor(new BunRandom().bytes(8), 1);
-  const firstCounter = hlcOfWallMs(nowMs - WRITTEN_AGO_MS);
+  const firstCounter = hlcOfWallMs(nowMs - (isAged ? 2 * AGED_MS : WRITTEN_AGO_MS));
   const leafCount = leafCountFor(PARTITION_COUNT);
   const hasher = new EntryHasher(secret, leafCount);
-  const shape = shapeOf(keyCount);
+  const shape = shapeOf(keyCount, VALUES[values].storedBytes);
   const buckets = [
     { name: BUCKET, count: keyCount, isExpired },
     { name: SESSION_BUCKET, count: SESSION_COUNT, isExpired: true },
@@ -229,13 +244,14 @@ async function writeRecords(
   for (const [partition, forest] of forests.entries()) {
     for (const bucket of buckets) {
       const prefix = bucketPrefix(bucket.name);
-      const expiresAtMs = bucket.isExpired ? nowMs - EXPIRED_AGO_MS : 0;
       for (const key of bucket.keys[partition]!) {
         const place = (key * GOLDEN_RATIO) % 1;
         const age = shape.findIndex(({ placeEnd }) => place < placeEnd);
         const sequence = age * levelSequences + ++written;
         const counter = firstCounter + sequence;
-        const value = bucket.name === BUCKET ? valueOf(key) : SESSION_VALUE;
+        const endMs = isAged && key % 3 === 0 ? nowMs + AGED_MS + key : 0;
+        const expiresAtMs = bucket.isExpired ? nowMs - EXPIRED_AGO_MS : endMs;
+        const value = bucket.name === BUCKET ? VALUES[values].of(key) : SESSION_VALUE;
         record.reset();
         encodeSingle(record, actor, counter, { ...plainValue(counter, value), expiresAtMs });
         const internalKey = internalKeyOf(partition, prefix, keyOf(key));
@@ -250,7 +266,16 @@ async function writeRecords(
     await Bun.sleep(0);
   }
   tables.finishAll();
-  writeTrees(tables, forests, hasher.fingerprint >>> 0, shape.length * levelSequences + 1);
+  const sequence = shape.length * levelSequences + 1;
+  if (isAged) writeFloors(tables, hlcOfWallMs(nowMs - AGED_MS), sequence);
+  writeTrees(tables, forests, hasher.fingerprint >>> 0, sequence + 1);
+}
+
+/** They sort before the trees, whose table they share. */
+function writeFloors(tables: Tables, gcFloor: number, sequence: number): void {
+  const entry = FACTS_ENTRY.encode({ gcFloor, ownedSince: 0, rank: NO_RANK });
+  for (let partition = 0; partition < PARTITION_COUNT; partition++)
+    tables.add(0, FACTS.key(partitionName(partition)), sequence, entry);
 }
 
 /** The saved trees are the newest table of level 0. */
@@ -269,8 +294,8 @@ function writeTrees(
 }
 
 /** The levels from the deepest to level 0. Each key has a place in [0, 1), and each level takes a range of places. */
-function shapeOf(keyCount: number): { level: number; placeEnd: number }[] {
-  const baseKeys = SETTINGS.levelBaseBytes.default / (1.05 * STORED_BYTES);
+function shapeOf(keyCount: number, storedBytes: number): { level: number; placeEnd: number }[] {
+  const baseKeys = SETTINGS.levelBaseBytes.default / (1.05 * storedBytes);
   const deepest = 1 + Math.max(0, Math.ceil(Math.log10(keyCount / baseKeys)));
   const belowLevel0 = 1 - Math.min(LEVEL_0_KEYS_MAX / keyCount, 1 / LEVEL_GROWTH);
   const shape = Array.from({ length: deepest }, (_, age) => {

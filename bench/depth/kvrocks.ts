@@ -12,7 +12,7 @@ import { removeDirectory, spawnServer, temporaryDirectory } from "../support/cle
 import { freePort } from "../../test/harness/free-port.ts";
 import { CONNECTIONS, HOST } from "./depth-node.ts";
 import type { Limit } from "./limits.ts";
-import { keyOf, valueOf } from "./records.ts";
+import { type ValuesName, keyOf, valueOf } from "./records.ts";
 import { ServerProcess } from "./server-process.ts";
 
 export const KVROCKS = Bun.which(process.env["KVROCKS"] ?? "kvrocks");
@@ -50,11 +50,14 @@ export class Kvrocks {
   }
 
   /** The writer is a process of its own, so that the bench can build its store meanwhile. */
-  async fill(keyCount: number): Promise<void> {
+  async fill(keyCount: number, values: ValuesName = "base64"): Promise<void> {
     await this.start([], ["--rocksdb.write_options.disable_wal", "yes"]);
     const script = join(import.meta.dir, "fill-kvrocks.ts");
     const log = join(this.#parent, "fill.log");
-    const writer = spawnServer([process.execPath, script, `${this.#port}`, `${keyCount}`], log);
+    const writer = spawnServer(
+      [process.execPath, script, `${this.#port}`, `${keyCount}`, values],
+      log,
+    );
     if ((await writer.exited) !== 0)
       throw new Error(`Cannot fill Kvrocks: ${await Bun.file(log).text()}`);
     await this.#stop("SIGTERM");
@@ -75,6 +78,11 @@ export class Kvrocks {
 
   get(key: number, connection: number = CONNECTIONS): Promise<Buffer | null> {
     return this.#clients[connection]!.getBuffer(keyOf(key).toString());
+  }
+
+  /** Begins a full synchronisation. */
+  async follow(primary: Kvrocks): Promise<void> {
+    await this.#clients[0]!.slaveof(HOST, primary.#port);
   }
 
   /** A closed loop on every connection, as `runLoad` makes it for a node. */
