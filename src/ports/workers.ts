@@ -27,11 +27,6 @@ export interface JobKind {
   readonly run: JobFunction<never, unknown>;
 }
 
-/** A result whose buffers move to the event loop without a copy. */
-export interface Transferring {
-  readonly transferred: readonly ArrayBuffer[];
-}
-
 export interface Workers {
   /** The workers that the system lets yield their core; absent where there are no threads. */
   readonly yieldingCount?: number;

@@ -5,19 +5,22 @@
  * itself, a node with much data would therefore keep gigabytes of garbage. These rules ignore the maps:
  *
  *   young   after `YOUNG_WORK_MS` of CPU time, so that a pause is short at any rate of requests
+ *   young   after `YOUNG_CARRIED_BYTES` on the peer links, so that a transfer does not cause full ones
  *   full    when the anonymous memory has grown (`old-garbage.ts`)
  *   full    when the node is idle, so that it gives back its last load's memory and the disk space of deleted tables
  *
- * The first and the last rule replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
+ * All rules but the third replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
  */
 import { edenGC } from "bun:jsc";
 import { Histogram } from "../../base/metrics.ts";
+import { carried } from "./carried-bytes.ts";
 import { IDLE_PERIOD_MS, IdleSchedule } from "./idle-schedule.ts";
 import { OldGarbage } from "./old-garbage.ts";
 
 const TICK_MS = 100;
 /** A collection pauses for about 3 ms, and for a further hundredth of the work since the last one. */
 const YOUNG_WORK_MS = 150;
+const YOUNG_CARRIED_BYTES = 12 * 1024 * 1024;
 const OLD_CHECK_MS = 1000;
 /** Two memtables, whose first filling is no garbage. */
 const GROWTH_BYTES_MIN = 128 * 1024 * 1024;
@@ -43,7 +46,9 @@ export class GarbageCollector {
   }
 
   #collectYoung(): void {
-    if (msOf(process.threadCpuUsage()) - this.#youngWorkMs < YOUNG_WORK_MS) return;
+    const workMs = msOf(process.threadCpuUsage()) - this.#youngWorkMs;
+    if (workMs < YOUNG_WORK_MS && carried.bytes < YOUNG_CARRIED_BYTES) return;
+    carried.bytes = 0;
     const startMs = performance.now();
     edenGC();
     this.youngPauses.record(performance.now() - startMs);

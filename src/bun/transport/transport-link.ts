@@ -7,6 +7,7 @@
  */
 import type { Link, LinkEvents } from "../../ports/transport.ts";
 import { MESSAGE_BYTES_MAX } from "../../ports/transport.ts";
+import { carried } from "../memory/carried-bytes.ts";
 import { frameBytes, framesOf, MessageReader } from "./peer-frames.ts";
 
 /** The byte stream that carries a link. */
@@ -70,6 +71,7 @@ export class StreamLink implements Link {
 
   /** The next bytes from the other side. */
   received(chunk: Uint8Array): void {
+    carried.bytes += chunk.length;
     if (this.isOpen && !this.reader.take(chunk)) this.end("the peer sends what is no message");
   }
 
@@ -97,6 +99,7 @@ export class StreamLink implements Link {
 
   private write(stream: ByteStream, messages: readonly Uint8Array[]): void {
     for (const piece of framesOf(messages)) {
+      carried.bytes += piece.length;
       this.writtenBytes += piece.length;
       stream.write(piece, () => {
         if (this.isOpen) this.writtenBytes -= piece.length;

@@ -5,7 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { describeError, type JobFailure } from "../../ports/job-failure.ts";
-import type { JobEnvironment, JobTable, Transferring } from "../../ports/workers.ts";
+import type { JobEnvironment, JobTable } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import { BunDisk } from "../disk/disk.ts";
 import { ownThreadId } from "./thread-priority.ts";
@@ -67,8 +67,8 @@ self.onmessage = ({ data }: MessageEvent<WorkerRequest>): void => {
   }
 };
 
-function reply(message: WorkerReply, transferred: readonly ArrayBuffer[] = []): void {
-  self.postMessage(message, [...transferred]);
+function reply(message: WorkerReply): void {
+  postMessage(message);
 }
 
 async function prepare({ root, jobsModule, jobsExport }: WorkerInit): Promise<Ready> {
@@ -86,8 +86,7 @@ async function answer({ kind, job }: WorkerJob): Promise<void> {
     const entry = loaded.table[kind];
     assert(entry !== undefined, `there are jobs of kind "${kind}"`);
     // The caller knows the types of its kind (ports/workers.ts).
-    const result = await entry.run(loaded.environment, job as never);
-    reply({ type: "done", result }, (result as Partial<Transferring> | undefined)?.transferred);
+    reply({ type: "done", result: await entry.run(loaded.environment, job as never) });
   } catch (thrown) {
     reply({ type: "failed", failure: describeError(thrown) });
   }

@@ -229,6 +229,8 @@ function damagedSender(seed: number): void {
         store.tableFiles.at(-1)!,
         8 * index.blockOffset(index.find(key)),
       );
+  // The other sender must not ship all partitions first.
+  localOf(cluster, 1).work.transfers.bytesPerSecond = 10_000;
   const added = replaceThird(cluster);
   cluster.quiesce();
   ok(store.stats().quarantinedTables > 0);

@@ -4,7 +4,7 @@
  *   the node     asks members in turn to stage its join, until a layout includes it
  *   the member   checks that the name is free, stages the join and, if configured, applies it after a short delay, so
  *                that nodes which join together share one layout version. It waits for a running layout change to end,
- *                unless the join replaces a lost node
+ *                unless the join replaces a lost node. The replacement of the only node that is down has no delay
  *
  * In a large cluster, nodes ask the aggregator (`layout-spread.ts`) first, and other members leave the vote to it for a
  * while, so that many joins do not compete in votes.
@@ -72,12 +72,13 @@ export class LayoutJoin {
   }
 
   private async ask(attempt = 0): Promise<void> {
-    const { clock, logger, view, events, id } = this.node;
+    const { clock, config, logger, view, events, id } = this.node;
     const { random } = this.node.ports;
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
-    const up = view.others.filter((other) => view.isUp(other));
-    const candidates = up.length > 0 ? up : view.others;
+    const remaining = view.others.filter((other) => view.nameOf(other) !== config.replaces);
+    const up = remaining.filter((other) => view.isUp(other));
+    const candidates = [up, remaining].find(({ length }) => length > 0) ?? view.others;
     const any = candidates[random.u32() % Math.max(1, candidates.length)];
     // This node may be unable to reach the aggregator.
     const node = attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
@@ -109,7 +110,10 @@ export class LayoutJoin {
     const isThere = newest.members.some(({ id }) => id === member.id);
     const isStaged = staged.get(member.id)?.kind === "join";
     if (!isThere && !isStaged) await layouts.stage([{ kind: "join", member, replaces: replaced }]);
-    if (!isThere && isApplied) this.applyLater();
+    if (isThere || !isApplied) return TAKEN;
+    if (!isStaged && replaced !== undefined && this.node.view.down.length === 1)
+      void this.applyStaged();
+    else this.applyLater();
     return TAKEN;
   }
 

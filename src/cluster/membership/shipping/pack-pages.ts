@@ -5,7 +5,6 @@ import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
 import { decodeRecord } from "../../../causality/record.ts";
 import { leafOf } from "../../../merkle/entry-hash.ts";
-import type { Transferring } from "../../../ports/workers.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
 import type { RangeEntries } from "../../../storage/store.ts";
 import { bucketOfChunks } from "../../local/buckets/chunk-bucket.ts";
@@ -23,6 +22,8 @@ const LENGTHS_BYTES_MAX = 8;
 const SEEK_BYTES = 16 * 1024;
 
 export interface PackTask extends Provenance {
+  /** Takes the pages. */
+  readonly memory: SharedArrayBuffer;
   readonly tree: TreeId;
   readonly usualCopies: number;
   readonly unusualCopies: CopiesByBucket;
@@ -38,10 +39,14 @@ export interface PackedPage {
   /** See `ShipRequest`. */
   readonly ownedSince: number;
   readonly upper: Uint8Array;
-  readonly records: Uint8Array<ArrayBuffer>;
+  /** Where its records lie. */
+  readonly start: number;
+  readonly end: number;
 }
 
-export interface Packed extends Transferring {
+export interface Packed {
+  /** Has the pages instead of `memory`, if a large record has not fitted there. */
+  readonly grown: Uint8Array | undefined;
   /** At least one, which may have no record. */
   readonly pages: readonly PackedPage[];
 }
@@ -49,7 +54,8 @@ export interface Packed extends Transferring {
 export function packPages(entries: RangeEntries, task: PackTask): Packed {
   const { tree, usualCopies, unusualCopies } = task;
   const pages: PackedPage[] = [];
-  const page = new PageWriter(task);
+  const writer = new ByteWriter(new Uint8Array(task.memory));
+  const page = new PageWriter(writer, task);
   for (let bytes = 0; entries.isValid && bytes < task.bytesMax;) {
     const { key } = entries;
     const name = bucketNameOf(key);
@@ -65,12 +71,12 @@ export function packPages(entries: RangeEntries, task: PackTask): Packed {
     }
     const record = entries.isVisible ? entries.value : undefined;
     if (record === undefined || page.add(key, record)) {
-      bytes += key.length + (record?.length ?? 0);
+      bytes += LENGTHS_BYTES_MAX + key.length + (record?.length ?? 0);
       entries.next();
     } else pages.push(page.finish(key));
   }
   pages.push(page.finish(entries.key));
-  return { pages, transferred: pages.map(({ records }) => records.buffer) };
+  return { pages, grown: writer.buffer.buffer === task.memory ? undefined : writer.finish() };
 }
 
 /** The `ownedSince` that the page of this record must have; `undefined` if either of the two will do. */
@@ -90,17 +96,26 @@ class PageWriter {
   readonly #writer: ByteWriter;
   #count = 0;
   #ownedSince: number | undefined;
+  /** Where the first record of the page lies. */
+  #start = 0;
 
-  constructor(task: PackTask) {
+  constructor(writer: ByteWriter, task: PackTask) {
     this.#task = task;
-    this.#writer = new ByteWriter(COUNT_BYTES_MAX + task.pageBytes);
-    this.#writer.length = COUNT_BYTES_MAX;
+    this.#writer = writer;
+    this.#begin();
+  }
+
+  #begin(): void {
+    this.#writer.reserve(COUNT_BYTES_MAX);
+    this.#start = this.#writer.length += COUNT_BYTES_MAX;
+    this.#count = 0;
+    this.#ownedSince = undefined;
   }
 
   /** Returns false if the record belongs to the next page. */
   add(key: Uint8Array, record: Uint8Array): boolean {
     const writer = this.#writer;
-    const bytes = writer.length + LENGTHS_BYTES_MAX + key.length + record.length;
+    const bytes = writer.length - this.#start + LENGTHS_BYTES_MAX + key.length + record.length;
     if (this.#count === RECORDS_MAX || (this.#count > 0 && bytes > this.#task.pageBytes))
       return false;
     const needed = ownedSinceFor(key, record, this.#task);
@@ -116,12 +131,11 @@ class PageWriter {
   finish(upper: Uint8Array): PackedPage {
     const count = new ByteWriter(COUNT_BYTES_MAX);
     count.varint(this.#count);
-    const records = this.#writer.view().subarray(COUNT_BYTES_MAX - count.length);
-    records.set(count.view());
+    const start = this.#start - count.length;
+    this.#writer.buffer.set(count.view(), start);
     const ownedSince = this.#ownedSince ?? this.#task.ownedSince;
-    this.#writer.length = COUNT_BYTES_MAX;
-    this.#count = 0;
-    this.#ownedSince = undefined;
-    return { ownedSince, upper: upper.slice(), records: records.slice() };
+    const page = { ownedSince, upper: upper.slice(), start, end: this.#writer.length };
+    this.#begin();
+    return page;
   }
 }

@@ -2,7 +2,6 @@
  * The bodies of the topic `ship`, by which a replica sends a tree's records in key order to a new replica
  * (`ship-sender.ts`, `ship-receiver.ts`). A request without a page asks where to begin.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
 import {
   type Message,
   type ValueOf,
@@ -40,24 +39,9 @@ export type ShipPage = ValueOf<typeof PAGE>;
 export const pageRecords = (partition: number): Message<readonly ScannedEntry[]> =>
   message(records(partition));
 
-const REQUEST = struct({ ...HEAD, page: optional(PAGE) });
-export type ShipRequest = ValueOf<typeof REQUEST>;
-
-/** More than the head and the lengths of a page's bounds. */
-const HEAD_BYTES_MAX = 64;
-
-export const SHIP: Message<ShipRequest> = {
-  ...message(REQUEST),
-  // A buffer that grew to the size of a page would copy it several times.
-  encode: (request) => {
-    const parts = request.page
-      ? [request.page.lower, request.page.upper, request.page.records]
-      : [];
-    const writer = new ByteWriter(parts.reduce((sum, { length }) => sum + length, HEAD_BYTES_MAX));
-    REQUEST.write(writer, request);
-    return writer.view();
-  },
-};
+export const SHIP_FIELDS = struct({ ...HEAD, page: optional(PAGE) });
+export type ShipRequest = ValueOf<typeof SHIP_FIELDS>;
+export const SHIP: Message<ShipRequest> = message(SHIP_FIELDS);
 
 const PROGRESS = struct({
   /**

@@ -5,6 +5,7 @@
  * Shipping promises nothing. The Merkle exchange that follows finds every record that was not shipped, so a receiver
  * that refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
  */
+import { ByteWriter } from "../../../base/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { CorruptionError, HutchError, messageOf } from "../../../base/errors.ts";
 import type { ExchangeCalls } from "../../repair/anti-entropy/exchange-calls.ts";
@@ -15,7 +16,7 @@ import { boundsIn } from "../../local/keyspace/partition-scan.ts";
 import { Slices } from "../../peers/pacing/slices.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
-import { SHIP, SHIP_PROGRESS, type ShipProgress } from "./ship-messages.ts";
+import { SHIP_FIELDS, SHIP_PROGRESS, type ShipProgress } from "./ship-messages.ts";
 import { ShipPages, type VouchedPage } from "./ship-pages.ts";
 
 /** A tree that would fill less than this part of a table is not shipped: 512 KiB by default. */
@@ -30,6 +31,8 @@ const BUSY_MS_MAX = 3_600_000;
 export class ShipSender {
   /** The receiver has the records before this key; empty at the start. */
   cursor: Uint8Array = EMPTY_BYTES;
+  /** Of the one request that is under way. */
+  private readonly body = new ByteWriter();
   private readonly side: ExchangeSide;
   private readonly calls: ExchangeCalls;
   private readonly tree: TreeId;
@@ -54,8 +57,10 @@ export class ShipSender {
   /**
    * Returns false if a retry is worthwhile before the slower exchange begins. A failure of the peer, the network or the
    * disk never causes a rejection.
+   *
+   * @param spares see `ShipPages`
    */
-  async run(): Promise<boolean> {
+  async run(spares: SharedArrayBuffer[]): Promise<boolean> {
     const { store, logger } = this.side.node;
     const { pace } = this.side.node.work;
     let isShipping = false;
@@ -63,7 +68,8 @@ export class ShipSender {
       if (await this.isSmall()) return true;
       isShipping = true;
       pace.shipments++;
-      await this.ship();
+      await using pages = new ShipPages(this.side, this.tree, spares);
+      await this.ship(pages);
       return true;
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
@@ -98,9 +104,8 @@ export class ShipSender {
     return true;
   }
 
-  private async ship(): Promise<void> {
+  private async ship(pages: ShipPages): Promise<void> {
     const { clock } = this.side.node;
-    const pages = new ShipPages(this.side, this.tree);
     let wantedMs = clock.monoMs();
     let progress = await this.ask(undefined);
     while (progress.state !== "done" && this.mayContinue()) {
@@ -122,8 +127,9 @@ export class ShipSender {
     // A node that has noticed a loss since it packed the page takes its word back.
     const ownedSince = facts.vouchedSinceOf(tree.partition) > 0 ? (page?.ownedSince ?? 0) : 0;
     const gcFloor = facts.gcFloorOf(tree.partition);
-    const body = SHIP.encode({ tree, version, ownedSince, gcFloor, page });
-    return SHIP_PROGRESS.decode(await this.calls.ask("ship", body));
+    this.body.reset();
+    SHIP_FIELDS.write(this.body, { tree, version, ownedSince, gcFloor, page });
+    return SHIP_PROGRESS.decode(await this.calls.ask("ship", this.body.view()));
   }
 }
 

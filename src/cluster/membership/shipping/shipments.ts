@@ -38,6 +38,7 @@ export class Shipments {
     { readonly sender: ShipSender; readonly calls: ExchangeCalls }
   >();
   #pushes: readonly Push[] = [];
+  readonly #spares: SharedArrayBuffer[] = [];
   #endedBytesSent = 0;
 
   constructor(antiEntropy: AntiEntropy, version: number) {
@@ -93,6 +94,7 @@ export class Shipments {
       }
       failed.add(push.target);
     });
+    this.#spares.length = 0;
     return failed.size === 0 && mayContinue();
   }
 
@@ -111,7 +113,7 @@ export class Shipments {
       const sender = new ShipSender(side, calls, tree, this.version, mayContinue);
       this.#running.set(push, { sender, calls });
       try {
-        if (!(await sender.run()) || !mayContinue()) return false;
+        if (!(await sender.run(this.#spares)) || !mayContinue()) return false;
       } finally {
         this.#running.delete(push);
         this.#endedBytesSent += calls.result.bytesSent;

@@ -1,0 +1,2 @@
+/** The bytes that the peer links have carried. Each leaves a few bytes of garbage, at little CPU time. */
+export const carried = { bytes: 0 };
