@@ -24,6 +24,9 @@ const OPEN_FILES_LIMIT_MIN = 16_384;
 const OPEN_FILES_EXHAUSTED_SHARE = 0.8;
 /** A message lists this many names or groups, and counts the rest. */
 const NAMES_SHOWN = 4;
+const LOST_NODE_REMEDY =
+  "If a node is lost for good, start an empty one with `hutch serve --seeds ADDRESS --replace NAME`, " +
+  "or run `hutch remove` if enough nodes remain.";
 
 export type CheckedNode = NodeFacts & { readonly name: string };
 
@@ -37,7 +40,7 @@ export function findingsOf(
   unchecked: readonly UncheckedNode[],
   nowMs: number,
   layoutNodes: Parameters<typeof thinNodeFindings>[0] = [],
-  ofBuckets: readonly Finding[] = [],
+  further: readonly Finding[] = [],
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
@@ -52,7 +55,7 @@ export function findingsOf(
     ...openFileFindings(checked),
     ...refusalFindings(checked),
     ...snapshotFindings(checked),
-    ...ofBuckets,
+    ...further,
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
     ...strongFindings(checked),
@@ -92,8 +95,7 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         code: "node-down",
         severity: "problem",
         remedy:
-          "Start each such node, or read in its log why it cannot connect. " +
-          "If a node is lost for good, replace it, or run `hutch remove`.",
+          "Start each such node, or read in its log why it cannot connect. " + LOST_NODE_REMEDY,
       },
       (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
     ),
@@ -539,8 +541,7 @@ function strongFindings(nodes: readonly CheckedNode[]): Finding[] {
     {
       code: "strong-votes-blocked",
       severity: "problem",
-      remedy:
-        "Start each node that is down. If it is lost for good, replace it, or run `hutch remove`.",
+      remedy: `Start each node that is down. ${LOST_NODE_REMEDY}`,
     },
     (names) =>
       `After a clock step, a restore or disk damage, ${names} cannot vote on strong keys ` +
@@ -565,7 +566,7 @@ function collectionFindings(nodes: readonly CheckedNode[]): Finding[] {
         ...heldUp,
         remedy:
           "Start that node, or read in its log why it takes no writes. No data is at risk. " +
-          "If it is lost for good, replace it, or run `hutch remove`.",
+          LOST_NODE_REMEDY,
       },
       (names) => heldText(`writes may still be on their way from or to ${names}`),
     ),

@@ -34,7 +34,8 @@ export function changeOf(request: ChangeRequest, context: RequestContext): Layou
       return { kind: "join", member: newcomer(request.id, context) };
     case "replace": {
       const replaces = findNode(request.id, context, "member");
-      const member = newcomer(request.with ?? "", { ...context, unknown: "bad-request" });
+      const advice = replacementAdvice(context.view.nameOf(replaces));
+      const member = newcomer(request.with ?? "", { ...context, unknown: "bad-request" }, advice);
       return { kind: "join", member, replaces };
     }
     case undefined:
@@ -65,17 +66,24 @@ function updateOf({ id, weight, zone }: ChangeRequest, context: RequestContext):
   };
 }
 
+function replacementAdvice(lost: string): string {
+  return `start a node on an empty data directory with \`hutch serve --seeds ADDRESS --replace ${lost}\``;
+}
+
 /** A node that gossip knows and the layout does not, as it describes itself. */
-function newcomer(name: string, context: RequestContext): LayoutMember {
+function newcomer(name: string, context: RequestContext, advice?: string): LayoutMember {
   const { view } = context;
-  const id = findNode(name, context, "newcomer");
+  const id = findNode(name, context, "newcomer", advice);
   if (view.isStaying(id))
-    throw new HutchError("layout-conflict", `Cannot take node "${name}" in: it is in the layout`);
+    throw new HutchError(
+      "layout-conflict",
+      `Cannot take node "${name}" in: it is in the layout${advice ? `; ${advice}` : ""}`,
+    );
   const record = view.members.get(id)?.record;
   if (record === undefined || record.phase === "left")
     throw new HutchError(
       context.unknown,
-      `Cannot take node "${name}" in: no running node has that name; start it with --seeds first`,
+      `Cannot take node "${name}" in: no running node has that name; ${advice ?? "start it with --seeds first"}`,
     );
   const { zone, weight, peerAddress } = record;
   return { id, name: record.name, zone, weight, peerAddress };
@@ -94,6 +102,7 @@ function findNode(
   name: string,
   { view, unknown }: RequestContext,
   wanted: "member" | "holder" | "newcomer" | "any",
+  advice?: string,
 ): NodeId {
   const known = new Set([
     ...view.layout.members.map(({ id }) => id),
@@ -110,7 +119,8 @@ function findNode(
     const names = [...known].slice(0, NAMES_SHOWN_MAX).map((each) => view.nameOf(each));
     throw new HutchError(
       unknown,
-      `Cannot find node "${name.slice(0, 64)}": want one of ${names.sort(byName).join(", ")}`,
+      `Cannot find node "${name.slice(0, 64)}": want one of ${names.sort(byName).join(", ")}` +
+        (advice ? `; or ${advice}` : ""),
     );
   }
   if (wanted === "member" && !view.isStaying(id)) throw outside(name);
@@ -141,15 +151,20 @@ export function objectionsTo(
 ): Objection[] {
   return [
     ...changes.flatMap((change) => objectionTo(change, view) ?? []),
-    ...underreplication(move),
+    ...underreplication(
+      move,
+      lostBy(changes).map((id) => view.nameOf(id)),
+    ),
   ];
 }
 
-function underreplication({ current, next, n }: Move): Objection[] {
+function underreplication({ current, next, n }: Move, [lost]: readonly string[]): Objection[] {
   const [before, after] = [current.members.length, next.members.length];
   if (after >= n || after >= before) return [];
   const nodes = after === 1 ? "1 node" : `${after} nodes`;
-  const detail = `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; add a node first`;
+  const detail =
+    `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; add a node first` +
+    (lost === undefined ? "" : `, or ${replacementAdvice(lost)}`);
   return [{ code: "would-underreplicate", detail }];
 }
 
