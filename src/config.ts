@@ -59,6 +59,12 @@ export const SEEDS_MAX = 64;
 
 const ms = (duration: string): number => parseDurationMs(duration)!;
 const bytes = (size: string): number => parseSizeBytes(size)!;
+const transferRate = size("1MiB", "1TiB");
+const transferLimit: Kind<number> = {
+  ...transferRate,
+  range: "0, or 1MiB to 1TiB",
+  read: (raw) => (size("0", "0").read(raw) === 0 ? 0 : transferRate.read(raw)),
+};
 const label = (placeholder: string) =>
   text(
     placeholder,
@@ -317,6 +323,9 @@ export const SETTINGS = {
   hintReplayDelayMs: setting("cluster", duration("0", "1h"), ms("2s"),
     "How long a serving node must be up again before its hints are sent. A syncing node asks for its hints and gets " +
     "them at once."),
+  transferBytesPerSecond: setting("cluster", transferLimit, 0,
+    "The most data that this node ships to new replicas, or receives as one, in a second. With 0, only its spare " +
+    "capacity sets the pace. `hutch layout limit` changes it on running nodes."),
   repairIntervalMs: setting("cluster", duration("1s", "90d"), ms("1h"),
     "The period in which anti-entropy aims to compare every partition with its other replicas. A shorter one makes " +
     "replicas converge sooner and causes more background reads."),

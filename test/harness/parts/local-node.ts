@@ -67,6 +67,7 @@ export function makeLocalNode(changes: LocalNodeChanges): LocalNode {
       hintReplayDelayMs: 1000,
       passOverAfterMs: 0,
       removeDeadAfterMs: 0,
+      transferBytesPerSecond: 0,
       repairIntervalMs: 10 * 60_000,
       ...config,
     },

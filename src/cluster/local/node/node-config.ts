@@ -36,6 +36,8 @@ export interface NodeConfig {
   readonly passOverAfterMs: number;
   /** The cluster removes the members of one host that have been down for this long; 0 for never. */
   readonly removeDeadAfterMs: number;
+  /** The limit for shipped records at the start; 0 for none. */
+  readonly transferBytesPerSecond: number;
   readonly repairIntervalMs: number;
   readonly linkCheckMs: number;
   readonly linkTimeoutMs: number;

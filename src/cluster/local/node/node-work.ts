@@ -22,7 +22,7 @@ import type { ViewHolder } from "../view/view-holder.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
 
 interface Parts {
-  readonly config: { readonly isDurable: boolean };
+  readonly config: { readonly isDurable: boolean; readonly transferBytesPerSecond: number };
   readonly clock: Clock;
   readonly store: Store;
   readonly cluster: { readonly views: ViewHolder };
@@ -75,7 +75,7 @@ export class NodeWork {
     this.turnWork = TurnWork.of(clock);
     this.storedReply = { kind: "stored", isDurable: config.isDurable };
     this.pace = new BackgroundPace(clock, this.foreground);
-    this.transfers = new TransferPace(clock, this.pace);
+    this.transfers = new TransferPace(clock, this.pace, config.transferBytesPerSecond);
     this.deadlines = new Deadlines(clock);
   }
 
