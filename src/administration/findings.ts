@@ -40,6 +40,7 @@ export const FINDING_CODES = [
   "clocks-differ",
   "clocks-apart",
   "clock-stepped",
+  "replicas-missing",
 ] as const;
 
 export interface Finding {

@@ -257,6 +257,32 @@ export interface ChangeSummary {
   readonly waitingFor: readonly string[];
 }
 
+export interface Progress {
+  readonly done: number;
+  readonly total: number;
+  /** The recent rise of `done`. */
+  readonly perSecond: number;
+}
+
+export interface Estimate extends Progress {
+  readonly secondsLeft?: number | undefined;
+}
+
+export interface TransferSummary {
+  /** The partitions of which a replica is down, catching up or being rebuilt. */
+  readonly incompletePartitions: number;
+  /** Present during a layout change. */
+  readonly handover?: {
+    readonly bytes: Estimate;
+    readonly exchanges: Estimate;
+    /** The lowest limit of any node; 0 for none. */
+    readonly limitBytesPerSecond: number;
+  };
+  readonly catchUps: readonly (Estimate & { readonly node: string })[];
+  /** The running nodes whose progress is missing, because they did not respond or run an earlier release. */
+  readonly uncounted: readonly string[];
+}
+
 /** The number of data centres, racks and hosts that the replicas of a partition span. */
 export interface SpreadCounts {
   readonly dcs: number;

@@ -18,6 +18,7 @@ import { AutomaticRemoval } from "./membership/layout/automatic-removal.ts";
 import type { LayoutManager } from "./membership/layout/layout-manager.ts";
 import { LAYOUT, saveLayouts } from "./membership/layout/layout-store.ts";
 import { RingChange } from "./membership/layout/ring-change.ts";
+import type { TransferMeter } from "./membership/layout/transfer-meter.ts";
 import { WriteLease } from "./membership/layout/write-lease.ts";
 import { Links } from "./links/links.ts";
 import { NodeMembership } from "./membership/node-membership.ts";
@@ -130,6 +131,10 @@ export class ClusterNode {
 
   get view(): ClusterView {
     return this.local.view;
+  }
+
+  get transferMeter(): TransferMeter {
+    return this.ring.meter;
   }
 
   get layouts(): LayoutManager {

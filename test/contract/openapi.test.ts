@@ -284,6 +284,11 @@ test("the responses about the cluster", async () => {
   const { preview } = (await call(200, "POST /v1/cluster/layout/stage", { changes })).json;
   await call(202, "POST /v1/cluster/layout/apply", { version: preview.version, force: true });
   await get("/v1/cluster/layout");
+  for (const scope of ["cluster", "admin"]) {
+    await get(`/v1/${scope}/transfer`);
+    await call(200, `POST /v1/${scope}/transfer/limit`, { bytesPerSecond: 0 });
+  }
+  await get("/v1/cluster/can-stop");
   await call(202, "POST /v1/admin/drain");
 });
 

@@ -35,6 +35,7 @@ import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
+import { STOP_CHECKS } from "./stop-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { TOUCH } from "./touch-bugs.ts";
@@ -99,6 +100,7 @@ export const OWN_RUN_NAMES = [
   "copies",
   "layout spread",
   "automatic removal",
+  "stop checks",
   "restores",
   "expired exports",
   "prefix deletions",
@@ -792,6 +794,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...COPIES,
   ...SPREAD,
   ...REMOVALS,
+  ...STOP_CHECKS,
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...FULL_DISK_BUGS,

@@ -48,6 +48,7 @@ import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRemoval } from "../support/scenarios/removal-run.ts";
+import { runStopChecks } from "../support/scenarios/stop-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
 import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
@@ -157,6 +158,7 @@ export const OWN_RUNS = {
   copies: (seed) => runCopies(seed),
   "layout spread": (seed) => runSpread(seed),
   "automatic removal": (seed) => runRemoval(seed),
+  "stop checks": (seed) => runStopChecks(seed),
   "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),

@@ -19,6 +19,7 @@ import { requireType } from "../text/accept.ts";
 import { keyMember } from "../text/problem.ts";
 import { querySwitch, spelledNumber, spelledSeconds, spelledSwitch } from "../text/spelled.ts";
 import { jobAnswer } from "./admin-routes.ts";
+import { transferRoutes } from "./transfer-routes.ts";
 
 const LAYOUT = "/v1/cluster/layout";
 const NODES = "/v1/cluster/nodes/";
@@ -185,6 +186,7 @@ export const clusterRoutes: readonly Route[] = [
     ),
     query: SCALE_QUERY,
   },
+  ...transferRoutes,
 ];
 
 /** A view for every token: it either shows no user data, or checks the token's scopes itself. */

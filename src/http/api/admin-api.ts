@@ -26,6 +26,7 @@ import type {
 } from "../../administration/reports.ts";
 import type { SelfFacts, SurveyedNode, UncallableNode } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
+import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administration/transfers.ts";
 
 export interface AdminApi {
   /** Clients should go elsewhere: each response is the last one on its connection. */
@@ -34,6 +35,7 @@ export interface AdminApi {
   readiness(): { readonly isReady: boolean; readonly checks: Readonly<Record<string, string>> };
   readonly report: ReportApi;
   readonly layout: LayoutApi;
+  readonly transfers: TransferApi;
   readonly snapshots: SnapshotApi;
   /** Records durably that a backup has just succeeded. Rejects with `disk-full`. */
   readonly backups: { recordSuccess(kind: BackupKind): Promise<void> };
@@ -56,6 +58,21 @@ export interface AdminApi {
   metrics(form: MetricsForm): string;
 }
 
+/** What this node knows about incomplete replicas without asking others. */
+export interface TransferApi {
+  readonly isLayoutChanging: boolean;
+  own(): NodeTransfer;
+  /** Sets this node's limit until it restarts; 0 for none. */
+  limit(bytesPerSecond: number): void;
+  /** The members that are catching up, and the lost ones whose replicas are still being rebuilt. */
+  recovering(): readonly string[];
+  /** The verdict needs the health of the `neighbours`, by name. Throws `bad-request` for an unknown name. */
+  stopCheck(names: readonly string[]): {
+    neighbours(): ReadonlySet<string>;
+    verdict(heard: ReadonlyMap<string, ReplicaHealth>): StopVerdict;
+  };
+}
+
 /** The process and the configuration of this node. */
 export interface SelfApi {
   facts(): SelfFacts;
@@ -69,6 +86,8 @@ export interface OtherNodesApi {
   pass(name: string, request: PassedRequest): Promise<PassedAnswer | undefined>;
   /** Sends `GET target` to all other nodes, within a bounded time. Every node has an entry in the result. */
   survey(target: string): Promise<readonly SurveyedNode[]>;
+  /** Sends the request to the other nodes with these names, or to all. Unlike `survey`, it reuses no result. */
+  sendToEach(request: PassedRequest, names?: ReadonlySet<string>): Promise<readonly SurveyedNode[]>;
   /** The nodes that this one hears by gossip, and cannot call. */
   uncallable(): UncallableNode[];
   /** Registers the handler for requests that other nodes forward to this one. */

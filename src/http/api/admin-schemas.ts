@@ -21,6 +21,9 @@ import type {
   SpreadSummary,
   StagedChange,
   Zone,
+  Estimate,
+  Progress,
+  TransferSummary,
 } from "../../administration/reports.ts";
 import { RepairTotals } from "../../administration/reports.ts";
 import { FINDING_CODES, type Finding, type FindingsReport } from "../../administration/findings.ts";
@@ -48,6 +51,7 @@ import {
   word,
 } from "./json-schema.ts";
 import type { LiveLatency, LiveRates, LiveRuntime, PastSample } from "./live-api.ts";
+import type { LimitChange, NodeTransfer, StopVerdict } from "../../administration/transfers.ts";
 
 function integers(...names: readonly string[]): ReturnType<typeof object> {
   return object(Object.fromEntries(names.map((name) => [name, INTEGER])));
@@ -56,6 +60,8 @@ function integers(...names: readonly string[]): ReturnType<typeof object> {
 const JOBS = list(named("Job"));
 const SPREAD_COUNTS = objectOf<SpreadCounts>({ dcs: INTEGER, racks: INTEGER, hosts: INTEGER });
 const KEY_ROUTE: Members<KeyRoute> = { partition: INTEGER, owners: TEXTS, fallbacks: TEXTS };
+const PROGRESS: Members<Progress> = { done: NUMBER, total: NUMBER, perSecond: NUMBER };
+const ESTIMATE: Members<Estimate> = { ...PROGRESS, secondsLeft: optional(INTEGER) };
 
 export const ADMIN_SCHEMAS = {
   Cluster: objectOf<ClusterSummary>({
@@ -157,6 +163,43 @@ export const ADMIN_SCHEMAS = {
     change: nullable(named("LayoutChange")),
     spread: named("Spread"),
     preview: optional(named("LayoutPreview")),
+  }),
+  Progress: objectOf<Estimate>(ESTIMATE),
+  Transfer: objectOf<TransferSummary>({
+    incompletePartitions: INTEGER,
+    handover: optional(
+      object({
+        bytes: named("Progress"),
+        exchanges: named("Progress"),
+        limitBytesPerSecond: INTEGER,
+      }),
+    ),
+    catchUps: about(
+      "The progress is counted in Merkle trees.",
+      list(object({ node: TEXT, ...ESTIMATE })),
+    ),
+    uncounted: about("The running nodes whose progress is missing.", TEXTS),
+  }),
+  NodeTransfer: objectOf<NodeTransfer>({
+    serves: BOOLEAN,
+    votes: BOOLEAN,
+    limitBytesPerSecond: INTEGER,
+    handover: optional(
+      object({ version: INTEGER, bytes: named("Progress"), exchanges: named("Progress") }),
+    ),
+    catchUp: optional(named("Progress")),
+  }),
+  TransferLimit: objectOf<LimitChange>({
+    bytesPerSecond: INTEGER,
+    applied: about("These nodes keep the limit until they restart.", TEXTS),
+    unconfirmed: list(object({ node: TEXT, reason: word("down", "silent", "too-old") })),
+  }),
+  StopVerdict: objectOf<StopVerdict>({
+    nodes: TEXTS,
+    canStop: BOOLEAN,
+    partitions: about("The number of partitions that would lack a quorum.", INTEGER),
+    waitingFor: about("Their other replicas that do not count now.", TEXTS),
+    bucketsWithoutSpare: about("Caches, and the buckets that need all replicas.", TEXTS),
   }),
   ScaleAdvice: objectOf<ScaleSummary>({
     nodes: INTEGER,

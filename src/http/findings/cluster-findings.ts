@@ -6,6 +6,7 @@ import type { Exchange } from "../exchange/exchange.ts";
 import { type CheckedNode, type UncheckedNode, findingsOf } from "./findings.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
 import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
+import { replicaFindings } from "./replica-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
 
@@ -35,7 +36,10 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   }));
   const { nodes } = services.admin.report.compactRing();
   const nowMs = services.clock.wallMs();
-  return findingsOf(visible.sort(byName), unchecked, nowMs, nodes, quotaFindings(uses));
+  const { transfers, report } = services.admin;
+  const missing = replicaFindings(transfers.recovering(), report.cluster(), checked);
+  const further = [...missing, ...quotaFindings(uses)];
+  return findingsOf(visible.sort(byName), unchecked, nowMs, nodes, further);
 }
 
 /** Only the buckets that have a quota are counted. */

@@ -14,6 +14,7 @@ import { FINDING_CODES, type FindingsReport } from "../../../src/administration/
 import { SimCluster, type SimClusterOptions } from "../../../src/simulator/cluster.ts";
 import { bearer, entry, tokenOf } from "../../attacks/closed-node.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
+import { replicaFindings } from "../../../src/http/findings/replica-findings.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1e12;
@@ -121,7 +122,13 @@ describe("rules", () => {
     }));
     const thin = checked.map(({ name }) => ({ id: name, partitions: 3 }));
     const uses = checked.map((_, at) => ({ bucket: `b${at}`, share: at / 100 }));
-    const report = findingsOf(checked, unchecked, NOW, thin, quotaFindings(uses));
+    const ring = { q: 4096, partitions: { serving: 0, syncing: 4096 } };
+    const missing = replicaFindings(
+      thin.map(({ id }) => id),
+      ring,
+      checked,
+    );
+    const report = findingsOf(checked, unchecked, NOW, thin, [...missing, ...quotaFindings(uses)]);
     expect(report.findings.map(({ code }) => code).sort()).toEqual(
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
     );

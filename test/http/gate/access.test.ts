@@ -263,6 +263,7 @@ describe("places", () => {
       "/v1/cluster/ring",
       "/v1/cluster/layout",
       "/v1/cluster/scale",
+      "/v1/cluster/transfer",
       "/v1/links",
       "/metrics",
     ]);

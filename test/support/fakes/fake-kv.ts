@@ -581,6 +581,22 @@ export class FakeAdmin implements AdminApi {
   };
   readonly layout = new FakeLayout((kind) => this.#startJob(kind));
   readonly snapshots = new FakeSnapshots((kind) => this.#startJob(kind));
+  readonly transfers: AdminApi["transfers"] = {
+    isLayoutChanging: false,
+    own: () => ({ serves: true, votes: true, limitBytesPerSecond: 0 }),
+    limit: () => {},
+    recovering: () => [],
+    stopCheck: (nodes) => ({
+      neighbours: () => new Set(),
+      verdict: () => ({
+        nodes,
+        canStop: true,
+        partitions: 0,
+        waitingFor: [],
+        bucketsWithoutSpare: [],
+      }),
+    }),
+  };
   readonly recordedBackups: string[] = [];
   readonly backups = {
     recordSuccess: async (kind: string): Promise<void> => void this.recordedBackups.push(kind),

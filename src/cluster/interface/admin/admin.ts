@@ -31,6 +31,8 @@ import { ScaleReport } from "./scale-report.ts";
 import { defineStoreMetrics } from "./store-metrics.ts";
 import { Strain } from "./strain.ts";
 import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
+import { Transfers } from "./transfers.ts";
+import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 
 /** The mechanisms that a single node does not have. */
 export interface ClusterMechanisms {
@@ -43,6 +45,7 @@ export interface ClusterMechanisms {
   readonly load: OwnLoad;
   readonly removal: AutomaticRemoval;
   readonly strain: Strain;
+  readonly transferMeter: TransferMeter;
 }
 
 const SUSPECTS_SHOWN_MAX = 1000;
@@ -55,6 +58,7 @@ export class Admin {
   readonly layout: LayoutOperations;
   readonly snapshots: NodeSnapshots;
   readonly backups: BackupTimes;
+  readonly transfers: Transfers;
   readonly #node: LocalNode;
   readonly #metrics: Metrics;
   readonly #tombstones: Tombstones;
@@ -78,6 +82,12 @@ export class Admin {
     this.layout = new LayoutOperations(node, this.report, this.jobs, cluster?.layouts);
     this.snapshots = new NodeSnapshots(node, this.jobs);
     this.backups = new BackupTimes(node);
+    this.transfers = new Transfers(node, this.report, cluster?.transferMeter);
+    metrics.gauge(
+      "hutch_partitions_incomplete",
+      "Partitions of which a replica is down, catching up or being rebuilt",
+      () => this.report.cluster().partitions.syncing,
+    );
     this.backups.defineMetrics(metrics);
     defineStoreMetrics(metrics, node.store);
   }

@@ -288,16 +288,30 @@ function shownPhi(phi: number): number {
 }
 
 /**
- * Per partition: whether all its replicas are up and serving. This is a plain loop, because it runs once a second over
- * up to 65,536 partitions.
+ * Per partition: whether all its replicas are up and serving. The read layout counts too, because it keeps a lost
+ * replica until the new one is complete. This is a plain loop, because it runs once a second over up to 65,536
+ * partitions.
  */
 function partitionStates(view: ClusterView): boolean[] {
-  const { q, n, owners, members } = view.layout;
-  const isServing = members.map(({ id }) => view.isServing(id));
-  const states = new Array<boolean>(q).fill(true);
-  for (let index = 0; index < q * n; index++)
-    if (isServing[owners[index]!] !== true) states[Math.floor(index / n)] = false;
+  const states = new Array<boolean>(view.layout.q).fill(true);
+  for (const { q, n, owners, members } of new Set([view.readLayout, view.layout])) {
+    const isServing = members.map(({ id }) => isCompleteReplica(id, view));
+    for (let index = 0; index < q * n; index++)
+      if (isServing[owners[index]!] !== true) states[Math.floor(index / n)] = false;
+  }
   return states;
+}
+
+/** The node serves, and has not been declared lost. */
+export function isCompleteReplica(node: NodeId, view: ClusterView): boolean {
+  return view.isServing(node) && !view.state.removed.has(node);
+}
+
+/** Also names a lost member that only an older layout still knows. */
+export function nameInLayouts(node: NodeId, view: ClusterView): string {
+  const name = view.nameOf(node);
+  if (name !== node) return name;
+  return view.layouts[0]!.members.find(({ id }) => id === node)?.name ?? name;
 }
 
 function sumByTarget(replies: readonly StatusReply[]): ReadonlyMap<NodeId, HintsFor> {

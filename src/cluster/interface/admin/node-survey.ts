@@ -1,5 +1,5 @@
 /**
- * Sends one GET request to every other node, with a bound on concurrency and on time.
+ * Sends one request to every other node, with a bound on concurrency and on time.
  *
  * Invariant: the result has one entry for each other node that has not left, whether or not it was reached.
  */
@@ -27,13 +27,17 @@ export interface SurveyTarget {
 
 type Send = (node: NodeId, request: PassedRequest, timeoutMs: number) => Promise<PassedAnswer>;
 
+/** @param asked a request, or the target of a GET */
 export function surveyNodes(
   nodes: readonly SurveyTarget[],
-  target: string,
+  asked: PassedRequest | string,
   send: Send,
   clock: Pick<Clock, "monoMs">,
 ): Promise<SurveyedNode[]> {
-  const request = { method: "GET", target, headers: [], body: EMPTY_BYTES };
+  const request =
+    typeof asked === "string"
+      ? { method: "GET", target: asked, headers: [], body: EMPTY_BYTES }
+      : asked;
   const deadlineMs = clock.monoMs() + SURVEY_MS_MAX;
   const turns = new Semaphore(SURVEY_REQUESTS_MAX);
   const askOne = async ({ id, name, isDown }: SurveyTarget): Promise<SurveyedNode> => {

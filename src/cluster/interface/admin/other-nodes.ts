@@ -100,6 +100,16 @@ export class OtherNodes {
     return running;
   }
 
+  /** Sends the request to the other nodes with these names, or to all. Unlike `survey`, it reuses no result. */
+  sendToEach(
+    request: PassedRequest,
+    names?: ReadonlySet<string>,
+  ): Promise<readonly SurveyedNode[]> {
+    const { view, clock } = this.#node;
+    const nodes = otherNodesOf(view).filter(({ name }) => names?.has(name) ?? true);
+    return surveyNodes(nodes, request, this.#send.bind(this), clock);
+  }
+
   async #send(node: NodeId, request: PassedRequest, timeoutMs: number): Promise<PassedAnswer> {
     const question = { topic: "pass", body: PASSED_REQUEST.encode(request) } as const;
     return PASSED_ANSWER.decode(await ask(this.#node.peers, node, question, timeoutMs, "client"));

@@ -27,6 +27,7 @@ import { type CopiesChange, type Layout, layoutHash } from "../../../ring/layout
 import type { LayoutChange } from "../../../ring/staged-changes.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { Signal } from "../../local/node/node-events.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
 import type { Handover } from "./handover.ts";
 import { LayoutSpread } from "./layout-spread.ts";
@@ -45,6 +46,8 @@ const RETRY_MS = 1000;
 
 export class LayoutManager {
   readonly votes: LayoutVotes;
+  /** Fires every `ASK_EVERY_MS`, also during a long step. */
+  readonly ticked = new Signal();
   private readonly node: LocalNode;
   private readonly handover: Handover;
   private readonly buckets: BucketExchange;
@@ -77,6 +80,7 @@ export class LayoutManager {
     this.asking = new Routine(node.clock, ASK_EVERY_MS, () => {
       void this.spreading.askOneDown();
       if (this.saved === this.current) void this.spreading.reportAgain();
+      this.ticked.tell();
     });
     const passOver = new PassOver(node);
     this.passing = new Routine(node.clock, CHECK_EVERY_MS, () =>

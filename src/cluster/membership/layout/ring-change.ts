@@ -13,6 +13,7 @@ import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
 import { LayoutManager } from "./layout-manager.ts";
 import { ShipReceiver } from "../shipping/ship-receiver.ts";
+import { TransferMeter } from "./transfer-meter.ts";
 
 /** The requests whose sender has chosen this node by its own layouts, and counts the reply. */
 const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
@@ -31,6 +32,7 @@ export class RingChange implements Mechanism {
   readonly topics: Topics;
   readonly layouts: LayoutManager;
   readonly handover: Handover;
+  readonly meter: TransferMeter;
   private readonly joining: LayoutJoin;
   private readonly receiver: ShipReceiver;
   private readonly node: LocalNode;
@@ -38,6 +40,8 @@ export class RingChange implements Mechanism {
   constructor(node: LocalNode, antiEntropy: AntiEntropy, buckets: BucketExchange) {
     this.handover = new Handover(node, antiEntropy);
     this.layouts = new LayoutManager(node, this.handover, buckets);
+    this.meter = new TransferMeter(node, this.handover, antiEntropy);
+    this.layouts.ticked.on(() => this.meter.sample());
     this.joining = new LayoutJoin(node, this.layouts);
     this.receiver = new ShipReceiver(antiEntropy.side);
     this.node = node;
@@ -109,6 +113,7 @@ export class RingChange implements Mechanism {
 
   defineMetrics(metrics: Metrics): void {
     const { handover, layouts } = this;
+    this.meter.defineMetrics(metrics);
     metrics.gauge(
       "hutch_layout_version",
       "Newest layout version",

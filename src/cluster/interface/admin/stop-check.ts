@@ -1,0 +1,134 @@
+/**
+ * Decides whether nodes can stop, like `ok-to-stop` of Ceph. The verdict reserves nothing.
+ *
+ * Rule: each replica set of these nodes, in every active layout, keeps a majority and the counts of each bucket's
+ * default consistency. Reads use the old layout until a handover is complete, so a replacement does not stand in for a
+ * lost replica before then. Fallback nodes do not count, because they lack the data.
+ *
+ * A count that needs all replicas even in the newest layout is left out, because waiting would not help.
+ */
+import type { ReplicaHealth, StopVerdict } from "../../../administration/transfers.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { kindOf } from "../../../quorum/bucket-kind.ts";
+import { consistencyFor, quorumOf } from "../../../quorum/parse-consistency.ts";
+import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
+import type { Layout } from "../../../ring/layout.ts";
+import { type ReplicaCount, copiesIn } from "../../local/buckets/replica-count.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
+import { byName, isCompleteReplica, nameInLayouts } from "./cluster-report.ts";
+
+/** Each set of `size` replicas in the layout has to keep `needed` of them. */
+interface Demand {
+  readonly layout: Layout;
+  readonly size: number;
+  readonly needed: number;
+  readonly isStrong: boolean;
+}
+
+type ReplicaSets = ReadonlyMap<number, readonly NodeId[]>;
+
+export class StopCheck {
+  readonly #view: ClusterView;
+  readonly #names: readonly string[];
+  readonly #stopping: ReadonlySet<NodeId>;
+  /** Buckets with equal demands share an entry, so the partitions are not visited for each bucket. */
+  readonly #demands = new Map<string, Demand>();
+  readonly #sets = new Map<string, ReplicaSets>();
+  readonly #withoutSpare: string[] = [];
+
+  /** Throws `bad-request` for an unknown name. */
+  constructor({ view, buckets }: LocalNode, names: readonly string[]) {
+    this.#view = view;
+    this.#names = names;
+    this.#stopping = idsOf(names, view);
+    // The first write creates a bucket, so the defaults always count.
+    this.#demand(DEFAULT_BUCKET_PROPERTIES, DEFAULT_BUCKET_PROPERTIES.n);
+    for (const name of buckets.names()) {
+      const bucket = buckets.get(name);
+      if (!bucket.kind.isDurable || !this.#demand(bucket.properties, view.copiesOf(bucket)))
+        this.#withoutSpare.push(name);
+    }
+  }
+
+  /** The names of the nodes that share a partition with the stopping ones. */
+  neighbours(): ReadonlySet<string> {
+    const sets = this.#demands.values().flatMap((demand) => this.#setsOf(demand).values());
+    const ids = new Set(sets.flatMap((owners) => owners)).difference(this.#stopping);
+    return new Set(ids.values().map((id) => this.#view.nameOf(id)));
+  }
+
+  /** @param heard the neighbours that have just responded, since gossip notices a stop only after seconds */
+  verdict(heard: ReadonlyMap<string, ReplicaHealth>): StopVerdict {
+    const view = this.#view;
+    const partitions = new Set<number>();
+    const waitingFor = new Set<string>();
+    for (const demand of this.#demands.values())
+      for (const [partition, owners] of this.#setsOf(demand)) {
+        const others = owners.filter((id) => !this.#stopping.has(id));
+        const missing = others.filter((id) => {
+          const health = heard.get(view.nameOf(id));
+          if (health?.serves !== true || !isCompleteReplica(id, view)) return true;
+          // A member that was passed over counts only when it has completed the layout change.
+          return view.state.absences.has(id) || (demand.isStrong && !health.votes);
+        });
+        if (others.length - missing.length >= demand.needed) continue;
+        partitions.add(partition);
+        for (const id of missing) waitingFor.add(nameInLayouts(id, view));
+      }
+    return {
+      nodes: this.#names,
+      canStop: partitions.size === 0,
+      partitions: partitions.size,
+      waitingFor: [...waitingFor].sort(byName),
+      bucketsWithoutSpare: this.#withoutSpare,
+    };
+  }
+
+  /** Adds the demands of a bucket. Returns false if its default consistency can never spare a replica. */
+  #demand(properties: BucketProperties, copies: ReplicaCount): boolean {
+    const view = this.#view;
+    const isStrong = kindOf(properties).name === "strong";
+    const sizeIn = (layout: Layout): number =>
+      Math.min(copiesIn(layout, copies), layout.members.length);
+    const byDefault = (size: number): number => {
+      const { r, w, pr, pw, dw } = consistencyFor(undefined, properties, size);
+      return Math.max(r, w, pr, pw, dw);
+    };
+    const finalSize = sizeIn(view.layout);
+    for (const layout of view.layouts)
+      for (const neededOf of [quorumOf, byDefault]) {
+        const size = sizeIn(layout);
+        const needed = neededOf(size);
+        if (needed >= size && neededOf(finalSize) >= finalSize) continue;
+        const key = [layout.version, size, needed, isStrong].join();
+        this.#demands.set(key, { layout, size, needed, isStrong });
+      }
+    return byDefault(finalSize) < finalSize;
+  }
+
+  /** The sets that contain a stopping node, by partition. */
+  #setsOf({ layout, size }: Demand): ReplicaSets {
+    return this.#sets.getOrInsertComputed(`${layout.version}/${size}`, () => {
+      const sets = new Map<number, readonly NodeId[]>();
+      for (let partition = 0; partition < layout.q; partition++) {
+        const owners = ownersIn(layout, partition, size);
+        if (owners.some((id) => this.#stopping.has(id))) sets.set(partition, owners);
+      }
+      return sets;
+    });
+  }
+}
+
+function idsOf(names: readonly string[], view: ClusterView): ReadonlySet<NodeId> {
+  const known = new Set([...view.planned.keys(), ...view.members.keys()]);
+  const present = known.values().filter((id) => !view.state.removed.has(id));
+  const ids = Map.groupBy(present, (id) => view.nameOf(id));
+  const unknown = names.find((name) => !ids.has(name));
+  if (unknown === undefined) return new Set(names.flatMap((name) => ids.get(name)!));
+  throw new HutchError(
+    "bad-request",
+    `Cannot check node "${unknown.slice(0, 64)}": the cluster has none of that name; see \`hutch nodes\``,
+  );
+}
