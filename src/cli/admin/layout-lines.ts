@@ -25,15 +25,17 @@ import {
 import { nodeStyle, styled, visible } from "../console/terminal.ts";
 import { nodeTableLines, rangeText } from "./node-rows.ts";
 import { zoneText } from "./nodes.ts";
+import { type WithTransfer, transferLines } from "./transfer.ts";
 
 const BAR_PLACES = 20;
+const LABEL_PLACES = 10;
 const ALL_HINT = "`hutch layout --all`";
 /** A longer list is available in the JSON output. */
 const PARTITIONS_SHOWN_MAX = 10;
 
 /** @param width terminal columns */
 export function layoutLines(
-  layout: LayoutSummary,
+  layout: LayoutSummary & WithTransfer,
   width: number,
   isAll = false,
 ): readonly string[] {
@@ -44,6 +46,8 @@ export function layoutLines(
     ...labelled("", (spread.without ?? []).map(lossText)),
     ...labelled("conflict", conflicts.map(conflictText)),
     ...labelled("change", change === null ? [] : changeLines(change)),
+    ...labelled("replicas", incompleteLines(layout.transfer?.incompletePartitions ?? 0)),
+    ...transferLines(layout, LABEL_PLACES),
     ...labelled("absent", absentLines(layout.passedOver ?? [])),
     ...labelled("staged", staged.map(stagedText)),
   ];
@@ -56,7 +60,7 @@ export function layoutLines(
 
 /** Puts the first line after the label, and the others below it. */
 function labelled(label: string, lines: readonly string[]): string[] {
-  return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(10)}${line}`);
+  return lines.map((line, at) => `${(at === 0 ? label : "").padEnd(LABEL_PLACES)}${line}`);
 }
 
 function spreadText({ widest, least, below }: SpreadSummary): string {
@@ -88,6 +92,11 @@ function lossText({ dc, copies, quorums }: DcLoss): string {
 function conflictText(conflict: Readonly<Record<string, unknown>>): string {
   const { version, contents } = conflict as { version: number; contents: readonly unknown[] };
   return styled("red", `version ${version} was made ${contents.length} times, differently`);
+}
+
+function incompleteLines(partitions: number): string[] {
+  const lacking = counted(partitions, "partition lacks", "partitions lack");
+  return partitions === 0 ? [] : [styled("yellow", `${lacking} a complete replica`)];
 }
 
 function absentLines(passedOver: readonly string[]): string[] {

@@ -24,6 +24,7 @@ import { ask } from "../console/answers.ts";
 import { printAnswer } from "../console/screen.ts";
 import { note } from "../console/terminal.ts";
 import { showView } from "../console/view.ts";
+import { type WithTransfer, askTransfer } from "./transfer.ts";
 
 /** The same limit as for the node's setting. */
 const WEIGHT_MAX = 1000;
@@ -34,7 +35,11 @@ const STAGE_ONE = ["node", "weight", "dc", "rack", "host", "action", "with"] as 
 const LAYOUT = "/v1/cluster/layout";
 
 export async function showLayout(options: Options): Promise<void> {
-  await showView(options, (client) => ask(client, LAYOUT), withAll(options, layoutLines));
+  await showView(options, askLayout, withAll(options, layoutLines));
+}
+
+async function askLayout(client: Client): Promise<LayoutSummary & WithTransfer> {
+  return { ...(await ask(client, LAYOUT)), ...(await askTransfer(client)) };
 }
 
 export async function stageLayout(options: Options): Promise<void> {

@@ -24,6 +24,7 @@ import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
 import { askFindings, briefFindingLines } from "./finding-lines.ts";
 import { nodeTableLines, rangeText, statesText, troubleOf, withAll } from "./node-rows.ts";
+import { type WithTransfer, askTransfer, transferLines } from "./transfer.ts";
 
 type NodesAnswer = Answers["/v1/cluster/nodes"];
 
@@ -80,7 +81,7 @@ export function hintsCell({ hintsFor }: NodeSummary): Cell {
   return hintsFor === 0 ? "0" : { text: countText(hintsFor), style: "yellow" };
 }
 
-interface StatusAnswer extends NodesAnswer, Partial<FindingsReport> {
+interface StatusAnswer extends NodesAnswer, Partial<FindingsReport>, WithTransfer {
   readonly cluster: ClusterSummary;
   /** The reporting node. */
   readonly node: string;
@@ -95,11 +96,12 @@ async function askStatus(client: Client): Promise<StatusAnswer> {
     cluster: (await readJson(response)) as ClusterSummary, // as `Answers` has it
     node: response.headers.get("X-Node") ?? "",
   }));
-  const [listed, found] = await Promise.all([
+  const [listed, found, moving] = await Promise.all([
     ask(client, "/v1/cluster/nodes"),
     askFindings(client).catch(uncheckedReport),
+    askTransfer(client),
   ]);
-  return { ...seen, ...listed, ...found };
+  return { ...seen, ...listed, ...found, ...moving };
 }
 
 /** The status is worth showing even if the check fails, for example because the token's rate is used up. */
@@ -114,6 +116,7 @@ function uncheckedReport(thrown: unknown): FindingsReport {
 }
 
 const BAR_PLACES = 10;
+const LABEL_PLACES = 12;
 const STRAIN_LINES_MAX = 5;
 
 export function statusLines(answer: StatusAnswer, width: number, isAll = false): readonly string[] {
@@ -133,6 +136,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
   ];
   return [
     ...headLines(answer),
+    ...transferLines(answer, LABEL_PLACES),
     ...strainLines(nodes, isAll),
     ...briefFindingLines({ findings, versions }, width),
     "",

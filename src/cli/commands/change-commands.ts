@@ -47,6 +47,7 @@ export const CHANGE_COMMANDS: Commands = {
     addStage(layout);
     addApply(layout);
     addRevert(layout);
+    addLimit(layout);
   },
 
   leave: (program) =>
@@ -317,6 +318,17 @@ function addRevert(layout: HutchCommand): void {
     .addOption(jsonOption())
     .examples("hutch layout revert")
     .does(async () => (await import("../admin/layout.ts")).revertLayout);
+}
+
+function addLimit(layout: HutchCommand): void {
+  clientCommand(layout, "limit <SIZE>", "limit the rate of rebalancing")
+    .description(
+      "Limits the bytes a second that each node ships to new replicas or receives as one, " +
+        "until that node restarts. SIZE is at least 1MiB, or 0 for no limit.",
+    )
+    .addOption(jsonOption())
+    .examples("hutch layout limit 50MiB", "hutch layout limit 0")
+    .does(async () => (await import("../admin/transfer.ts")).limitTransfers);
 }
 
 /** The snapshots of the nodes' files, on the nodes and in a place. */

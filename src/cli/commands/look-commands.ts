@@ -62,6 +62,8 @@ export const LOOK_COMMANDS: Commands = {
     clientCommand(program, "health", "check whether a node is up")
       .description("Checks whether one node is up (liveness), and reports it by the exit code.")
       .option("--ready", "also check that it can serve requests (readiness)")
-      .examples("hutch health", "hutch health --ready")
+      .option("--can-stop", "check that every partition keeps its quorums without it")
+      .option("--node <NAMES>", "with --can-stop: check these nodes instead, with commas")
+      .examples("hutch health", "hutch health --ready", "hutch health --can-stop")
       .does(async () => (await import("../serve/health.ts")).health),
 };

@@ -14,6 +14,7 @@ import type {
   RepairSummary,
   RingSummary,
   SnapshotSummary,
+  TransferSummary,
 } from "../../administration/reports.ts";
 import type { FindingsReport } from "../../administration/findings.ts";
 import type { BucketProperties } from "../../quorum/operation.ts";
@@ -38,6 +39,7 @@ export interface Answers {
   readonly "/v1/cluster/nodes": { readonly nodes: readonly NodeSummary[] };
   readonly "/v1/cluster/ring": RingSummary;
   readonly "/v1/cluster/scale": ScaleSummary;
+  readonly "/v1/cluster/transfer": TransferSummary;
   readonly "/v1/admin/hints": {
     readonly targets: readonly HeldForNodeJson[];
     readonly uncounted?: readonly string[];

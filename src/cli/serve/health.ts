@@ -16,7 +16,11 @@ const ANSWER_MS = 2000;
  */
 export async function health(options: Options): Promise<void> {
   const isReady = options["ready"] === true;
+  const isStopCheck = options["canStop"] === true;
+  if (options["node"] !== undefined && !isStopCheck)
+    throw new HutchError("usage", "Cannot use --node without --can-stop: pass that node's --url");
   await requireHealth(options, isReady ? "/readyz" : "/healthz");
+  if (isStopCheck) return (await import("./can-stop.ts")).canStop(options);
   const storage = await storageOf(options);
   print(`${isReady ? "ready" : "up"}${storage === "ok" ? "" : `; storage is ${storage}`}`);
 }

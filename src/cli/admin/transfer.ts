@@ -1,0 +1,84 @@
+/** The progress of transfers in `hutch status` and `hutch layout`, and `hutch layout limit`. */
+import type { TransferSummary } from "../../administration/reports.ts";
+import {
+  type LimitChange,
+  TRANSFER_LIMIT_MAX,
+  TRANSFER_LIMIT_MIN,
+} from "../../administration/transfers.ts";
+import { HutchError } from "../../base/errors.ts";
+import { parseSizeBytes } from "../../base/spellings.ts";
+import { transferSteps } from "../../base/transfer-text.ts";
+import { fewNames } from "../../base/uncounted.ts";
+import type { Client } from "../../client/client.ts";
+import { ask } from "../console/answers.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
+import type { Options } from "../console/option-values.ts";
+import { printAnswer } from "../console/screen.ts";
+import { counted, sizeText } from "../console/table.ts";
+import { visible } from "../console/terminal.ts";
+
+export interface WithTransfer {
+  /** Absent if all replicas are complete and nothing moves, or if the node runs an earlier release. */
+  readonly transfer?: TransferSummary;
+  /** The reason why the progress is unknown. The rest of a view is worth showing without it. */
+  readonly transferError?: string;
+}
+
+export async function askTransfer(client: Client): Promise<WithTransfer> {
+  try {
+    const transfer = await ask(client, "/v1/cluster/transfer");
+    return transfer.handover !== undefined || transfer.incompletePartitions > 0 ? { transfer } : {};
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError)) throw thrown;
+    return thrown.code === "no-such-route" ? {} : { transferError: thrown.message };
+  }
+}
+
+export function transferLines(answer: WithTransfer, labelPlaces: number): string[] {
+  const { transfer, transferError } = answer;
+  const steps = transfer === undefined ? [] : transferSteps(transfer, sizeText);
+  if (transferError !== undefined) steps.push({ text: `unknown: ${transferError}` });
+  return steps.map(
+    ({ text }, at) => (at === 0 ? "transfer" : "").padEnd(labelPlaces) + visible(text),
+  );
+}
+
+const REASONS = { down: "down", silent: "no response", "too-old": "earlier release" } as const;
+
+/** Throws `unavailable` unless all nodes have confirmed the limit. */
+export async function limitTransfers(size: string, options: Options): Promise<void> {
+  const bytes = parseSizeBytes(size.replace(/\/s$/, "")) ?? -1;
+  if (bytes !== 0 && (bytes < TRANSFER_LIMIT_MIN || bytes > TRANSFER_LIMIT_MAX))
+    throw new HutchError(
+      "usage",
+      `Cannot limit transfers to "${size}": want a size from 1MiB to 1TiB, or 0 for no limit`,
+    );
+  const change = await sendLimit(connect(options, ANSWER_TIMEOUT_MS), bytes);
+  const limit = bytes === 0 ? "have no limit" : `are limited to ${sizeText(bytes)}/s`;
+  printAnswer(change, options, ({ applied }) => [
+    `transfers ${limit} on ${counted(applied.length, "node")}`,
+    "this lasts until a node restarts; the setting transfer-bytes-per-second is permanent",
+  ]);
+  if (change.unconfirmed.length === 0) return;
+  const names = fewNames(
+    change.unconfirmed.map(({ node, reason }) => `${node} (${REASONS[reason]})`),
+  );
+  throw new HutchError(
+    "unavailable",
+    `Cannot set the limit on ${names}: start or upgrade each such node, and repeat the command`,
+  );
+}
+
+async function sendLimit(client: Client, bytesPerSecond: number): Promise<LimitChange> {
+  try {
+    // The OpenAPI document defines the response.
+    return (await client.post("/v1/cluster/transfer/limit", { bytesPerSecond })) as LimitChange;
+  } catch (cause) {
+    if (!(cause instanceof HutchError) || cause.code !== "no-such-route") throw cause;
+    throw new HutchError(
+      "not-implemented",
+      "Cannot limit transfers: the node runs an earlier release; give --url the address of an upgraded node",
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,70 @@
+/** `hutch health --can-stop`: whether every partition keeps its quorums without a node. */
+import type { StopVerdict } from "../../administration/transfers.ts";
+import { HutchError } from "../../base/errors.ts";
+import { fewNames } from "../../base/uncounted.ts";
+import type { Client } from "../../client/client.ts";
+import { ask } from "../console/answers.ts";
+import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
+import type { Options } from "../console/option-values.ts";
+import { counted } from "../console/table.ts";
+import { print, visible } from "../console/terminal.ts";
+
+/** Throws `unavailable` if the node has to keep running. */
+export async function canStop(options: Options): Promise<void> {
+  // A failover to a further address would check another node.
+  const client = connect({ ...options, url: urlsFrom(options)[0] }, ANSWER_TIMEOUT_MS);
+  const named = options["node"] === undefined ? undefined : String(options["node"]);
+  const query = named === undefined ? "" : `?nodes=${encodeURIComponent(named)}`;
+  try {
+    // The OpenAPI document defines the response.
+    report((await client.json(`/v1/cluster/can-stop${query}`)) as StopVerdict);
+  } catch (thrown) {
+    if (!(thrown instanceof HutchError) || thrown.code !== "no-such-route") throw thrown;
+    await checkEarlierRelease(client, named ?? (await client.nodeName()));
+  }
+}
+
+function report(verdict: StopVerdict): void {
+  const { partitions, waitingFor, bucketsWithoutSpare } = verdict;
+  const names = fewNames(verdict.nodes);
+  const remedy =
+    waitingFor.length > 0
+      ? `wait until the replicas of ${fewNames(waitingFor)} serve again`
+      : "stop fewer nodes at once, or let the layout change finish";
+  if (!verdict.canStop)
+    throw refusal(names, `${counted(partitions, "partition")} would lack a quorum; ${remedy}`);
+  print(`${visible(names)} can stop`);
+  if (bucketsWithoutSpare.length > 0)
+    print(`these buckets can never spare a replica: ${visible(bucketsWithoutSpare.join(", "))}`);
+}
+
+/** A node without the route gets a stricter rule: all other nodes serve, and no layout change is in progress. */
+async function checkEarlierRelease(client: Client, name: string): Promise<void> {
+  const [{ nodes }, { change, passedOver = [] }] = await Promise.all([
+    ask(client, "/v1/cluster/nodes"),
+    ask(client, "/v1/cluster/layout"),
+  ]);
+  if (!nodes.some(({ id }) => id === name))
+    throw new HutchError(
+      "bad-request",
+      `Cannot check "${name}" through an earlier release: pass the name of one node from \`hutch nodes\``,
+    );
+  if (change !== null) throw refusal(name, "a layout change is in progress; wait for its end");
+  const missing = nodes
+    .filter(({ id, state }) => id !== name && state !== "left")
+    .filter(({ id, state, uncounted }) => state !== "up" || uncounted || passedOver.includes(id))
+    .map(({ id }) => id);
+  if (missing.length > 0)
+    throw refusal(name, `not all other nodes serve; wait for ${fewNames(missing)}`);
+  print(`${visible(name)} can stop`);
+  print(
+    "all other nodes serve; an earlier release does not name the buckets without a spare replica",
+  );
+}
+
+function refusal(names: string, reason: string): HutchError {
+  return new HutchError(
+    "unavailable",
+    `Cannot spare ${names} now: ${reason} (see \`hutch status\`)`,
+  );
+}
