@@ -439,7 +439,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     );
     expect(await row("locks").innerText()).toContain("strong");
     expect(await row("pages").innerText()).toMatch(/cache.*64 MiB per node, lru/s);
-    expect(await row("many").innerText()).toMatch(/siblings\s+[\d,]+\s+[\d.]+ (B|KiB)/);
+    expect(await row("many").innerText()).toMatch(/ordinary\s+[\d,]+\s+[\d.]+ (B|KiB)/);
     await page.getByRole("link", { name: "many" }).click();
     await page.getByRole("button", { name: /^key-0000/ }).waitFor();
   });

@@ -11,7 +11,7 @@ import {
   remembered,
   withRecorded,
 } from "../../src/ui/live/history.ts";
-import { bucketToBrowse } from "../../src/ui/buckets/bucket-facts.ts";
+import { bucketToBrowse, kindOf, propertiesOf } from "../../src/ui/buckets/bucket-facts.ts";
 import { healthOf } from "../../src/ui/overview/health.ts";
 import { byNumber, coloursOf } from "../../src/ui/parts/colours.ts";
 import {
@@ -257,4 +257,15 @@ test("the key browser opens on a bucket that has keys to list", () => {
   const cache = { ...of("b", 9), cache: { bytesMax: 1, policy: "lru" } };
   expect(bucketToBrowse([of("a", 0), cache, of("c", 1)])).toBe("c");
   expect([[cache], [{ name: "old" }], []].map(bucketToBrowse)).toEqual(["b", "old", undefined]);
+});
+
+test("an ordinary bucket is called so, and shows its expiry events", () => {
+  const bucket = { name: "carts", n: 3, conflicts: "siblings", expiryEvents: true };
+  expect([kindOf(bucket), ...propertiesOf(bucket)]).toEqual(["ordinary", "n = 3", "expiry events"]);
+});
+
+test("a cluster is not healthy while a replica is rebuilt, although all nodes are up", () => {
+  const sample = sampleOf(["up", "up", "up"]);
+  const cluster = { ...sample.cluster, partitions: { serving: 0, syncing: 16 } };
+  expect(healthOf({ ...sample, cluster }).title).toBe("16 partitions lack a complete replica");
 });

@@ -21,6 +21,7 @@ export interface BucketFacts {
   readonly valueBytesMax?: number;
   readonly quotaBytes?: number;
   readonly links?: readonly string[];
+  readonly expiryEvents?: boolean;
   readonly readOnly?: boolean;
 }
 
@@ -28,7 +29,7 @@ export function kindOf({ problem, cache, strong, conflicts }: BucketFacts): stri
   if (problem !== undefined) return "unknown";
   if (cache) return "cache";
   if (strong === true) return "strong";
-  return conflicts === "lww" ? "last write wins" : "siblings";
+  return conflicts === "lww" ? "last write wins" : "ordinary";
 }
 
 /** The replication factor, and each property that differs from its default and has an effect. */
@@ -44,6 +45,7 @@ export function propertiesOf(bucket: BucketFacts): readonly string[] {
     hasQuorums && bucket.blindPut === "sibling" && "blind PUT adds a sibling",
     hasQuorums && siblingsMax !== 50 && `up to ${formatCount(siblingsMax)} siblings`,
     ttl > 0 && `TTL ${exactDuration(ttl)}`,
+    bucket.expiryEvents === true && "expiry events",
     valueBytesMax !== 2 ** 20 && `values up to ${formatBytes(valueBytesMax)}`,
     !!quotaBytes && `quota ${formatBytes(quotaBytes)}`,
     bucket.readOnly === true && "read-only",

@@ -17,6 +17,7 @@ import { wordsOfAdvice } from "./advice.ts";
 import { ChangeForm } from "./change-form.tsx";
 import { Preview } from "./preview.tsx";
 import { Button } from "../parts/button.tsx";
+import { Transfer } from "../overview/transfer.tsx";
 
 const PATH = "/v1/cluster/layout";
 const RELOAD_MS = 3000;
@@ -46,6 +47,7 @@ export function LayoutView() {
         <Advice />
       </div>
       <Failure words={failed} />
+      <Transfer />
       {layout.change !== null && <Change change={layout.change} />}
       <Staged layout={layout} run={run} />
       <Card title="Stage a change">
@@ -156,9 +158,9 @@ function Change({ change }: { readonly change: NonNullable<LayoutSummary["change
   const { done, total } = transfers;
   return (
     <Card title={`Rebalancing to version ${version}`}>
-      <progress value={synced} max={nodes} aria-label="Nodes that have all their data" />
+      <progress value={synced} max={nodes} aria-label="Nodes that have handed over" />
       <p>
-        {synced} of {counted(nodes, "node")} have all their data.{" "}
+        {synced} of {counted(nodes, "node")} have handed over their data.{" "}
         {total === 0
           ? "This node has nothing to hand over."
           : `This node has handed over ${done} of ${counted(total, "replica")}, ${formatBytes(bytesSent)}.`}

@@ -93,6 +93,12 @@ function healthOfNodes(sample: LiveSample): Health {
       title: `${listed(syncing)} ${syncing.length === 1 ? "is" : "are"} catching up`,
       detail: `It fetches missed writes before it serves its partitions again. Reads and writes continue.`,
     };
+  if (cluster.partitions.syncing > 0)
+    return {
+      level: "warn",
+      title: `${counted(cluster.partitions.syncing, "partition lacks", "partitions lack")} a complete replica`,
+      detail: "Until the replicas are rebuilt, stopping another node may cost them their quorum.",
+    };
   const strained = underStrain(nodes);
   if (strained !== undefined) return strained;
   const held = hints.reduce((sum, { count }) => sum + count, 0);

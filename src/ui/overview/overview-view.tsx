@@ -18,13 +18,14 @@ import { Findings, useFindings } from "./findings.tsx";
 import { healthOf } from "./health.ts";
 import { NodeTable } from "./node-table.tsx";
 import { ProcessCharts } from "./process-charts.tsx";
+import { Transfer } from "./transfer.tsx";
 
 export function OverviewView() {
   const state = useLive();
   const { sample } = state;
   const links = useLinks() ?? [];
   const states = [...(sample?.nodes ?? []), ...links].map((each) => each.state);
-  const findings = useFindings(states.join());
+  const findings = useFindings([...states, sample?.cluster.partitions.syncing].join());
   if (sample === undefined) return <Waiting />;
   const { title, detail, level } = healthOf(sample, links, findings.value?.findings);
   return (
@@ -34,6 +35,7 @@ export function OverviewView() {
         <p>{detail}</p>
       </div>
       <Facts sample={sample} />
+      <Transfer />
       <Findings loaded={findings} />
       <Charts state={state} />
       <Card title="Nodes" beside={<a href="#/ring">Replica placement</a>}>
