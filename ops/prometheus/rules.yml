@@ -69,8 +69,9 @@ groups:
           summary: "{{ $labels.instance }} has completed no round of anti-entropy for {{ $value | humanizeDuration }}"
           description: A round should take repair-interval (one hour by default). Replicas that have missed writes may stay stale meanwhile.
           runbook_url: docs/runbooks.md#repair-behind
+      # Partitions count as done only after all shipping, so bytes are progress too. Retries alone stay below 16 MiB.
       - alert: HutchHandoverStuck
-        expr: hutch_handover_partitions > hutch_handover_partitions_done and delta(hutch_handover_partitions_done[30m]) == 0
+        expr: hutch_handover_partitions > hutch_handover_partitions_done and delta(hutch_handover_partitions_done[30m]) == 0 unless on (job) sum by (job) (increase(hutch_handover_sent_bytes_total[30m])) > 16 * 1024 * 1024
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -43,6 +43,7 @@ const CAUSES = {
   HutchHandoverStuck: {
     hutch_handover_partitions: "10x120",
     hutch_handover_partitions_done: "5x120",
+    hutch_handover_sent_bytes_total: "0+9000x120",
   },
   HutchDiskNearlyFull: {
     hutch_store_disk_free_bytes: "5x120",
@@ -146,6 +147,10 @@ const CALM = {
   hutch_tls_certificate_expiry_timestamp_seconds: "99999999x120",
   hutch_peer_links_unauthenticated_total: "0x5 3x115",
   hutch_peer_handshakes_refused_total: "0x120",
+  // A transfer at the lowest limit, which has finished no partition yet.
+  hutch_handover_partitions: "10x120",
+  hutch_handover_partitions_done: "0x120",
+  hutch_handover_sent_bytes_total: "0+60000000x120",
   // Damage that is healed.
   hutch_store_quarantined_tables: "1x120",
   hutch_store_lost_ranges: "1x5 0x115",
