@@ -62,6 +62,8 @@ test.each([
     {},
     "fails",
   ],
+  ["a failover", { kind: "away" }, { ...after(70, "waitCount"), outageMs: 7999 }, {}, "wait after 50"],
+  ["one that does not end", { kind: "away" }, { ...after(70, "waitCount"), outageMs: 8000 }, {}, "fails"],
   ["an old outage", REFUSED, { outageMs: 4000 }, {}, "budgeted-retry after 25"],
   [
     "the same with a fresh node",

@@ -4,7 +4,7 @@
  *   failure                                       the next attempt                    counts against
  *   `retry: "no"`, or a stream that has begun     none
  *   the process has no descriptor left            after a short pause                 nothing
- *   an outage younger than 4 s                    after a short pause                 nothing
+ *   an outage younger than 4 s; 8 s if answered   after a short pause                 nothing
  *   the same behind a proxy, or on Workers        after a pause that doubles          nothing
  *   `overloaded`                                  after the backoff                   `OVERLOADS_MAX`
  *   no response, and a fresh node is left         at once                             `retries`
@@ -20,6 +20,8 @@ import type { Retry } from "../../base/errors.ts";
 
 /** A node restarts within this time. In an older outage calls fail at once, so it does not slow the application. */
 export const OUTAGE_MS_MAX = 4000;
+/** A node that responds may be waiting for a failover, which takes longest if the faulty node still gossips. */
+const FAILOVER_MS_MAX = 8000;
 /** The limits for a call without a deadline. Each stands for about a minute. */
 export const OVERLOADS_MAX = 60;
 export const WAITS_MAX = 1000;
@@ -104,7 +106,8 @@ function countOf(
   const mayWait = call.waitCount < WAITS_MAX;
   if (kind === "no-descriptor" && mayWait) return "wait";
   if (kind === "away" && rules.isPatient === true) {
-    if (call.outageMs < OUTAGE_MS_MAX && mayWait) return "wait";
+    const outageMsMax = hasResponse ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
+    if (call.outageMs < outageMsMax && mayWait) return "wait";
     // The waits have taken the place of its retries.
     if (call.waitCount > 0 && !call.hasFreshNode) return undefined;
   }
