@@ -187,6 +187,7 @@ function callsOf(options: HutchClientOptions): Calls {
         : undefined,
     session: sessionOf(options.session),
     consistency: options.consistency,
+    areApart: options.fetch !== undefined && options.coalesce !== true,
   });
 }
 

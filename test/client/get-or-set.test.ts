@@ -13,7 +13,7 @@ const BUCKETS = {
 let node: LocalNode;
 
 const clientOf = (platform: Partial<Platform> = {}): HutchClient =>
-  new HutchClient({ urls: [NODE_URL], fetch: node.send, platform });
+  new HutchClient({ urls: [NODE_URL], fetch: node.send, coalesce: true, platform });
 
 beforeAll(async () => {
   node = await startLocalNode("always");
@@ -115,4 +115,21 @@ test("a node that restarts is waited for", async () => {
   const bucket = new HutchClient({ urls: [NODE_URL], platform: world.platform }).bucket("b");
   await expect(world.run(bucket.get("k", { timeoutMs: 200 }))).rejects.toThrow();
   expect(await world.run(bucket.getOrSet("k", () => 1))).toBe(2);
+});
+
+test("with the option fetch, a refused caller does not get what another one has computed", async () => {
+  let isRefusing = false;
+  const fetch: typeof node.send = async (...request) =>
+    isRefusing ? new Response("", { status: 403 }) : node.send(...request);
+  const bucket = new HutchClient({ urls: [NODE_URL], fetch }).bucket<number>("plain");
+  const loader = slowLoader();
+  const allowed = bucket.getOrSet("per-user", loader.load);
+  await loader.begun;
+  isRefusing = true;
+  const refusal = Promise.withResolvers();
+  const refused = bucket.getOrSet("per-user", () => 2, { onError: refusal.resolve });
+  await refusal.promise;
+  isRefusing = false;
+  loader.resolve(1);
+  expect([await allowed, await refused]).toEqual([1, 2]);
 });

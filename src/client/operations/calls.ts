@@ -70,6 +70,8 @@ export interface CallsOptions {
   readonly kind?: CallKind | undefined;
   /** Calls wait for a node until their deadline. */
   readonly awaitsNode?: boolean;
+  /** The application's `fetch` may give each call other rights, so no call gets the result of another. */
+  readonly areApart?: boolean;
 }
 
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady" | "onMarker"> {
@@ -102,6 +104,10 @@ export class Calls {
 
   get sessionToken(): string {
     return this.#options.session?.token ?? "";
+  }
+
+  get areApart(): boolean {
+    return this.#options.areApart === true;
   }
 
   get transport(): Transport {

@@ -99,7 +99,8 @@ export class GetOrSet<Value, Input> {
   #openRound(): Round {
     const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
     // A Worker's request must not wait for another one.
-    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
+    const mayShare = !IS_WORKERD && !this.#calls.areApart;
+    const isOpen = mayShare && round && !round.signal?.aborted && nowMs < round.untilMs;
     return isOpen ? round : (this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX });
   }
 
