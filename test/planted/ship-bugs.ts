@@ -186,6 +186,14 @@ const IN_RANGES: readonly PlantedBug[] = [
 
 const MOVING: readonly PlantedBug[] = [
   moving(
+    2,
+    "shipped-expiry-not-indexed",
+    "A new replica announces no expiry of a shipped record.",
+    UNPACK,
+    "this.#task.eventBuckets.has(bucket)",
+    "false",
+  ),
+  moving(
     0,
     "no-leaf-confirmed",
     "Each old value of a replaced sender costs a vote.",

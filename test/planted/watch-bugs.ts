@@ -37,11 +37,6 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     5,
     ["cluster/whole-buckets/watching/watch.ts", "isReportedExpired && leftMs", "false && leftMs"],
   ),
-  bug("shipped-expiry-not-indexed", "A new replica announces no expiry of a shipped record.", 4, [
-    "cluster/membership/shipping/unpack-pages.ts",
-    "this.#task.eventBuckets.has(bucket)",
-    "false",
-  ]),
   bug("delete-hides-expiry", "A newer concurrent delete hides the expiry of its sibling.", 0, [
     "cluster/local/replica/key-state.ts",
     'this.conflictMode === "lww"',
