@@ -31,7 +31,7 @@ const FULL = 0.6;
 const GROWTH_MAX = 1.5;
 /** Other autoscalers ignore a change of a tenth or less. */
 const GROWTH_MIN = 1.1;
-/** The rate at which one idle node fills another, as `bench depth --rows fill` measures it. */
+/** A cautious rate at which one idle node fills another; `bench recovery --rows idle` measures more. */
 const FILL_BYTES_PER_SECOND = 35 * 1024 * 1024;
 /** An operator has to decide on longer changes, unless the disks are filling up. */
 const DEFAULT_CHANGE_MS_MAX = 7_200_000;
