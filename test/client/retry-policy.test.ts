@@ -64,6 +64,7 @@ test.each([
   ],
   ["a failover", { kind: "away" }, { ...after(70, "waitCount"), outageMs: 7999 }, {}, "wait after 50"],
   ["one that does not end", { kind: "away" }, { ...after(70, "waitCount"), outageMs: 8000 }, {}, "fails"],
+  ["an old outage behind a proxy", { kind: "away", isCostly: true }, { ...after(10, "waitCount"), outageMs: 4000 }, {}, "fails"],
   ["an old outage", REFUSED, { outageMs: 4000 }, {}, "budgeted-retry after 25"],
   [
     "the same with a fresh node",

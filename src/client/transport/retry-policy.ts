@@ -99,14 +99,14 @@ export function isLastAttempt(counts: Readonly<FailureCounts>, { retries }: Retr
 }
 
 function countOf(
-  { kind, hasResponse }: Failure,
+  { kind, hasResponse, isCostly }: Failure,
   call: CallState,
   rules: RetryRules,
 ): NextAttempt["countsAs"] | undefined {
   const mayWait = call.waitCount < WAITS_MAX;
   if (kind === "no-descriptor" && mayWait) return "wait";
   if (kind === "away" && rules.isPatient === true) {
-    const outageMsMax = hasResponse ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
+    const outageMsMax = hasResponse && !isCostly ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
     if (call.outageMs < outageMsMax && mayWait) return "wait";
     // The waits have taken the place of its retries.
     if (call.waitCount > 0 && !call.hasFreshNode) return undefined;
