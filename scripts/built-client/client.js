@@ -1393,7 +1393,8 @@ class GetOrSet {
   }
   #openRound() {
     const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
-    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
+    const mayShare = !IS_WORKERD && !this.#calls.areApart;
+    const isOpen = mayShare && round && !round.signal?.aborted && nowMs < round.untilMs;
     return isOpen ? round : this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX };
   }
   async #read(options) {
@@ -3344,6 +3345,9 @@ class Calls {
   get sessionToken() {
     return this.#options.session?.token ?? "";
   }
+  get areApart() {
+    return this.#options.areApart === true;
+  }
   get transport() {
     return this.#options.transport;
   }
@@ -3620,6 +3624,7 @@ function flagOf([name, value]) {
 
 // src/client/transport/retry-policy.ts
 var OUTAGE_MS_MAX = 4000;
+var FAILOVER_MS_MAX = 8000;
 var OVERLOADS_MAX = 60;
 var WAITS_MAX = 1000;
 var PAUSE_MS_MIN4 = 50;
@@ -3639,12 +3644,13 @@ function nextAttempt(failure, call, rules) {
 function isLastAttempt(counts, { retries }) {
   return counts.failedCount - counts.overloadCount - counts.waitCount >= retries;
 }
-function countOf({ kind, hasResponse }, call, rules) {
+function countOf({ kind, hasResponse, isCostly }, call, rules) {
   const mayWait = call.waitCount < WAITS_MAX;
   if (kind === "no-descriptor" && mayWait)
     return "wait";
   if (kind === "away" && rules.isPatient === true) {
-    if (call.outageMs < OUTAGE_MS_MAX && mayWait)
+    const outageMsMax = hasResponse && !isCostly ? FAILOVER_MS_MAX : OUTAGE_MS_MAX;
+    if (call.outageMs < outageMsMax && mayWait)
       return "wait";
     if (call.waitCount > 0 && !call.hasFreshNode)
       return;
@@ -4496,7 +4502,8 @@ function callsOf(options) {
     recent: new RenderAwareReads(clock, REFRESH_SHARE, () => new RecentMap(RECENT_BYTES_MAX)),
     ring: routing === "owner" && protocol ? new RingView(transport, pool, platform, protocol) : undefined,
     session: sessionOf(options.session),
-    consistency: options.consistency
+    consistency: options.consistency,
+    areApart: options.fetch !== undefined && options.coalesce !== true
   });
 }
 function sendingOf(options, urls) {

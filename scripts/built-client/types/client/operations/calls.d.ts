@@ -44,6 +44,8 @@ export interface CallsOptions {
 	readonly kind?: CallKind | undefined;
 	/** Calls wait for a node until their deadline. */
 	readonly awaitsNode?: boolean;
+	/** The application's `fetch` may give each call other rights, so no call gets the result of another. */
+	readonly areApart?: boolean;
 }
 export interface WatchedLines extends Omit<WatchOptions, "prefix" | "onReady" | "onMarker"> {
 	readonly prefix?: string | Uint8Array | undefined;
@@ -60,6 +62,7 @@ export declare class Calls {
 	/** Returns a copy with the same nodes, and with these options overridden. */
 	with(others: Partial<CallsOptions>): Calls;
 	get sessionToken(): string;
+	get areApart(): boolean;
 	get transport(): Transport;
 	get platform(): Platform;
 	/** The number of writes of one key that may travel together. Each may be sent twice, so the bucket has to know it. */

@@ -4,7 +4,7 @@
 *   failure                                       the next attempt                    counts against
 *   `retry: "no"`, or a stream that has begun     none
 *   the process has no descriptor left            after a short pause                 nothing
-*   an outage younger than 4 s                    after a short pause                 nothing
+*   an outage younger than 4 s; 8 s if answered   after a short pause                 nothing
 *   the same behind a proxy, or on Workers        after a pause that doubles          nothing
 *   `overloaded`                                  after the backoff                   `OVERLOADS_MAX`
 *   no response, and a fresh node is left         at once                             `retries`
