@@ -23,6 +23,8 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "adapters/workers/kv-service.ts": "metadata that `workerd` has made, by `JSON.parse`",
   "http/keys/redis-subscribe.ts": "asks `JSON.parse` whether a message is JSON",
   "http/keys/deletion-routes.ts": "`JSON.parse` and a schema, on the response of another node",
+  "http/admin/transfer-routes.ts": "`JSON.parse` and a schema, on the response of another node",
+  "cluster/membership/shipping/shipped-table.ts": "the first varint of `pageRecords`",
   "http/findings/cluster-findings.ts": "`JSON.parse` and a schema, on the response of another node",
   "bun/transport/transport-stripes.ts StripeReader":
     "interleaves streams by offset, and interprets no byte",

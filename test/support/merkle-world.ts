@@ -7,6 +7,7 @@ import { BRANCH_COUNT } from "../../src/merkle/merkle-tree.ts";
 import { bucketNameOf } from "../../src/ring/partition.ts";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { type StoreOptions, WriteBatch, type Store } from "../../src/storage/store.ts";
+import { RANGE_JOBS } from "./range-jobs.ts";
 import { settled } from "./hint-world.ts";
 import { makeLocalNode } from "../harness/parts/local-node.ts";
 import { ManualClock } from "../harness/fakes/manual-clock.ts";
@@ -86,7 +87,7 @@ export class MerkleWorld {
   /** Trees are loaded, nothing is built: `index.start(ALL)` does that. */
   static async open(options: MerkleWorldOptions = {}): Promise<MerkleWorld> {
     const disk = options.disk ?? new SimDisk({ seed: 11 });
-    const world = { disk, clock: new StillClock(), random: new Prng("node") };
+    const world = { disk, clock: new StillClock(), random: new Prng("node"), moreJobs: RANGE_JOBS };
     const storeOptions = { ...SMALL_OPTIONS, memtableBytes: 65_536, ...options.store };
     return new MerkleWorld(await openStore(world, storeOptions), disk, options);
   }

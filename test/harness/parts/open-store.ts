@@ -24,6 +24,7 @@ export interface World {
   readonly random: Random;
   readonly logger?: Logger;
   readonly workers?: Workers;
+  readonly moreJobs?: ConstructorParameters<typeof InlineWorkers>[0];
   readonly retention?: Retention;
   /** Of the store itself; its jobs have their own. */
   readonly compression?: Compression;
@@ -62,7 +63,8 @@ export async function openStore(
   const directory = DataDirectory.open(world.disk, world.clock, world.random, "test", 256);
   const jobs = createStorageJobs(zstdCompression, world.retention ?? keepEverything, dueOfEntry);
   const workers =
-    world.workers ?? new InlineWorkers(jobs, { disk: world.disk, clock: world.clock });
+    world.workers ??
+    new InlineWorkers({ ...world.moreJobs, ...jobs }, { disk: world.disk, clock: world.clock });
   try {
     const store = await Store.open(
       {

@@ -1,6 +1,6 @@
 /** A write that supersedes a shipped record is rolled back, so the record in the SSTable is the newest after all. */
 import { expect, spyOn, test } from "bun:test";
-import { utf8 } from "../../../../src/base/bytes.ts";
+import { concatBytes, utf8 } from "../../../../src/base/bytes.ts";
 import { systemKey } from "../../../../src/cluster/local/keyspace/replica-store.ts";
 import { MerkleTree } from "../../../../src/merkle/merkle-tree.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
@@ -11,8 +11,9 @@ const KEY = keyIn(TREE.partition, "shipped");
 
 /** Installs a table with one record of `KEY`, which a write supersedes, as `ShippedTable` does. */
 async function installSuperseded({ store, index }: MerkleWorld): Promise<void> {
-  const pending = store.ingestion.begin(keyIn(1, ""), keyIn(2, ""))!;
-  expect(pending.add(KEY, utf8("shipped"))).toBe(true);
+  const pending = store.ingestion.begin({ lower: keyIn(1, ""), upper: keyIn(2, "") })!;
+  expect(pending.load(concatBytes(Uint8Array.of(KEY.length), KEY, utf8("shipped")), 1)).toBe(true);
+  expect(await pending.fill("fill", pending.bounds, null)).toHaveLength(1);
   await pending.install({
     reserve: () => {
       const batch = new WriteBatch().put(systemKey("note"), utf8(""));
