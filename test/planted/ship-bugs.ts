@@ -97,6 +97,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     name: "tree-saved-before-table",
     what: "A Merkle tree is saved while a table is written, and is believed after a crash.",
     foundBy: "shipping",
+    firstSeed: 7,
     edits: [
       {
         file: "cluster/repair/anti-entropy/merkle-partition.ts",
