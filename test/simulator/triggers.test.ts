@@ -102,6 +102,8 @@ describe("triggers happen", () => {
     fill(cluster, 60, "before");
     const image = cluster.machines[2]!.disk.image.copy();
     fill(cluster, 60);
+    // Both sides have these keys, and no read repairs them.
+    fill(cluster, 60, "before");
     const counts = counted(cluster);
     cluster.crash(2);
     cluster.machines[2]!.replaceDisk(image);
@@ -109,7 +111,7 @@ describe("triggers happen", () => {
     cluster.waitFor("it is back", () => cluster.isStarted(2), 5000);
     for (let i = 0; i < 60; i++) get(cluster, i % 2, `k${i}`, { "X-Consistency": "ALL" });
     cluster.world.run(8000);
-    show(counts, "read-repair", "tree-roots", "tree-hashes");
+    show(counts, "read-repair", "tree-roots", "tree-hashes", "range-compare");
   });
 
   test("deletions are collected in two phases; what is imported from before is suspect", () => {
@@ -143,16 +145,7 @@ describe("triggers happen", () => {
     show(counts, "handover-waits");
     cluster.restart(late);
     cluster.quiesce();
-    show(
-      counts,
-      "vote",
-      "join",
-      "layout-spread",
-      "layout-apply",
-      "stream-chunk",
-      "stream-sent",
-      "range-compare",
-    );
+    show(counts, "vote", "join", "layout-spread", "layout-apply", "stream-chunk", "stream-sent");
     void operator.leave(late);
     cluster.waitFor("it has left", () => cluster.gone.has(late), 60_000);
     show(counts, "leave");
