@@ -38,8 +38,8 @@ export type WorkerReply =
   | { readonly type: "done"; readonly result: unknown }
   | { readonly type: "failed"; readonly failure: JobFailure };
 
-/** A full collection costs as much as a short job, so a pool waits this long for the next one. */
-const POOL_IDLE_MS = 1000;
+/** A full collection costs as much as a short job, so the jobs of a pool share one in this time. */
+const POOL_COLLECTION_MS = 2000;
 
 declare const self: Worker;
 
@@ -60,12 +60,16 @@ self.onmessage = ({ data }: MessageEvent<WorkerRequest>): void => {
     );
   } else {
     // A worker that waits allocates nothing, so the runtime would keep the job's garbage and its memtable.
-    if (data.isPooled) clearTimeout(collection);
     void answer(data).then(
-      () => (collection = setTimeout(() => Bun.gc(true), data.isPooled ? POOL_IDLE_MS : 0)),
+      () => (collection ??= setTimeout(collect, data.isPooled ? POOL_COLLECTION_MS : 0)),
     );
   }
 };
+
+function collect(): void {
+  collection = undefined;
+  Bun.gc(true);
+}
 
 function reply(message: WorkerReply): void {
   postMessage(message);
