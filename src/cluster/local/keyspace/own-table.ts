@@ -19,7 +19,7 @@ export type VisitEntry = (rest: Uint8Array, value: Uint8Array) => boolean | void
 
 const ZERO = new Uint8Array([0]);
 
-/** What happens to a table when its node has lost data (docs/recovery.md). `ReplicaState` holds the amendments. */
+/** The treatment of a table after a loss of data (src/storage/FORMATS.md). `ReplicaState` holds the amendments. */
 export interface TableRecovery {
   /**
    * Entries in a lost range may be older than the ones that were destroyed.

@@ -8,15 +8,16 @@ import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { makeLocalNode } from "../../../harness/parts/local-node.ts";
 import { ROOT } from "../../../harness/pages.ts";
 
-const ROWS = readFileSync(join(ROOT, "docs/recovery.md"), "utf8")
-  .split("\n")
-  .filter((line) => line.startsWith("| `"))
-  .map((line) =>
-    line
-      .split("|")
-      .slice(1, -1)
-      .map((cell) => cell.trim().replaceAll("`", "")),
-  );
+const rowsOf = (page: string): string[][] =>
+  readFileSync(join(ROOT, page), "utf8")
+    .split("\n")
+    .filter((line) => line.startsWith("| `"))
+    .map((line) =>
+      line
+        .split("|")
+        .slice(1, -1)
+        .map((cell) => cell.trim().replaceAll("`", "")),
+    );
 const CAUSES = Object.keys(LOSSES) as LossCause[];
 const RESPONDS = {
   yes: "yes",
@@ -26,15 +27,15 @@ const RESPONDS = {
 };
 
 test("the page says of each cause what the table says", () => {
-  const told = ROWS.filter((row) => row.length === 6).map(
-    ([cause, , responds, vouches, actor, tables]) => [
+  const told = rowsOf("docs/recovery.md")
+    .filter((row) => row.length === 6)
+    .map(([cause, , responds, vouches, actor, tables]) => [
       cause,
       responds,
       vouches === "yes",
       actor === "yes",
       tables === "went back",
-    ],
-  );
+    ]);
   const rows = Object.entries(LOSSES).map(([cause, { responds, vouches, actor, wentBack }]) => [
     cause,
     RESPONDS[responds],
@@ -47,10 +48,12 @@ test("the page says of each cause what the table says", () => {
 
 test("the page says of each system table what it declares", () => {
   const firstWord = (cell = ""): string => cell.split(/\W/)[0]!;
-  const told = ROWS.filter((row) => row.length === 4).map(([name, , damage, restore]) => [
-    name,
-    { afterDamage: firstWord(damage), afterRestore: firstWord(restore) },
-  ]);
+  const told = rowsOf("src/storage/FORMATS.md")
+    .filter((row) => row.length === 4)
+    .map(([name, , damage, restore]) => [
+      name,
+      { afterDamage: firstWord(damage), afterRestore: firstWord(restore) },
+    ]);
   expect(told).toEqual(OwnTable.all.map(({ name, recovery }) => [name, recovery]));
 });
 
