@@ -1,10 +1,16 @@
 /**
- * The only bound on the version vector of a record (docs/decisions/context-bound.md). Entries without values are kept,
- * because they record which versions are superseded. A node that stops uncleanly a thousand times would leave a
- * thousand of them in a hot key. Above `RECORD_ENTRIES_MAX`, retired incarnations are pruned, smallest counter first.
+ * The only bound on the version vector of a record. Entries without values are kept, or a delayed message could
+ * resurrect a superseded value. A node that stops uncleanly a thousand times would leave a thousand of them in a hot
+ * key, whose causal context would then fit no header.
+ *
+ * Above `RECORD_ENTRIES_MAX`, retired incarnations are pruned, smallest counter first.
  * An entry is retired if it has no values and the record has a newer incarnation of the same node.
  *
  * Only a new write prunes. A merge never does, so merging stays a join.
+ *
+ * If a replica misses all writes of a key during more than a hundred crashes of one node, a superseded value may
+ * reappear as a sibling. One more write resolves it, and no data is lost. Pruning by age would create false siblings
+ * and endless repair, and asking all replicas first would cost a round trip each time.
  */
 import { incarnationOf, nodeOf } from "./actor.ts";
 import type { Entry, Siblings } from "./siblings.ts";

@@ -26,8 +26,8 @@ export interface StoreOptions {
    */
   readonly walSegmentBytes: number;
   /**
-   * Uncompressed content of a table block. Default 2 KiB: every read verifies a whole block
-   * (docs/decisions/block-size.md). Larger: smaller index, better compression, slower point reads.
+   * Uncompressed content of a table block. Default 2 KiB: every read verifies the checksum of a whole block, which
+   * takes nearly half of a lookup at LevelDB's 4 KiB. Larger: smaller index, better compression, slower point reads.
    */
   readonly blockBytes: number;
   /** Values of at least this length are stored in blob files, which compaction does not copy. Default 64 KiB. */

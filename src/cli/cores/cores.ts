@@ -9,6 +9,14 @@
  *   4. a signal stops one after the other, so that the remaining nodes serve the requests
  *
  * The exit code is 0, or that of the first node that ended otherwise, as `hutch serve` has it.
+ *
+ * Each core runs a complete node behind `SO_REUSEPORT`, which needs no proxy and no new format for layouts or messages.
+ * With threads that share one store, every request would cross threads, and one crash would stop them all.
+ *
+ * The nodes' common label `host` keeps replicas on different machines. It defaults to the `node-id`, which is unique
+ * and outlives a container's host name. When a single node gets further cores, a layout change replaces its default
+ * label `host1`, but no label that an operator chose. A restart with fewer cores is refused, because it must not remove
+ * a member.
  */
 import { availableParallelism } from "node:os";
 import { HutchError } from "../../base/errors.ts";

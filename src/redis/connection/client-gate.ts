@@ -1,6 +1,9 @@
 /**
  * The checks before a client's commands: token, rate limit, admission, memory guard, metrics and
  * audit log.
+ *
+ * The Redis port shares them with HTTP, so installed alerts and dashboards cover it. Every alert and panel would have
+ * to add up separate metrics.
  */
 import type { CommandCaller } from "../bucket-commands.ts";
 import { isReading, isWriting } from "../commands/command-table.ts";

@@ -13,6 +13,13 @@
  * - after a failed sync nothing is acknowledged any more: the outcome of what was waiting is unknown and stays so;
  * - a group whose *write* failed for lack of space leaves no trace: the file is truncated, `onRollback` removes the
  *   group from the memtable, and it was never acknowledged.
+ *
+ * A commit begins at the end of the event loop's turn, so the batches of one turn share a sync. A single writer gets
+ * the latency of the disk, and many writers form large groups automatically. The usual delay of 1 or 2 ms lowers
+ * throughput unless several nodes share a disk, even if it applies only while groups are large.
+ *
+ * Except in mode `os`, a read waits for the sync that covers its value, so no client sees a value that a power loss
+ * undoes.
  */
 import { assert } from "../../base/assert.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";

@@ -4,7 +4,8 @@
  * Entries are appended to an arena of shared memory, so that the flush worker reads the very same bytes without a copy.
  * A hash index over distinct keys answers point reads with one probe. Order is made on demand: distinct keys are kept
  * in groups by their first two bytes (in hutch: the partition), and a group is sorted when it is iterated; puts never
- * pay for order.
+ * pay for order. LevelDB's skip list pays on every put, with a search that mostly misses the CPU cache. In return, a
+ * program that embeds the store with keys of one prefix pays for a full sort on its first scan.
  *
  *   arena, in 32-bit words, one entry:
  *     0 older    the version of the same key before this one, 0 for none

@@ -12,6 +12,12 @@
  *   alone is not fatal: the table does without it, and `needsRewrite` tells the store.
  * - Run directory and Bloom filter are copies in the heap for the same reason: nothing that decides "absent" stays on
  *   a map unverified.
+ *
+ * A bad sector under a map ends the process with SIGBUS, which the next process cannot tell from `kill -9`. After an
+ * unclean stop, tables are therefore read with `pread`, where a bad sector is an error that quarantines the table. Each
+ * miss of the block cache then needs a system call. A table is verified and mapped once readers have read as many bytes
+ * from it as it holds, which at most doubles the bytes read. The other tables wait for the regular scrub, because
+ * verifying a terabyte at the start would take over four hours.
  */
 import { assert } from "../../base/assert.ts";
 import { pooledCopy } from "../../base/byte-pool.ts";

@@ -9,6 +9,10 @@
  *
  * Hints live in the node's one store, so they share its group commit, its checksums and its recovery.
  *
+ * Three nodes with three replicas have no fallback node, and a strict request uses none. The coordinator then stores
+ * the hint in the same batch as its own replica of the write. That disk has already been counted, so the hint is no
+ * acknowledgement: `X-Acks` shows `ok=2` and `hinted=1`.
+ *
  * Invariants:
  * - A hint counts as held as soon as its batch is made, so no node is told "no hints" while one is being written.
  * - A hint is read, merged and written in one turn, and callers apply the batch before their next `await`.

@@ -10,6 +10,11 @@
  *
  * The counter of a dot is a tick of the node-wide HLC, so this process never uses it twice. The clock's ceiling, which
  * is stored in the batch of the write that passes it, keeps counters increasing across restarts.
+ *
+ * A PUT without a causal context overwrites by default, as users of `curl` expect and caches require, and counts in
+ * `replacedUnread`. It gets `X-Conflict-Dropped` only if it replaces several values, because the store had promised to
+ * keep those siblings. A node cannot tell clients apart, so a header for every replaced value would be on nearly every
+ * PUT.
  */
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";

@@ -17,6 +17,12 @@
  *
  * Absent members get no pushes. The other new replicas of their moving partitions get one from every old replica, so
  * that a majority has all data (passed over). `stranded-records.ts` sends the data that no push covers.
+ *
+ * The old replicas serve reads until all members that are not removed or absent have pushed their partitions, hold no
+ * hint from before the change, and have caught up. Garage waits only for a majority of each partition's replicas, which
+ * may finish without a sloppy write. A node that drops partitions takes a new incarnation, because it may get one back.
+ * A leaving member closes each connection with its next response, and stays at least two seconds so that clients can
+ * move.
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";

@@ -1,11 +1,18 @@
 /**
  * Pub/sub across the cluster: a message goes to every node that is up, and `PUBLISH` replies with the sum of their
- * subscribers (docs/decisions/redis-channels.md).
+ * subscribers.
  *
  * Invariants:
  *   - At most once: a batch is never sent again.
  *   - In order: one batch at a time is in flight to a node, and a node drops a batch that a later one has overtaken.
  *   - A silent node delays a publisher by at most `WAIT_MS`, and not at all once it has been silent for that long.
+ *
+ * A node knows only its own subscribers, so a subscription works as soon as it is acknowledged, and a starting node has
+ * no state to catch up on. Gossiping subscriptions would lose the first messages, one node for each channel could not
+ * serve patterns, and watches report states instead of messages.
+ *
+ * Channels belong to a bucket, so that the rights of tokens apply. The Redis port uses those of database 0, because in
+ * Redis all databases share their channels.
  */
 import {
   type Field,
