@@ -13,7 +13,8 @@
  *   --against VERSION   a commit or a checkout, which runs on the same data
  *   --pairs 1           runs of each contestant, in alternating order
  *   --no-peer           leaves out Kvrocks or etcd
- *   --mapped-tb N       maps so many terabytes of a sparse file into each node
+ *   --mapped-tb N       maps so many terabytes of a sparse file into each node; the garbage collector counts them
+ *                       like SSTables
  *   --gc-pauses         logs the garbage collections of the nodes, and reports their pauses
  *   --save FILE         writes the results as JSON after each run
  *   --from FILE         reports saved results instead of measuring
@@ -26,7 +27,9 @@
  * The bench fails if any contestant gives a wrong answer or loses a write. Except in a search for the highest rate, it
  * also fails if a request to this checkout fails, or if one of its quantities grows (`soak/growth.ts`).
  *
- * It needs Linux. `bench/README.md` has the results.
+ * Kvrocks (RocksDB) has zstd, synced writes and a block cache of 128 MiB.
+ *
+ * The bench needs Linux. `bench/README.md` has the results.
  */
 import { chartOf } from "./soak/chart.ts";
 import { prepareContestants } from "./soak/contestants.ts";
