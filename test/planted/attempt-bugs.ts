@@ -44,9 +44,21 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/peers/stand-aside.ts",
-        find: "sleep(leftMs).then(",
-        replace: "sleep(0).then(",
+        file: "cluster/keys/replicated/revoke-sparing.ts",
+        find: "await clock.sleep(RETRY_MS);",
+        replace: "cluster.aside.endSparing(holder);",
+      },
+    ],
+  },
+  {
+    name: "renewal-undoes-revocation",
+    what: "A late renewal of a lease lets retries skip a slow node that coordinates again.",
+    foundBy: "first attempts",
+    edits: [
+      {
+        file: "cluster/membership/slow-nodes.ts",
+        find: "answer.hasDoubts || this.#revoked.has(peer)",
+        replace: "answer.hasDoubts",
       },
     ],
   },
@@ -56,9 +68,9 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     foundBy: "first attempts",
     edits: [
       {
-        file: "cluster/peers/stand-aside.ts",
-        find: "this.noteDoubt();\n    const leftMs",
-        replace: "const leftMs",
+        file: "cluster/membership/slow-nodes.ts",
+        find: "{ ...lease, hasDoubts: true }",
+        replace: "lease",
       },
     ],
   },

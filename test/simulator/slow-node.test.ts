@@ -1,6 +1,7 @@
 /** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../src/administration/reports.ts";
+import { failedReply } from "../../src/cluster/peers/peer-failure.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { clientBeside } from "../support/client-beside.ts";
@@ -127,10 +128,15 @@ test("a node that others spare the question for an earlier attempt takes no PATC
   const cluster = new SimCluster("spared", { nodes: 3 }).form();
   const untilMs = cluster.nowMs + 10_000;
   for (const index of [0, 1, 2]) {
-    const { clock, id } = cluster.clusterOf(index).local;
+    const { clock, id, peers, view } = cluster.clusterOf(index).local;
     const { aside } = cluster.clusterOf(index).local.cluster;
     aside.set(id, { untilMs: Infinity, hasDoubts: false });
-    aside.spareUntil(clock.monoMs() + 10_000);
+    for (const holder of view.others) aside.spareUntil(holder, clock.monoMs() + 10_000);
+    const call = peers.call.bind(peers);
+    peers.call = async (node, request, ...rest) =>
+      request.kind === "revoke"
+        ? failedReply("not-implemented", "An older release")
+        : call(node, request, ...rest);
   }
   const init = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "once" } };
   const patch = (node: number) => cluster.request(node, "/v1/kv/counts/k", init);

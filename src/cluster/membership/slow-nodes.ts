@@ -8,6 +8,7 @@
  * Several nodes may stand aside. If all replicas of a key do, the first one coordinates
  * (`replicated/coordinate-put.ts`).
  */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Metrics } from "../../base/metrics.ts";
 import { flag, message, struct, varint } from "../../base/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
@@ -24,8 +25,6 @@ const SLOW_RATIO = 4;
 const LEASE_MS = 15_000;
 /** The interval between two requests to one node. */
 const ASK_EVERY_MS = 1000;
-/** A caller has its next answer within this time, unless it would miss the answer to a lookup of a retry too. */
-const RENEWED_MS = ASK_EVERY_MS + 500;
 const ASK_TIMEOUT_MS = 3000;
 /**
  * A very slow node often has its circuit breaker open. The request is then retried, this often and at this interval.
@@ -44,10 +43,15 @@ export const ASIDE_QUESTION = message(struct({ delayMs: varint }), FORMAT);
 export const ASIDE_ANSWER = message(struct({ leaseMs: varint, hasDoubts: flag }), FORMAT);
 
 export class SlowNodes implements Mechanism {
-  readonly topics: Topics = { aside: (body) => this.#answer(ASIDE_QUESTION.decode(body).delayMs) };
+  readonly topics: Topics = {
+    aside: (body, from) => this.#answer(from, ASIDE_QUESTION.decode(body).delayMs),
+    revoke: async (_, from) => this.#stopSparing(from),
+  };
   readonly #node: LocalNode;
   readonly #delay: OwnDelay;
   readonly #asked = new Set<NodeId>();
+  /** Those of them that have sent a revocation since the last request. It may have overtaken the response. */
+  readonly #revoked = new Set<NodeId>();
   #isStopped = false;
 
   constructor(node: LocalNode, delay: OwnDelay) {
@@ -89,6 +93,7 @@ export class SlowNodes implements Mechanism {
         }
       } finally {
         this.#asked.delete(peer);
+        this.#revoked.delete(peer);
       }
     });
   }
@@ -100,6 +105,7 @@ export class SlowNodes implements Mechanism {
     for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
       if (tries > 0) await clock.sleep(RETRY_MS);
       if (!peers.isReachable(peer)) continue;
+      this.#revoked.delete(peer);
       const sentMs = clock.monoMs();
       const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.recentMs) });
       const answer = await hear(
@@ -113,15 +119,24 @@ export class SlowNodes implements Mechanism {
       if (answer !== undefined)
         aside.set(peer, {
           untilMs: sentMs + answer.leaseMs - MARGIN_MS,
-          hasDoubts: answer.hasDoubts,
+          hasDoubts: answer.hasDoubts || this.#revoked.has(peer),
+          askedMs: sentMs,
         });
       break;
     }
     return aside.has(peer);
   }
 
+  #stopSparing(peer: NodeId): Uint8Array {
+    const { aside } = this.#node.cluster;
+    const lease = aside.leaseOf(peer);
+    if (lease !== undefined) aside.set(peer, { ...lease, hasDoubts: true });
+    if (this.#asked.has(peer)) this.#revoked.add(peer);
+    return EMPTY_BYTES;
+  }
+
   /** A caller that is not much faster gets the remainder of the lease that another node obtained. */
-  async #answer(callerDelayMs: number): Promise<Uint8Array> {
+  async #answer(caller: NodeId, callerDelayMs: number): Promise<Uint8Array> {
     const { clock, id } = this.#node;
     const { aside } = this.#node.cluster;
     const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * callerDelayMs);
@@ -133,7 +148,7 @@ export class SlowNodes implements Mechanism {
     const nowMs = clock.monoMs();
     const untilMs = aside.leaseOf(id)?.untilMs ?? nowMs;
     const hasDoubts = aside.hasDoubtsWithin(IDEMPOTENCY_WINDOW_MS);
-    if (!hasDoubts) aside.spareUntil(Math.min(untilMs, nowMs + RENEWED_MS));
+    if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
     return ASIDE_ANSWER.encode({ leaseMs: Math.floor(untilMs - nowMs), hasDoubts });
   }
 

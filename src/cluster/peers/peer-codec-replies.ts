@@ -70,6 +70,7 @@ export const REPLY_CODES = {
   losses: 158,
   outage: 159,
   missed: 160,
+  revoke: 161,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

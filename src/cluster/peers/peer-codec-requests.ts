@@ -71,6 +71,7 @@ export const REQUEST_CODES = {
   list: 33,
   outage: 34,
   missed: 35,
+  revoke: 36,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

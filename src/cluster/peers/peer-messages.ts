@@ -163,6 +163,8 @@ export const TOPIC_KINDS = {
   outage: BODY,
   /** Since when has the sender missed writes, and which (`anti-entropy/missed-writes.ts`)? */
   missed: BODY,
+  /** The lookup of a retry may no longer skip the sender (`replicated/revoke-sparing.ts`). */
+  revoke: BODY,
 };
 
 const SCAN_FIELDS = {

@@ -15,8 +15,18 @@ export interface AsideLease {
   readonly untilMs: number;
   /** It may be the only node that knows the first attempt of a write with an `Idempotency-Key`. */
   readonly hasDoubts: boolean;
+  /** When this node asked for it. Its own lease has no such time. */
+  readonly askedMs?: number;
 }
 
+/** The promise to the holder of a lease that no retry needs to ask this node. The times are monotonic. */
+interface Sparing {
+  readonly grantedMs: number;
+  readonly untilMs: number;
+}
+
+/** A lease is renewed every second, and is overdue at this age. */
+export const RENEWED_MS = 1500;
 /** After its last lease, a node waits this long for the writes that the next replica is still coordinating. */
 const RETURN_MS = 200;
 
@@ -27,10 +37,10 @@ export class StandAside {
   /** The number of such writes that are still in flight. */
   #unsettledCount = 0;
   /**
-   * Until then, other nodes may skip this node when they look for an earlier attempt, so it coordinates no write that
+   * These members may skip this node when they look for an earlier attempt, so it coordinates no write that
    * must not be applied twice.
    */
-  #sparedUntilMs = -Infinity;
+  readonly #sparedBy = new Map<NodeId, Sparing>();
   readonly #generationOf: (node: NodeId) => number;
   readonly #clock: Clock;
   /** At most one for each member. */
@@ -100,18 +110,19 @@ export class StandAside {
     return this.#unsettledCount > 0 || this.#clock.monoMs() - this.#lastDoubtMs < windowMs;
   }
 
-  /** Promises that no retry needs to ask this node before that monotonic time. */
-  spareUntil(untilMs: number): void {
-    this.#sparedUntilMs = untilMs;
+  /** Promises the holder that no retry needs to ask this node before that monotonic time. */
+  spareUntil(holder: NodeId, untilMs: number): void {
+    this.#sparedBy.set(holder, { grantedMs: this.#clock.monoMs(), untilMs });
   }
 
-  /** Withdraws that promise from further leases. Returns the wait until they have replaced the present ones. */
-  endSparing(): Promise<void> | undefined {
-    this.noteDoubt();
-    const leftMs = this.#sparedUntilMs - this.#clock.monoMs();
-    if (leftMs <= 0) return undefined;
-    // A timer may ring slightly early.
-    return this.#clock.sleep(leftMs).then(() => this.spareUntil(-Infinity));
+  endSparing(holder: NodeId): void {
+    this.#sparedBy.delete(holder);
+  }
+
+  /** The holders that may still rely on that promise. */
+  get sparedBy(): readonly (readonly [NodeId, Sparing])[] {
+    const nowMs = this.#clock.monoMs();
+    return [...this.#sparedBy].filter(([, { untilMs }]) => nowMs < untilMs);
   }
 
   /**
@@ -124,8 +135,7 @@ export class StandAside {
     // The write has outlasted the drain, and the next replica may already be coordinating.
     if (!wasAside && this.#draining === undefined && dependsOnStored(request))
       throw standingAside();
-    if (request.idempotencyKey !== "" && this.#clock.monoMs() < this.#sparedUntilMs)
-      throw standingAside();
+    if (request.idempotencyKey !== "" && this.sparedBy.length > 0) throw standingAside();
   }
 }
 

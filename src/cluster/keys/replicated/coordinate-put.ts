@@ -27,6 +27,7 @@ import {
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import { ReadBeforeWrite } from "./read-before-write.ts";
+import { SparingRevoker } from "./revoke-sparing.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
 import { Replication, type Version } from "./replication.ts";
 import {
@@ -56,12 +57,14 @@ export class WriteCoordination {
   readonly shared: Coordination;
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
+  readonly sparing: SparingRevoker;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
     this.node = shared.node;
     this.shared = shared;
     this.fallbackActor = fallbackActor;
     this.readFirst = new ReadBeforeWrite(shared);
+    this.sparing = new SparingRevoker(shared.node);
   }
 
   coordinate(write: PendingWrite, set: ReplicaSet, waiter: Waiter<CoordinatedWrite>): void {

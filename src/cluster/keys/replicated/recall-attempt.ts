@@ -14,6 +14,7 @@ import { WriteBatch } from "../../../storage/store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { PAUSE_MS_MAX } from "../../local/node/steadiness.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
+import { type AsideLease, RENEWED_MS } from "../../peers/stand-aside.ts";
 import { unavailable } from "../request/errors.ts";
 import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
 import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts";
@@ -65,7 +66,7 @@ export async function recallElsewhere(
   const others = set.acting(true).filter((replica) => replica.node !== node.id);
   const spared = others.filter((replica) => {
     const lease = node.cluster.aside.leaseOf(replica.node);
-    return lease !== undefined && (!lease.hasDoubts || mayBeMintedTwice(request));
+    return lease !== undefined && (mayBeMintedTwice(request) || rulesOutAttempts(node, lease));
   });
   const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };
   const first =
@@ -78,6 +79,15 @@ export async function recallElsewhere(
   // The write itself follows it in the log, and reports a failure.
   if (!isRemembered(node, key))
     node.store.apply(new WriteBatch().put(key, found)).catch(() => undefined);
+}
+
+/** A node that was taken for down has got no revocation (`revoke-sparing.ts`), so it needs a recent lease. */
+function rulesOutAttempts(
+  node: LocalNode,
+  { hasDoubts, askedMs = -Infinity }: AsideLease,
+): boolean {
+  if (hasDoubts) return false;
+  return node.clock.monoMs() - askedMs < RENEWED_MS || node.cluster.steadiness.isSteady(node.view);
 }
 
 const NOTHING = new Error("the replica does not know it");

@@ -18,12 +18,14 @@ import { type PendingWrite, inTime, mayBeMintedTwice } from "../request/pending-
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
+import type { SparingRevoker } from "./revoke-sparing.ts";
 
 /** What all writes of one coordinator share. */
 interface Coordinator {
   readonly node: LocalNode;
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
+  readonly sparing: SparingRevoker;
 }
 
 export type Wait = Promise<unknown> | undefined;
@@ -65,12 +67,16 @@ export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
 }
 
 /** A node that coordinates while it stands aside first waits until a retry at another replica would ask it. */
-export function awaitLookups({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+export function awaitLookups(
+  { node, sparing }: Coordinator,
+  write: PendingWrite,
+  set: ReplicaSet,
+): Wait {
   const { aside } = node.cluster;
   const { request } = write;
   if (!aside.has(node.id) || set.holders.length === 1) return undefined;
   if (request.idempotencyKey === "" || mayBeMintedTwice(request)) return undefined;
-  return bounded(node, aside.endSparing(), write);
+  return sparing.revoke(write);
 }
 
 /** Raises the store's format for CRDTs. A fallback node cannot remove parts, because it does not know the state. */
