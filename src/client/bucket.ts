@@ -23,7 +23,7 @@ import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
 import {
-  checkedKey,
+  sentKey,
   takeBytes,
   takeOptions,
   warnOfForeignTtl,
@@ -151,7 +151,8 @@ export class Bucket<Value, Input = Value> {
     options: ReadOptions<Value, Input>,
     turn?: Turn,
   ): RawEntry | Promise<RawEntry> {
-    checkedKey(key);
+    // A cached result needs no request, which would check the key.
+    sentKey(key);
     const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError(
@@ -201,7 +202,7 @@ export class Bucket<Value, Input = Value> {
   async has(key: string, options: CallOptions = {}): Promise<boolean> {
     // Node closes its connection after each HEAD.
     const headers = { "If-None-Match": "*" };
-    const request = { method: "GET", path: keyPath(this.name, checkedKey(key)), headers } as const;
+    const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
     return this.#calls.key(this.name, key, request, options, readPresence);
   }
 
@@ -211,7 +212,7 @@ export class Bucket<Value, Input = Value> {
    */
   async touch(key: string, options: TouchOptions = {}): Promise<boolean> {
     options = this.#writeOptions(options);
-    return this.#calls.touch(this.name, checkedKey(key), options.ttl, options, readPresence);
+    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
 
   /**
@@ -246,7 +247,7 @@ export class Bucket<Value, Input = Value> {
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target: CachedKey<Value, Input> = {
       bucket: this.name,
-      key: checkedKey(key),
+      key,
       codec: this.#codecOf(key),
       writes: own.#writes,
       read: (read) => own.#read(key, read),
@@ -308,7 +309,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const begun = await this.#calls.download(this.name, checkedKey(key), takeOptions(options));
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -364,12 +365,7 @@ export class Bucket<Value, Input = Value> {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = {
-      method: "PATCH",
-      path: keyPath(this.name, checkedKey(key)),
-      headers,
-      body,
-    } as const;
+    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body } as const;
     const send = async (turn: Turn): Promise<RawEntry> => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);

@@ -29,6 +29,12 @@ const WITH_TTL: Readonly<Record<string, Call>> = {
 };
 const WITH_KEY: Readonly<Record<string, Call>> = {
   ...WITH_TTL,
+  getOrSet: (bucket, key) =>
+    bucket.getOrSet(key, () => 1, {
+      onError: (error) => {
+        throw error;
+      },
+    }),
   get: (bucket, key) => bucket.get(key),
   getEntry: (bucket, key) => bucket.getEntry(key, { maxStalenessMs: 100 }),
   has: (bucket, key) => bucket.has(key),
@@ -38,10 +44,10 @@ const WITH_KEY: Readonly<Record<string, Call>> = {
 };
 
 test.each(Object.entries(WITH_KEY))(
-  "%s refuses a key that is no string, and sends nothing",
+  "%s refuses a key that is ambiguous, and sends nothing",
   async (_, call) => {
     const sentCount = node.lines.length;
-    for (const key of [["user", "ann"], ["user", 7], 7, 7n, {}, null, undefined]) {
+    for (const key of [["user", "ann"], ["user", 7], [1, 300], {}, null, undefined]) {
       const error = await call(clientOf().bucket("b"), key as never).catch((thrown) => thrown);
       expect(error).toMatchObject({
         code: "bad-key",
@@ -52,10 +58,46 @@ test.each(Object.entries(WITH_KEY))(
   },
 );
 
+test.each(Object.entries(WITH_KEY))(
+  "%s takes the keys that the first release took",
+  async (_, call) => {
+    for (const key of [7, 8n, true, ["one"], Object("a/b"), { toString: () => "id-1" }]) {
+      await call(clientOf().bucket("b"), key);
+      await clientOf().bucket("b").put(key, 5);
+      expect(await clientOf().bucket("b").get(String(key))).toBe(5);
+      await clientOf().bucket("b").delete(key);
+    }
+  },
+);
+
+test("a batch takes the JSON text of a key", async () => {
+  const bucket = clientOf().bucket("b");
+  for (const key of [new URL("https://example.com/a"), new Date(0)]) {
+    await bucket.batch([{ op: "put", key: key as never, value: 1 }]);
+    expect(await bucket.get(key.toJSON())).toBe(1);
+  }
+});
+
+test("getOrSet warns of a bad key, and computes a value for each", async () => {
+  const warnings: string[] = [];
+  const platform = { send: node.send, warn: (message: string) => void warnings.push(message) };
+  const bucket = new HutchClient({ urls: [NODE_URL], platform }).bucket("b");
+  const calls = [1, 2].map((id) => bucket.getOrSet({ id } as never, () => id));
+  expect(await Promise.all(calls)).toEqual([1, 2]);
+  expect(warnings).toEqual(Array(2).fill(expect.stringContaining("bad-key")));
+});
+
 test("a key may be bytes", async () => {
   const bucket = clientOf().bucket("b");
   await bucket.put(Buffer.from("hi") as never, 1);
   expect([await bucket.get("hi"), await bucket.get([104, 105] as never)]).toEqual([1, 1]);
+  expect(await bucket.get(["104", "105"] as never)).toBe(1);
+});
+
+test("metadata may be a number, a boolean or a String object", async () => {
+  const bucket = clientOf().bucket("b");
+  await bucket.put("meta", 1, { metadata: { a: 7, b: true, c: Object("x") } as never });
+  expect(await bucket.getEntry("meta")).toMatchObject({ metadata: { a: "7", b: "true", c: "x" } });
 });
 
 const add: Call = (bucket, _, options) => bucket.add(1, options);

@@ -1,5 +1,6 @@
 /** `getOrSet` with loaders that give nothing or are aborted, and with a node that hangs. The model test has its races. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Platform, text } from "../../src/client/index.ts";
 import { FakeWorld, never, refuse, reply } from "./fake-world.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
@@ -133,3 +134,26 @@ test("with the option fetch, a refused caller does not get what another one has 
   loader.resolve(1);
   expect([await allowed, await refused]).toEqual([1, 2]);
 });
+
+test.each(Object.keys(BUCKETS))("with the option fetch, calls compute once in %s", async (name) => {
+  const bucket = new HutchClient({ urls: [NODE_URL], fetch: node.send }).bucket<number>(name);
+  let count = 0;
+  const values = await Promise.all([1, 2, 3].map(() => bucket.getOrSet("once", () => ++count)));
+  expect([values, count]).toEqual([[1, 1, 1], 1]);
+});
+
+test.each(["resolve", "reject"] as const)(
+  "a tenant never sees another one's loader %s",
+  async (end) => {
+    const tenant = new AsyncLocalStorage<string>();
+    const fetch: typeof node.send = (url, init) =>
+      node.send(url.replace("/plain/", `/${tenant.getStore()}/`), init);
+    const bucket = new HutchClient({ urls: [NODE_URL], fetch }).bucket<number>("plain");
+    const loader = slowLoader();
+    const ann = tenant.run("ann", () => bucket.getOrSet(end, loader.load));
+    await loader.begun;
+    const bob = tenant.run("bob", () => bucket.getOrSet(end, () => 2));
+    loader[end](1);
+    expect([await ann.catch((thrown) => thrown), await bob]).toEqual([1, 2]);
+  },
+);

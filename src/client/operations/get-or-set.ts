@@ -3,7 +3,8 @@
  *
  * Simultaneous calls of a key share one computation. A call joins the key's round before it reads, so it also shares a
  * computation that ends during its read. A round takes no more calls once its computation has ended, the client has
- * written the key, or it is `ROUND_MS_MAX` old.
+ * written the key, or it is `ROUND_MS_MAX` old. The application's `fetch` may give each call other rights, so behind it a
+ * call only waits for that computation, and then reads the value itself.
  *
  * Invariant: a computed value replaces no write. Its condition protects the values of all clients. A delete leaves the
  * key absent, so the value is also dropped if its own client has written the key by the time of its turn.
@@ -11,11 +12,12 @@
 
 import { utf8 } from "../../base/bytes.ts";
 import { unlessAborted } from "../platform/platform.ts";
-import { messageOf } from "../../base/errors.ts";
+import { attempt, messageOf } from "../../base/errors.ts";
 import { IS_WORKERD } from "../platform/web-platform.ts";
 import { WAITING_CALLS_MAX } from "../transport/call-queue.ts";
 import { outagesOf } from "../transport/outages.ts";
 import { probeHealth } from "../transport/probe.ts";
+import { sentKey } from "../values/arguments.ts";
 import { type Codec, encodedBy } from "../values/codecs.ts";
 import { encodeContent } from "../values/content-encoding.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
@@ -72,14 +74,26 @@ export class GetOrSet<Value, Input> {
       const round = this.#openRound();
       const hit = await this.#read(this.#options);
       if (hit) return hit.value;
-      const { encoded, isOvertaken } = await this.#share(round, compute);
-      const winner = isOvertaken && (await this.#read({ ...this.#options, maxStalenessMs: 0 }));
+      const isAlone = this.#hasBadKey || (this.#calls.areApart && !this.#miss);
+      let computed = await (isAlone ? this.#lead(compute) : this.#share(round, compute));
+      if (!computed) {
+        const stored = await this.#readAgain();
+        if (stored) return stored.value;
+        computed = await this.#lead(compute);
+      }
+      const { encoded, isOvertaken } = computed;
+      const winner = isOvertaken && (await this.#readAgain());
       if (winner) return winner.value;
       if (encoded === undefined) return undefined;
       return this.#target.codec.decode(
         typeof encoded === "string" ? utf8(encoded) : encoded.slice(),
       );
     });
+  }
+
+  /** Two such keys may have the same text, and so the same round. */
+  get #hasBadKey(): boolean {
+    return attempt(RequestError, () => sentKey(this.#target.key)) === undefined;
   }
 
   get #isUnwritten(): boolean {
@@ -99,8 +113,7 @@ export class GetOrSet<Value, Input> {
   #openRound(): Round {
     const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
     // A Worker's request must not wait for another one.
-    const mayShare = !IS_WORKERD && !this.#calls.areApart;
-    const isOpen = mayShare && round && !round.signal?.aborted && nowMs < round.untilMs;
+    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
     return isOpen ? round : (this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX });
   }
 
@@ -121,6 +134,10 @@ export class GetOrSet<Value, Input> {
       if (thrown instanceof RequestError) this.#miss = undefined;
       return undefined;
     }
+  }
+
+  #readAgain(): Promise<{ readonly value: Value | undefined } | undefined> {
+    return this.#read({ ...this.#options, maxStalenessMs: 0 });
   }
 
   /** A node that refuses connections may be restarting, and calls wait for that. */
@@ -151,29 +168,38 @@ export class GetOrSet<Value, Input> {
     }
   }
 
-  /** A computation may use the signal of its caller, whose abort must not fail the other calls. */
+  /**
+   * A computation may use the signal of its caller, whose abort must not fail the other calls. Returns `undefined` if
+   * this call may not see the outcome of another one.
+   */
   async #share(
     round: Round,
     compute: Compute<Input>,
     takeoverCount: number = 0,
-  ): Promise<Computed> {
-    const { signal } = this.#options;
-    if (!round.computed) {
-      round.signal = signal;
-      round.computed = this.#using(() => this.#compute(compute)).finally(
-        () => (round.untilMs = -Infinity),
-      );
-      return unlessAborted(round.computed, signal);
-    }
+  ): Promise<Computed | undefined> {
+    if (!round.computed) return this.#lead(compute, round);
+    const [{ signal }, { areApart }] = [this.#options, this.#calls];
     try {
-      return await unlessAborted(round.computed, signal);
+      const computed = await unlessAborted(round.computed, signal);
+      return areApart ? undefined : computed;
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (!round.signal?.aborted && (thrown as Error | undefined)?.name !== "AbortError")
+      if (!round.signal?.aborted && (thrown as Error | undefined)?.name !== "AbortError") {
+        if (areApart) return undefined;
         throw thrown;
-      const next = takeoverCount < TAKEOVERS_MAX ? this.#openRound() : { untilMs: -Infinity };
-      return this.#share(next, compute, takeoverCount + 1);
+      }
+      if (takeoverCount === TAKEOVERS_MAX) return this.#lead(compute);
+      return this.#share(this.#openRound(), compute, takeoverCount + 1);
     }
+  }
+
+  /** Computes for a round, by default one that no other call can join. */
+  #lead(compute: Compute<Input>, round: Round = { untilMs: -Infinity }): Promise<Computed> {
+    round.signal = this.#options.signal;
+    round.computed = this.#using(() => this.#compute(compute)).finally(
+      () => (round.untilMs = -Infinity),
+    );
+    return unlessAborted(round.computed, round.signal);
   }
 
   async #compute(compute: Compute<Input>): Promise<Computed> {

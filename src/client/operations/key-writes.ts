@@ -3,7 +3,6 @@
 import { attempt } from "../../base/errors.ts";
 import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
-import { checkedKey } from "../values/arguments.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
 import type { WriteOptions, Written } from "../values/types.ts";
 import { readWritten } from "../wire/readings.ts";
@@ -131,7 +130,7 @@ export class KeyWrites {
     context: string,
     body: WireRequest["body"],
   ): WireRequest {
-    const path = keyPath(this.#bucket, checkedKey(key));
+    const path = keyPath(this.#bucket, key);
     const headers = this.headersOf(options, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };

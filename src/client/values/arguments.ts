@@ -61,14 +61,29 @@ export async function takeBody(body: unknown): Promise<Uint8Array> {
   }
 }
 
-/** JavaScript accepts any key. Bytes work too, but `["user", "ann"]` would be sent as two zero bytes. */
-export function checkedKey(key: string): string {
-  const given: unknown = key;
-  if (typeof given === "string") return key;
-  const isByte = (each: unknown): boolean => typeof each === "number" && each === (each & 0xff);
-  const isList = Array.isArray(given) || (ArrayBuffer.isView(given) && Symbol.iterator in given);
-  if (isList && [...(given as Iterable<unknown>)].every(isByte)) return key;
-  throw noString(given);
+/**
+ * JavaScript accepts any key, and released clients took two kinds besides strings: a list of bytes, and anything whose
+ * text is one word, such as a number or an id object. Other keys could share one value, as `["user", "ann"]` and
+ * `["user", "bob"]` did, or as all missing ids would.
+ */
+export function sentKey(key: unknown): string | Uint8Array {
+  if (typeof key === "string") return key;
+  if (typeof key === "number" || key instanceof String) return String(key);
+  if (Array.isArray(key) || (ArrayBuffer.isView(key) && Symbol.iterator in key)) {
+    const parts = Array.from(key as Iterable<unknown>, String);
+    if (parts.every((part) => /^\d+$/.test(part) && Number(part) <= 0xff))
+      return Uint8Array.from(parts, Number);
+  }
+  const text = key?.toString?.() ?? "";
+  if (/^[\w-]+$/.test(text)) return text;
+  throw noString(key);
+}
+
+/** A batch is JSON, so it takes no bytes, but it takes a `URL` or a `Date`. */
+export function batchKey(key: unknown): string {
+  const sent = sentKey(typeof key === "string" ? key : (Object(key).toJSON?.() ?? key));
+  if (typeof sent !== "string") throw noString(key);
+  return wellFormed(sent);
 }
 
 function noString(key: unknown): RequestError {
@@ -81,8 +96,6 @@ function noString(key: unknown): RequestError {
 
 /** JavaScript strings can contain a lone surrogate, for which UTF-8 has no bytes; encoders replace it. */
 export function wellFormed(text: string): string {
-  // The keys of a batch are the only texts that arrive here unchecked.
-  if (typeof text !== "string") throw noString(text);
   if (text.isWellFormed()) return text;
   throw new ValueError(
     `Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`,

@@ -4,7 +4,7 @@ import { type Codec, encodedBy } from "../values/codecs.ts";
 import { toBase64url } from "../values/base64.ts";
 import { absentEntry, type EntryJson, entryIn, listIn, problemIn, unreadable } from "./readings.ts";
 import type { BatchOperation, BatchResult } from "../values/types.ts";
-import { wellFormed } from "../values/arguments.ts";
+import { batchKey } from "../values/arguments.ts";
 
 export interface BatchResultJson extends EntryJson {
   readonly status: number;
@@ -17,8 +17,8 @@ export async function batchBodies<Value, Input>(
   operations: readonly BatchOperation<Input>[],
   codec: Codec<Value, Input>,
 ): Promise<(isTyped: boolean) => string> {
-  const encoding = operations.map(async (operation) => {
-    wellFormed(operation.key);
+  const encoding = operations.map(async (given) => {
+    const operation = { ...given, key: batchKey(given.key) };
     if (operation.op !== "put") return JSON.stringify({ bucket, ...operation });
     const { value, ...others } = operation;
     const encoded = await encodedBy(codec, value);

@@ -7,7 +7,7 @@ import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { ErrorCode, Retry } from "../../base/errors.ts";
 import { attempt, retryOf } from "../../base/errors.ts";
-import { wellFormed } from "../values/arguments.ts";
+import { sentKey, wellFormed } from "../values/arguments.ts";
 import { toBase64url } from "../values/base64.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
 import { shownUrl } from "./node-url.ts";
@@ -82,7 +82,8 @@ export function bucketPath(
  * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
  * segments would be resolved on the way).
  */
-export function keyPath(bucket: string, key: string | Uint8Array): string {
+export function keyPath(bucket: string, given: string | Uint8Array): string {
+  const key = sentKey(given);
   if (typeof key !== "string") return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
   const segments = wellFormed(key).split("/");
   if (segments.some((segment) => segment === "." || segment === ".."))
@@ -123,7 +124,8 @@ export function writeHeaders(options: WriteOptions): HeaderFields {
       throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
     if (CONTROL.test(value))
       throw unsendable(`metadata "${name}"`, "no line break or other control character");
-    headers[`X-Meta-${name}`] = headerOfText(value);
+    // JavaScript may pass a number or a boolean, which the first release sent as text.
+    headers[`X-Meta-${name}`] = headerOfText(typeof value === "object" ? value : value.toString());
   }
   return headers;
 }
