@@ -1,4 +1,4 @@
-/** Mistakes that the model test of the client finds. */
+/** Mistakes that the model tests and the scenes of the client find. */
 import type { PlantedBug } from "./bugs.ts";
 
 const bug = (
@@ -21,6 +21,8 @@ const raceBug = (
   find: string,
   replace: string,
 ): PlantedBug => ({ name, what, foundBy: "several clients", edits: [{ file, find, replace }] });
+
+const sceneBug: typeof bug = (...parts) => ({ ...bug(...parts), foundBy: "client scenes" });
 
 export const CLIENT: readonly PlantedBug[] = [
   bug(
@@ -139,5 +141,54 @@ export const CLIENT: readonly PlantedBug[] = [
     "cluster/keys/request/exact-write.ts",
     "namesState(condition))",
     "false)",
+  ),
+  sceneBug(
+    "any-array-is-bytes",
+    "An array of words is sent as a key of zero bytes.",
+    "values/arguments.ts",
+    "/^\\d+$/.test(part) && Number(part) <= 0xff",
+    "true",
+  ),
+  sceneBug(
+    "id-object-refused",
+    "A key that the first release took is refused.",
+    "values/arguments.ts",
+    'key?.toString?.() ?? ""',
+    '""',
+  ),
+  sceneBug(
+    "bare-ttl-unreported",
+    "A TTL in place of the options is dropped silently.",
+    "values/arguments.ts",
+    'typeof options === "string" || ',
+    "",
+  ),
+  sceneBug(
+    "handle-ttl-unreported",
+    "The TTL of a handle is dropped silently.",
+    "bucket.ts",
+    'warnOfIgnoredTtl(options, "bucket()", calls.platform);',
+    "",
+  ),
+  sceneBug(
+    "undefined-is-stored",
+    "A loader that finds nothing has its result stored.",
+    "operations/get-or-set.ts",
+    "if (value === undefined) return {};",
+    "",
+  ),
+  sceneBug(
+    "abort-fails-the-round",
+    "The abort of the call that computes fails those that wait.",
+    "operations/get-or-set.ts",
+    '?.name !== "AbortError"',
+    '?.name !== ""',
+  ),
+  sceneBug(
+    "get-or-set-awaits-hung-node",
+    "Each call waits for a node that is known to hang.",
+    "operations/get-or-set.ts",
+    "this.#areAllHung()",
+    "false",
   ),
 ];

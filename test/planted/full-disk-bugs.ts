@@ -129,4 +129,16 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     ),
     firstSeed: 20,
   },
+  bug(
+    "full-manifest-stops-store",
+    "A store stops after a minute without space for its manifest.",
+    ["storage/write-path.ts", "attemptsMax = Infinity", "attemptsMax = START_ATTEMPTS_MAX"],
+    "full manifest",
+  ),
+  bug(
+    "full-manifest-refuses-for-ever",
+    "A store still refuses writes when its manifest has space again.",
+    ["storage/write-path.ts", "this.unlisted.delete(id);", ""],
+    "full manifest",
+  ),
 ];

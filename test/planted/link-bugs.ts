@@ -1,6 +1,7 @@
 /** Mistakes between linked clusters (`src/cluster/links`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
+const COMMANDS = "cli/links/link-commands.ts";
 const CHECK = "cluster/links/link-check.ts";
 
 export const LINKS: readonly PlantedBug[] = [
@@ -51,6 +52,40 @@ export const LINKS: readonly PlantedBug[] = [
     foundBy: "linked",
     edits: [
       { file: CHECK, find: "if (isNew && this", replace: "if (isNew && kind.length === 0 && this" },
+    ],
+  },
+  {
+    name: "unlink-parts-writers",
+    what: "Two clusters that leave a third lose their link to each other.",
+    foundBy: "unlink",
+    edits: [
+      {
+        file: COMMANDS,
+        find: "near.properties.readOnly || (await followsOrHasLeft(link, near, options))",
+        replace: "true",
+      },
+    ],
+  },
+  {
+    name: "unlink-keeps-follower",
+    what: "An unlinked follower stays linked to the rest of its group.",
+    foundBy: "unlink",
+    firstSeed: 2,
+    edits: [
+      {
+        file: COMMANDS,
+        find: "near.properties.readOnly || (await followsOrHasLeft(link, near, options))",
+        replace: "false",
+      },
+    ],
+  },
+  {
+    name: "unlink-of-ended-link-fails",
+    what: "A script cannot unlink a pair whose link has ended with another one.",
+    foundBy: "unlink",
+    firstSeed: 2,
+    edits: [
+      { file: COMMANDS, find: "hasEnded(await properties(), summaries, from)", replace: "false" },
     ],
   },
 ];

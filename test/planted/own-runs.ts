@@ -12,6 +12,7 @@ import { runCaches } from "../support/scenarios/cache-run.ts";
 import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
 import { runCatchUp } from "../support/scenarios/catch-up-run.ts";
 import { runClient } from "../support/scenarios/client-run.ts";
+import { runClientScenes } from "../support/scenarios/client-scenes.ts";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
 import { runConnectionScenes } from "../support/scenarios/connection-scenes.ts";
 import { runCopies } from "../support/scenarios/copies-run.ts";
@@ -23,6 +24,7 @@ import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
 import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
 import { runFullDisks } from "../support/scenarios/full-disk-run.ts";
+import { runFullManifest } from "../support/scenarios/full-manifest-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
@@ -73,6 +75,7 @@ import { runTold } from "../support/scenarios/told-run.ts";
 import { runTouch } from "../support/scenarios/touch-run.ts";
 import { runTrimming } from "../support/scenarios/trimming-run.ts";
 import { runUneven } from "../support/scenarios/uneven-run.ts";
+import { runUnlink } from "../support/scenarios/unlink-run.ts";
 import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.ts";
 import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
 import type { OwnRun } from "./bugs.ts";
@@ -126,6 +129,7 @@ export const OWN_RUNS = {
   mirrors: (seed) => new MirrorRun(seed).run(),
   "hot key": (seed) => runHotKey(seed),
   client: (seed) => runClient(seed),
+  "client scenes": () => runClientScenes(),
   "several clients": (seed) => runSeveralClients(seed),
   staleness: (seed) => runStaleness(seed),
   touch: (seed) => runTouch(seed),
@@ -148,6 +152,7 @@ export const OWN_RUNS = {
   "slow node": (seed) => runSlowNode(seed),
   large: (seed) => runLarge(seed),
   linked: (seed) => linkedLate(seed) || runLinked(seed),
+  unlink: (seed) => runUnlink(seed),
   "link group": (seed) => runLinkGroup(seed),
   "many buckets": (seed) => runManyBuckets(seed),
   quotas: (seed) => (runQuotas(seed), ""),
@@ -162,6 +167,7 @@ export const OWN_RUNS = {
   "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
+  "full manifest": (seed) => runFullManifest(seed),
   "full disks": (seed) => runFullDisks(seed),
   "short lives": (seed) => runShortLives(seed),
   absent: (seed, words) => runAbsent(seed, words),
