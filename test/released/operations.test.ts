@@ -24,7 +24,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected, recovered, trimmed, touched } = JSON.parse(
+  const { absent, collected, recovered, trimmed, touched, removed } = JSON.parse(
     textOf(release, "operations.json"),
   ) as Operations;
 
@@ -120,6 +120,16 @@ describe.each(releases)("release $name", ({ release }) => {
       expect(ask("/v1/kv/sessions/a").text).toBe("x");
       cluster.world.run(2 * EXPIRING_TTL_MS);
       expect(ask("/v1/kv/sessions/a").status).toBe(404);
+    });
+
+  if (removed !== undefined)
+    test("an automatic removal is still reported", () => {
+      const cluster = new OpenedCluster(join(release, "removed"), removed.atMs);
+      for (const name of ["n1", "n2", "n3"]) cluster.start(name, name);
+      cluster.waitFor("n1", "/readyz");
+      expect(cluster.ask("n1", "/v1/cluster/findings").text).toContain(
+        "n4 was removed automatically",
+      );
     });
 
   test("hutch init adds a machine to its folders, and keeps their secrets", () =>

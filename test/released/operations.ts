@@ -7,6 +7,7 @@
  *   recovered   three nodes with a horizon that were all restored from copies, since `f7d7dc4`
  *   trimmed     a node with a trimmed value, and with a live one in the index of expiries, since `63d81f5`
  *   touched     a node with a touched value in a bucket with expiry events, since `7176083`
+ *   removed     three nodes that have removed a dead fourth by themselves, since `7176083`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -48,6 +49,7 @@ export interface Operations {
     readonly lostToken: number;
   };
   readonly trimmed?: { readonly atMs: number };
+  readonly removed?: { readonly atMs: number };
   readonly touched?: { readonly atMs: number };
 }
 
@@ -60,6 +62,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
     recovered: await makeRecovered(checkout, join(directory, "recovered")),
     trimmed: await makeTrimmed(checkout, directory),
     touched: await makeTouched(checkout, directory),
+    removed: await makeRemoved(checkout, join(directory, "removed")),
   };
   writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
 }
@@ -224,4 +227,29 @@ async function makeRecovered(
     await untilAnswer(ask, "/v1/export/names", (text) => text === "");
   });
   return { atMs: Date.now(), lostToken };
+}
+
+async function makeRemoved(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["removed"]> {
+  const { nodes, start } = await prepareCluster(checkout, directory, { "remove-dead-after": "8s" });
+  try {
+    await Promise.all([0, 1, 2].map(start));
+    await start(3);
+    const { url } = nodes[0]!;
+    await untilAnswer(
+      askWith(sendTo(url)),
+      "/v1/cluster/layout",
+      (text) => text.includes('"n4"') && JSON.parse(text).change === null,
+    );
+    await nodes[3]!.end("SIGKILL");
+    rmSync(join(directory, "n4"), { recursive: true });
+    rmSync(join(directory, "n4.toml"));
+    const status = async () => (await hutch(["status", "--url", url], { checkout })).stdout;
+    await until("n4 is removed", status, (text) => text.includes("n4 was removed"), WAIT_MS_MAX);
+  } finally {
+    await Promise.all(nodes.map((node) => node.end("SIGTERM")));
+  }
+  return { atMs: Date.now() };
 }
