@@ -229,23 +229,32 @@ async function takeBody(body) {
     throw new ValueError("Cannot read the bytes of the value", [], cause);
   }
 }
-function checkedKey(key) {
-  const given = key;
-  if (typeof given === "string")
+function sentKey(key) {
+  if (typeof key === "string")
     return key;
-  const isByte = (each) => typeof each === "number" && each === (each & 255);
-  const isList = Array.isArray(given) || ArrayBuffer.isView(given) && Symbol.iterator in given;
-  if (isList && [...given].every(isByte))
-    return key;
-  throw noString(given);
+  if (typeof key === "number" || key instanceof String)
+    return String(key);
+  if (Array.isArray(key) || ArrayBuffer.isView(key) && Symbol.iterator in key) {
+    const parts = Array.from(key, String);
+    if (parts.every((part) => /^\d+$/.test(part) && Number(part) <= 255))
+      return Uint8Array.from(parts, Number);
+  }
+  const text = key?.toString?.() ?? "";
+  if (/^[\w-]+$/.test(text))
+    return text;
+  throw noString(key);
+}
+function batchKey(key) {
+  const sent = sentKey(typeof key === "string" ? key : Object(key).toJSON?.() ?? key);
+  if (typeof sent !== "string")
+    throw noString(key);
+  return wellFormed(sent);
 }
 function noString(key) {
   const type = Array.isArray(key) ? "array" : key === null ? "null" : typeof key;
   return new RequestError("bad-key", `Cannot use a key of type ${type}: want a string, such as "user/7"`);
 }
 function wellFormed(text) {
-  if (typeof text !== "string")
-    throw noString(text);
   if (text.isWellFormed())
     return text;
   throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
@@ -424,7 +433,8 @@ function bucketPath(route, bucket) {
     return `/v1/${route}/${bucket}`;
   throw new RequestError("bad-bucket", mistake);
 }
-function keyPath(bucket, key) {
+function keyPath(bucket, given) {
+  const key = sentKey(given);
   if (typeof key !== "string")
     return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
   const segments = wellFormed(key).split("/");
@@ -455,7 +465,7 @@ function writeHeaders(options) {
       throw unsendable(`metadata name ${JSON.stringify(name)}`, "letters, digits and hyphens");
     if (CONTROL.test(value))
       throw unsendable(`metadata "${name}"`, "no line break or other control character");
-    headers[`X-Meta-${name}`] = headerOfText(value);
+    headers[`X-Meta-${name}`] = headerOfText(typeof value === "object" ? value : value.toString());
   }
   return headers;
 }
@@ -773,8 +783,8 @@ function problemIn(problem, status) {
 
 // src/client/wire/batch.ts
 async function batchBodies(bucket, operations, codec) {
-  const encoding = operations.map(async (operation) => {
-    wellFormed(operation.key);
+  const encoding = operations.map(async (given) => {
+    const operation = { ...given, key: batchKey(given.key) };
     if (operation.op !== "put")
       return JSON.stringify({ bucket, ...operation });
     const { value, ...others } = operation;
@@ -1370,14 +1380,25 @@ class GetOrSet {
       const hit = await this.#read(this.#options);
       if (hit)
         return hit.value;
-      const { encoded, isOvertaken } = await this.#share(round, compute);
-      const winner = isOvertaken && await this.#read({ ...this.#options, maxStalenessMs: 0 });
+      const isAlone = this.#hasBadKey || this.#calls.areApart && !this.#miss;
+      let computed = await (isAlone ? this.#lead(compute) : this.#share(round, compute));
+      if (!computed) {
+        const stored = await this.#readAgain();
+        if (stored)
+          return stored.value;
+        computed = await this.#lead(compute);
+      }
+      const { encoded, isOvertaken } = computed;
+      const winner = isOvertaken && await this.#readAgain();
       if (winner)
         return winner.value;
       if (encoded === undefined)
         return;
       return this.#target.codec.decode(typeof encoded === "string" ? utf8(encoded) : encoded.slice());
     });
+  }
+  get #hasBadKey() {
+    return attempt(RequestError, () => sentKey(this.#target.key)) === undefined;
   }
   get #isUnwritten() {
     return this.#calls.unwritten.get(this.#place) === this.#unwritten;
@@ -1393,8 +1414,7 @@ class GetOrSet {
   }
   #openRound() {
     const [{ round }, nowMs] = [this.#unwritten, this.#calls.platform.nowMs()];
-    const mayShare = !IS_WORKERD && !this.#calls.areApart;
-    const isOpen = mayShare && round && !round.signal?.aborted && nowMs < round.untilMs;
+    const isOpen = !IS_WORKERD && round && !round.signal?.aborted && nowMs < round.untilMs;
     return isOpen ? round : this.#unwritten.round = { untilMs: nowMs + ROUND_MS_MAX };
   }
   async #read(options) {
@@ -1411,6 +1431,9 @@ class GetOrSet {
         this.#miss = undefined;
       return;
     }
+  }
+  #readAgain() {
+    return this.#read({ ...this.#options, maxStalenessMs: 0 });
   }
   #areAllHung() {
     const { pool, platform } = this.#calls.transport.options;
@@ -1439,21 +1462,28 @@ class GetOrSet {
     }
   }
   async #share(round, compute, takeoverCount = 0) {
-    const { signal } = this.#options;
-    if (!round.computed) {
-      round.signal = signal;
-      round.computed = this.#using(() => this.#compute(compute)).finally(() => round.untilMs = -Infinity);
-      return unlessAborted(round.computed, signal);
-    }
+    if (!round.computed)
+      return this.#lead(compute, round);
+    const [{ signal }, { areApart }] = [this.#options, this.#calls];
     try {
-      return await unlessAborted(round.computed, signal);
+      const computed = await unlessAborted(round.computed, signal);
+      return areApart ? undefined : computed;
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (!round.signal?.aborted && thrown?.name !== "AbortError")
+      if (!round.signal?.aborted && thrown?.name !== "AbortError") {
+        if (areApart)
+          return;
         throw thrown;
-      const next = takeoverCount < TAKEOVERS_MAX ? this.#openRound() : { untilMs: -Infinity };
-      return this.#share(next, compute, takeoverCount + 1);
+      }
+      if (takeoverCount === TAKEOVERS_MAX)
+        return this.#lead(compute);
+      return this.#share(this.#openRound(), compute, takeoverCount + 1);
     }
+  }
+  #lead(compute, round = { untilMs: -Infinity }) {
+    round.signal = this.#options.signal;
+    round.computed = this.#using(() => this.#compute(compute)).finally(() => round.untilMs = -Infinity);
+    return unlessAborted(round.computed, round.signal);
   }
   async #compute(compute) {
     const value = await compute();
@@ -1803,7 +1833,7 @@ class KeyWrites {
     throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
   }
   #requestOf(key, options, context, body) {
-    const path = keyPath(this.#bucket, checkedKey(key));
+    const path = keyPath(this.#bucket, key);
     const headers = this.headersOf(options, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
@@ -2310,7 +2340,7 @@ class Bucket {
     return naming(this.#options.codec, this.name, key);
   }
   #read(key, options, turn) {
-    checkedKey(key);
+    sentKey(key);
     const { maxStalenessMs = this.#options.maxStalenessMs ?? 0 } = options;
     if (!(Number.isFinite(maxStalenessMs) && maxStalenessMs >= 0))
       throw new RequestError("bad-request", `Cannot use maxStalenessMs ${maxStalenessMs}: want a number from 0`);
@@ -2337,19 +2367,19 @@ class Bucket {
   }
   async has(key, options = {}) {
     const headers = { "If-None-Match": "*" };
-    const request = { method: "GET", path: keyPath(this.name, checkedKey(key)), headers };
+    const request = { method: "GET", path: keyPath(this.name, key), headers };
     return this.#calls.key(this.name, key, request, options, readPresence);
   }
   async touch(key, options = {}) {
     options = this.#writeOptions(options);
-    return this.#calls.touch(this.name, checkedKey(key), options.ttl, options, readPresence);
+    return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
   async getOrSet(key, compute, options = {}) {
     options = this.#writeOptions(options);
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target = {
       bucket: this.name,
-      key: checkedKey(key),
+      key,
       codec: this.#codecOf(key),
       writes: own.#writes,
       read: (read) => own.#read(key, read),
@@ -2384,7 +2414,7 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, checkedKey(key), takeOptions(options));
+    const begun = await this.#calls.download(this.name, key, takeOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -2408,12 +2438,7 @@ class Bucket {
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
-    const request = {
-      method: "PATCH",
-      path: keyPath(this.name, checkedKey(key)),
-      headers,
-      body
-    };
+    const request = { method: "PATCH", path: keyPath(this.name, key), headers, body };
     const send = async (turn) => {
       const chain = this.#contexts.chainOf(key);
       await this.#calls.reached(turn, options);

@@ -42,7 +42,7 @@ export declare function bucketPath(route: "buckets" | "kv" | "kv64" | "import" |
 * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
 * segments would be resolved on the way).
 */
-export declare function keyPath(bucket: string, key: string | Uint8Array): string;
+export declare function keyPath(bucket: string, given: string | Uint8Array): string;
 /** @param ttl `undefined` for that of the bucket */
 export declare function touchRequest(bucket: string, key: string, ttl: number | string | undefined): WireRequest;
 /** The headers of a write. Options that are undefined or "" are omitted. */
