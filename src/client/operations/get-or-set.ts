@@ -3,8 +3,8 @@
  *
  * Simultaneous calls of a key share one computation. A call joins the key's round before it reads, so it also shares a
  * computation that ends during its read. A round takes no more calls once its computation has ended, the client has
- * written the key, or it is `ROUND_MS_MAX` old. The application's `fetch` may give each call other rights, so behind it a
- * call only waits for that computation, and then reads the value itself.
+ * written the key, or it is `ROUND_MS_MAX` old. The application's `fetch` may give each call other rights, so behind it
+ * a call only waits for that computation, and then reads the value itself.
  *
  * Invariant: a computed value replaces no write. Its condition protects the values of all clients. A delete leaves the
  * key absent, so the value is also dropped if its own client has written the key by the time of its turn.
