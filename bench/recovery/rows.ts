@@ -37,9 +37,8 @@ export async function lostDisk(trial: Trial): Promise<Figures> {
     cluster.killThird(),
   ]);
   const receiver = cluster.add(["--replace", "n3"], trial.receiver);
-  const watched = await watch(trial, { sender: cluster.nodes[0]!, receiver }, clients, () =>
-    cluster.isChanged(),
-  );
+  const roles = { sender: cluster.nodes[0]!, "other sender": cluster.nodes[1]!, receiver };
+  const watched = await watch(trial, roles, clients, () => cluster.isChanged());
   return await filled(trial, receiver, watched, 1);
 }
 
