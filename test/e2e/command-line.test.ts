@@ -21,7 +21,7 @@ let command: ReturnType<typeof startCommand>;
 const run = (...args: readonly string[]) => hutch(args, { environment: { HUTCH_URL: url } });
 
 async function startCluster(): Promise<string> {
-  const own = ["--data-dir", dataDir, "--partitions", "16", "--log-level", "warn"];
+  const own = ["--data-dir", dataDir, "--partitions", "16", "--log-level", "info"];
   command = startCommand(["cluster", ...ports, ...own]);
   return command.until("Ctrl-C stops it");
 }
@@ -282,7 +282,16 @@ describe("hutch top and maintain", () => {
 });
 
 describe("hutch cluster --scale", () => {
-  const scale = (count: number) => hutch(["cluster", "--scale", `${count}`, "--data-dir", dataDir]);
+  /** A step that is stuck prints where, before the test times out. */
+  async function scale(count: number) {
+    const stuck = setTimeout(async () => {
+      console.log(await command.untilNoted(""));
+      for (const view of ["status", "nodes", "doctor"]) console.log((await run(view)).stdout);
+    }, 50_000);
+    const result = await hutch(["cluster", "--scale", `${count}`, "--data-dir", dataDir]);
+    clearTimeout(stuck);
+    return result;
+  }
 
   test("a node joins, is killed, and removed while it is down: it begins anew by --scale, and is left out at the next start; data survive", async () => {
     const order = (...args: readonly string[]) =>
