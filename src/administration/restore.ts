@@ -3,7 +3,12 @@ import type { RestoreMode, RestoreOutcome } from "../causality/restore-plan.ts";
 
 export type { RestoreMode, RestoreOutcome };
 
-export const RESTORE_MODES = ["merge", "undelete", "overwrite"] as const satisfies RestoreMode[];
+export const RESTORE_MODES = [
+  "merge",
+  "undelete",
+  "overwrite",
+  "exact",
+] as const satisfies RestoreMode[];
 
 export type RestoreCounts = Record<RestoreOutcome, number>;
 
@@ -39,6 +44,10 @@ export type LargeSource = (sizeBytes: number) => AsyncIterable<Uint8Array>;
 /** The response of `POST /v1/restore/{bucket}`. */
 export interface RestoreAnswer {
   readonly counts: RestoreCounts;
+  /** With `details=1`: the outcome of each of the first 10,000 lines; `null` for a line that failed. */
+  readonly outcomes?: readonly (RestoreOutcome | null)[];
+  /** With `details=1`: the Unix time from which on every delete still has its tombstone. */
+  readonly deletesKnownFromMs?: number;
   /** The lines that were not restored because of an error. */
   readonly errors: readonly {
     readonly line: number;

@@ -91,8 +91,8 @@ function contentToJson({ piece, isTombstone, value, meta }: Payload): Members {
   return text === undefined ? { valueB64: base64url(value) } : { value: text };
 }
 
-/** Returns the large value for a JSON entry, which has only its size. */
-type LargeOf = (sizeBytes: number) => LargeValue;
+/** Returns the large value for a JSON entry, which has its size. A restore may add its digest, in base64url. */
+type LargeOf = (sizeBytes: number, digest: Uint8Array | undefined) => LargeValue;
 
 /**
  * Throws `DecodeError` for anything that `recordToJson` does not make.
@@ -152,8 +152,16 @@ function valueFromJson(json: unknown, largeOf?: LargeOf): DottedValue<Payload> {
     value: bytesFromJson(found),
   };
   if (large === undefined || largeOf === undefined) return { counter, payload };
-  const sizeBytes = positiveInteger(members(large, ["size"])["size"], "size");
-  return { counter, payload: { ...payload, ...manifestOf(largeOf(sizeBytes), payload.meta) } };
+  const { size, digest } = members(large, ["size", "digest"]);
+  const value = largeOf(positiveInteger(size, "size"), digestFromJson(digest));
+  return { counter, payload: { ...payload, ...manifestOf(value, payload.meta) } };
+}
+
+function digestFromJson(json: unknown): Uint8Array | undefined {
+  if (json === undefined) return undefined;
+  const digest = fromBase64url(text(json, "digest"));
+  if (digest?.length !== 16) throw wrong("digest", "16 bytes in base64url");
+  return digest;
 }
 
 function bytesFromJson(found: Members): Uint8Array {

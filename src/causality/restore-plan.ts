@@ -25,8 +25,11 @@ import { lacksTouch } from "./touch.ts";
  */
 export const UNVERSIONED: Actor = parseActor("0".repeat(24));
 
-/** `undelete` also brings back deleted keys; `overwrite` also replaces live values. */
-export type RestoreMode = "merge" | "undelete" | "overwrite";
+/**
+ * `undelete` also brings back deleted keys, and `overwrite` also replaces live values. `exact` also deletes a key whose
+ * saved state is dead, however old that state is.
+ */
+export type RestoreMode = "merge" | "undelete" | "overwrite" | "exact";
 
 export type RestoreOutcome =
   /** The key was absent or older, and has the saved value now. */
@@ -35,7 +38,7 @@ export type RestoreOutcome =
   | "siblings"
   /** The saved value has replaced a live one. */
   | "overwritten"
-  /** A tombstone of the backup has deleted an older value. */
+  /** A tombstone of the backup has deleted an older value, or in the mode `exact` any value. */
   | "removed"
   | "unchanged"
   /** The cluster has a later value, which stays. */
@@ -62,12 +65,15 @@ export interface RestorePlan {
   readonly outcome: RestoreOutcome;
   /** The state to store with its versions; `rewrite` for the saved values as new writes; absent for no change. */
   readonly write?: Record | "rewrite";
+  /** The state to rewrite in place of the saved one. An empty state deletes the key. */
+  readonly wanted?: Record;
   /** Nothing in the cluster proves that the key has not been deleted since the backup. */
   readonly mayBeCollected?: boolean;
 }
 
 export function planRestore(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
   const { mode, nowMs } = setting;
+  if (mode === "exact") return planExact(held, saved, setting);
   if (mode === "overwrite") {
     if (!isLive(saved, nowMs)) return { outcome: "expired" };
     if (looksSame(held, saved, nowMs)) return { outcome: "unchanged" };
@@ -77,6 +83,43 @@ export function planRestore(held: Record, saved: Record, setting: RestoreSetting
   if (mode === "merge") return plan;
   if (plan.outcome === "deleted") return { outcome: "restored", write: "rewrite" };
   return isLive(held, nowMs) ? plan : { ...plan, mayBeCollected: false };
+}
+
+/** Invariant: afterwards a client sees the saved values and nothing else, and a second plan assigns no version. */
+function planExact(held: Record, saved: Record, { nowMs, conflicts }: RestoreSetting): RestorePlan {
+  const wanted = conflicts === "lww" ? collapse(saved) : saved;
+  const isHeldLive = isLive(held, nowMs);
+  // An interrupted restore may have reached fewer replicas than a quorum.
+  const again = conflicts === "strong" || knowsAll(saved, held) ? {} : { write: held };
+  const hasNewConflict = hasDeadSibling(held, nowMs) && !hasDeadSibling(saved, nowMs);
+  const isEqual = looksSame(held, wanted, nowMs) || looksSame(held, saved, nowMs);
+  if (isEqual && !isHeldLive) return { outcome: "expired", ...again };
+  if (isEqual && !hasNewConflict) return { outcome: "unchanged", ...again };
+  if (!isLive(wanted, nowMs)) return { outcome: "removed", write: "rewrite", wanted: [] };
+  return { outcome: isHeldLive ? "overwritten" : "restored", write: "rewrite", wanted };
+}
+
+function hasDeadSibling(record: Record, nowMs: number): boolean {
+  return shownValues(record).some(({ payload }) => isDead(payload, nowMs));
+}
+
+/** The outcome of an import, which merges the two states without the further rules of a restore. */
+export function mergeOutcome(
+  held: Record,
+  saved: Record,
+  { nowMs, conflicts }: Pick<RestoreSetting, "nowMs" | "conflicts">,
+): RestoreOutcome {
+  const isSavedLive = isLive(saved, nowMs);
+  if (held.length === 0) return isSavedLive ? "restored" : "expired";
+  const joined = conflicts === "lww" ? collapse(merge(held, saved)) : merge(held, saved);
+  if (!isLive(joined, nowMs)) {
+    if (isSavedLive) return "deleted";
+    return isLive(held, nowMs) ? "removed" : "expired";
+  }
+  if (!isSavedLive) return "newer";
+  if (looksSame(held, joined, nowMs)) return looksSame(held, saved, nowMs) ? "unchanged" : "newer";
+  const isBeside = liveValues(joined, nowMs).length > liveValues(saved, nowMs).length;
+  return isBeside ? "siblings" : "restored";
 }
 
 function planMerge(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
@@ -149,14 +192,13 @@ export function isLive(record: Record, nowMs: number): boolean {
   return shownValues(record).some(({ payload }) => !isDead(payload, nowMs));
 }
 
-/** Whether a client sees the same values with the same expiry. Large values are compared by their time. */
+/** Whether a client sees the same values with the same expiry. Large values are equal by time or by digest. */
 function looksSame(a: Record, b: Record, nowMs: number): boolean {
   const [left, right] = [liveValues(a, nowMs), liveValues(b, nowMs)];
   const isSame = (x: Dotted, y: Dotted): boolean =>
     x.payload.expiresAtMs === y.payload.expiresAtMs &&
     x.payload.isMerged === y.payload.isMerged &&
-    (isManifest(x.payload)
-      ? isManifest(y.payload) && x.payload.hlc === y.payload.hlc
-      : distinctValues([x, y], nowMs).length === 1);
+    ((isManifest(x.payload) && isManifest(y.payload) && x.payload.hlc === y.payload.hlc) ||
+      distinctValues([x, y], nowMs).length === 1);
   return left.length === right.length && left.every((value, i) => isSame(value, right[i]!));
 }

@@ -15,7 +15,7 @@ import { type DottedValue, merge } from "./siblings.ts";
 
 /**
  * The live values of `saved` as new writes that supersede everything in `held`. Siblings stay siblings, and a CRDT
- * stays a CRDT of the same value.
+ * stays a CRDT of the same value. An empty `saved` gives a tombstone.
  *
  * @param tick returns rising timestamps above all of both states
  */
@@ -36,6 +36,7 @@ export function rewritten(
   const memo = memoOfReplaced(replaced, [], tick(), { settledHlc: 0 });
   if (memo.length > 0)
     add((hlc) => ({ ...tombstone(hlc), piece: "memo", value: encodeMemo(memo) }));
+  if (saved.length === 0) add(tombstone);
   for (const { payload } of liveValues(saved, nowMs).toReversed()) {
     const { isMerged, expiresAtMs } = payload;
     if (isMerged !== true) add(() => payload);

@@ -9,6 +9,8 @@ import type {
 } from "../../administration/restore.ts";
 
 export interface BackupApi {
+  /** The Unix time from which on every delete still has its tombstone. */
+  readonly deletesKnownFromMs: number;
   /** The exported state of one key, and its large values in order; `undefined` for an absent key. */
   save(
     bucket: string,

@@ -36,6 +36,9 @@ import {
   word,
 } from "./json-schema.ts";
 
+const OUTCOMES = Object.keys(noCounts());
+const COUNTS = object(Object.fromEntries(OUTCOMES.map((name) => [name, INTEGER])));
+
 const KEY = {
   key: optional(about("The key, if it is UTF-8.", TEXT)),
   keyB64: optional(about("The key in base64url, if it is not UTF-8.", TEXT)),
@@ -164,12 +167,17 @@ export const KEY_SCHEMAS = {
     imported: INTEGER,
     failed: INTEGER,
     errors: LINE_ERRORS,
+    counts: optional(about("With `counts=1`: the known outcomes of exported records.", COUNTS)),
     unchecked: optional(about("Rows that were not checked for a repeated key.", INTEGER)),
     expired: optional(about("Keys of a Redis dump that have expired since.", INTEGER)),
     otherDatabases: optional(about("Keys of a Redis dump that `database` leaves out.", INTEGER)),
   }),
   RestoreReport: objectOf<RestoreAnswer>({
-    counts: object(Object.fromEntries(Object.keys(noCounts()).map((name) => [name, INTEGER]))),
+    counts: COUNTS,
+    outcomes: optional(
+      about("For each line; null if it failed.", list(nullable(word(...OUTCOMES)))),
+    ),
+    deletesKnownFromMs: optional(about("Later deletes still have their tombstones.", INTEGER)),
     errors: LINE_ERRORS,
   }),
   WatchLine: either(

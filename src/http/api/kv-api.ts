@@ -5,6 +5,7 @@
  * All methods throw `HutchError` with the codes of docs/rest.md. `read` returns synchronously when
  * the data is at hand (no promise on the hot path).
  */
+import type { RestoreCounts } from "../../administration/restore.ts";
 import type { NearlyFullCollection } from "../../administration/findings.ts";
 import type { CacheReport, ExplainAnswer } from "../../administration/reports.ts";
 import type { LargeValue } from "../../causality/large-value.ts";
@@ -84,14 +85,14 @@ interface KeyApi {
   checkSession(session: string): void;
   /**
    * Merges an exported state idempotently, and assigns no version. Returns how many values an lww
-   * bucket dropped.
+   * bucket dropped, and adds the outcome of the key to `counts`.
    */
-  importMerge(bucket: string, exported: ExportedKey): Promise<number>;
+  importMerge(bucket: string, exported: ExportedKey, counts?: RestoreCounts): Promise<number>;
   /**
    * Writes the live values of an exported state over the existing ones. Returns the same as
    * `importMerge`.
    */
-  importWrite?(bucket: string, exported: ExportedKey): Promise<number>;
+  importWrite?(bucket: string, exported: ExportedKey, counts?: RestoreCounts): Promise<number>;
   explain(bucket: string, key: Uint8Array): Promise<ExplainAnswer>;
 }
 

@@ -13,6 +13,7 @@ import type { ExportedKey } from "../../quorum/operation.ts";
 import {
   RESTORE_MODES,
   type RestoreAnswer,
+  type RestoreOutcome,
   type RestoreRequest,
   noCounts,
 } from "../../administration/restore.ts";
@@ -38,6 +39,8 @@ const BYTES_TYPE = "application/octet-stream";
 const LINE_BYTES_MAX = 200 * 1024 * 1024;
 /** Within a string these quotes would be escaped. */
 const LARGE_MARK = '"large":{"size":';
+/** Later lines are only counted. */
+const OUTCOMES_MAX = 10_000;
 
 export const SAVED_TIME = z.string().regex(/^\d{1,15}$/);
 
@@ -62,8 +65,11 @@ export const backupRoutes: readonly Route[] = [
       until: SAVED_TIME.describe("the end of the backup"),
       mode: spelledWord(...RESTORE_MODES)
         .optional()
-        .describe("undelete also restores deleted keys, overwrite also replaces live values"),
+        .describe(
+          "undelete also restores deleted keys, overwrite also replaces live values, exact also deletes",
+        ),
       "dry-run": spelledSwitch().optional().describe("count, and write nothing"),
+      details: spelledSwitch().optional().describe("adds the outcomes of the first 10,000 lines"),
       last: spelledSwitch().optional().describe("this request completes the bucket"),
     }),
     body: {
@@ -123,12 +129,15 @@ async function restoreKeys(exchange: Exchange): Promise<Response> {
     exchange.allowSilence(PATIENCE_SECONDS);
   }
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
-  return jsonAnswer(exchange, { counts: task.counts, errors } satisfies RestoreAnswer);
+  const { deletesKnownFromMs } = backupsOf(exchange);
+  const details = query.flag("details") && { outcomes: task.outcomes, deletesKnownFromMs };
+  return jsonAnswer(exchange, { counts: task.counts, errors, ...details } satisfies RestoreAnswer);
 }
 
 /** The keys of one request. A key with large values that fails ends the request, since its bytes follow. */
 class Restore {
   readonly counts = noCounts();
+  readonly outcomes: (RestoreOutcome | null)[] = [];
   readonly errors: RestoreAnswer["errors"][number][] = [];
   readonly #exchange: Exchange;
   readonly #backups: BackupApi;
@@ -153,12 +162,13 @@ class Restore {
         if (slice.isOver) await slice.next();
         const bytes = await reader.line();
         if (bytes === undefined) return;
+        if (line <= OUTCOMES_MAX) this.outcomes.push(null);
         if (this.errors.length >= limits.importErrorsMax) throw this.#tooManyErrors();
         await room.untilThereIs(bytes.length);
         exchange.requireAllowed();
         const text = utf8Text(bytes) ?? "";
         if (text.includes(LARGE_MARK)) {
-          await this.#restore(await this.#decoded(text), reader);
+          await this.#restore(line, await this.#decoded(text), reader);
           continue;
         }
         const saved = await this.#decoded(text).catch((thrown: unknown) =>
@@ -167,7 +177,9 @@ class Restore {
         if (saved === undefined) continue;
         const takenBytes = room.take(bytes.length);
         await lanes.add(base64url(saved.key), async () => {
-          await this.#restore(saved, reader).catch((thrown: unknown) => this.#fail(line, thrown));
+          await this.#restore(line, saved, reader).catch((thrown: unknown) =>
+            this.#fail(line, thrown),
+          );
           room.release(takenBytes);
         });
       }
@@ -188,10 +200,11 @@ class Restore {
     return { key, record: await turns.run(parseJsonSteps(members.record, bounds)) };
   }
 
-  async #restore(saved: ExportedKey, reader: LineReader): Promise<void> {
+  async #restore(line: number, saved: ExportedKey, reader: LineReader): Promise<void> {
     const source = (sizeBytes: number): AsyncIterable<Uint8Array> => reader.bytes(sizeBytes);
     const outcome = await this.#backups.restore(this.#bucket, saved, this.#request, source);
     this.counts[outcome]++;
+    if (line <= OUTCOMES_MAX) this.outcomes[line - 1] = outcome;
   }
 
   #fail(line: number, thrown: unknown): undefined {

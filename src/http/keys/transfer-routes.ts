@@ -15,6 +15,7 @@ import { z } from "zod";
 import { DecodeError } from "../../base/byte-reader.ts";
 import { EMPTY_BYTES, base64url } from "../../base/bytes.ts";
 import { HutchError, type RestCode, messageOf } from "../../base/errors.ts";
+import { type RestoreCounts, noCounts } from "../../administration/restore.ts";
 import { NO_METADATA } from "../../causality/payload.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import {
@@ -74,6 +75,7 @@ export const IMPORT_QUERY = z.object({
     .describe(
       "`merge` accepts only exported records; `write` stores exported records as new writes too",
     ),
+  counts: spelledSwitch().optional().describe("counts the outcomes of exported records"),
   format: spelledWord(...FORMATS)
     .optional()
     .describe("detected from the content by default"),
@@ -166,7 +168,7 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
   const unchecked = task.seenKeys.uncheckedCount;
   const { expired, otherDatabases } = task.leftOut;
   const counts = Object.entries({ unchecked, expired, otherDatabases }).filter(([, n]) => n > 0);
-  const report = { imported, failed, errors, ...Object.fromEntries(counts) };
+  const report = { imported, failed, errors, counts: task.counts, ...Object.fromEntries(counts) };
   return jsonAnswer(exchange, report, 200, headers);
 }
 
@@ -186,6 +188,8 @@ class Import {
   dropped = 0;
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];
+  /** Only on request, because an outcome costs a read. */
+  readonly counts: RestoreCounts | undefined;
   readonly seenKeys = requestKeys();
   readonly leftOut = new LeftOut();
   /** After one write has used up its attempts, the others get only one. */
@@ -201,6 +205,7 @@ class Import {
     this.#exchange = exchange;
     this.#bucket = bucket;
     this.#mode = exchange.query.word("mode", MODES);
+    this.counts = exchange.query.flag("counts") ? noCounts() : undefined;
     this.#properties = exchange.services.kv.buckets.properties(bucket);
     this.#consistency = consistencyOf(exchange, bucket);
     this.#timeoutMs = timeoutOf(exchange, WRITE_TIMEOUT_MS);
@@ -292,7 +297,11 @@ class Import {
         : kv.keys.importMerge.bind(kv.keys);
     if (run === undefined)
       throw new HutchError("bad-request", "Cannot write an exported record; send only values");
-    return { key: exported.key, run: () => run(this.#bucket, exported), isIdempotent: true };
+    return {
+      key: exported.key,
+      run: () => run(this.#bucket, exported, this.counts),
+      isIdempotent: true,
+    };
   }
 
   #write(members: Members): ImportStep {

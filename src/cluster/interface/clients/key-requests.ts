@@ -26,6 +26,7 @@ import type { CacheKeys } from "../../keys/cache/cache-keys.ts";
 import { expectSessions } from "../../keys/request/sessions.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import { gatherState } from "../../keys/replicated/coordinate-get.ts";
+import type { RestoreCounts } from "../../../administration/restore.ts";
 import { importState } from "../../keys/replicated/import-state.ts";
 import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
 import { KeyImport } from "../../whole-buckets/imports/key-import.ts";
@@ -178,17 +179,25 @@ export class KeyRequests {
     this.#parts.shared.sessions.decode(session);
   }
 
-  async importMerge(bucketName: string, exported: ExportedKey): Promise<number> {
+  async importMerge(
+    bucketName: string,
+    exported: ExportedKey,
+    counts?: RestoreCounts,
+  ): Promise<number> {
     const place = this.#placeOf(bucketName, exported.key);
     return this.#imports
-      .merge(bucketName, exported)
+      .merge(bucketName, exported, counts)
       .finally(() => this.#parts.bounded.written(place));
   }
 
-  async importWrite(bucketName: string, exported: ExportedKey): Promise<number> {
+  async importWrite(
+    bucketName: string,
+    exported: ExportedKey,
+    counts?: RestoreCounts,
+  ): Promise<number> {
     const place = this.#placeOf(bucketName, exported.key);
     return this.#imports
-      .write(bucketName, exported)
+      .write(bucketName, exported, counts)
       .finally(() => this.#parts.bounded.written(place));
   }
 

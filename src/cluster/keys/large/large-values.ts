@@ -135,8 +135,12 @@ export class LargeUpload {
   }
 
   private digested(record: Uint8Array): Uint8Array {
-    const digest = stateDigest(record.subarray(PLAIN_HEAD_BYTES));
-    this.digest = stateDigest(concatBytes(this.digest, digest));
+    this.digest = digestWith(this.digest, record.subarray(PLAIN_HEAD_BYTES));
     return record;
   }
+}
+
+/** The digest of a large value up to `chunk`. `before` is empty for the first chunk. */
+export function digestWith(before: Uint8Array, chunk: Uint8Array): Uint8Array {
+  return stateDigest(concatBytes(before, stateDigest(chunk)));
 }

@@ -13,7 +13,7 @@ import {
   type WriteRequest,
   type WriteResult,
 } from "../../../quorum/operation.ts";
-import type { RestoreMode } from "../../../administration/restore.ts";
+import type { RestoreCounts, RestoreMode } from "../../../administration/restore.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
@@ -39,7 +39,10 @@ interface ClientKeys {
   write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
 }
 
-/** Both methods return the number of concurrent values that the bucket has dropped. */
+/**
+ * Both methods return the number of concurrent values that the bucket has dropped. After a success they add the key's
+ * outcome to `counts`, unless it is unknown: without a quorum of primary replicas, or beside an older node.
+ */
 export class KeyImport {
   readonly #parts: RestoreParts;
   readonly #node: NodeParts;
@@ -54,22 +57,30 @@ export class KeyImport {
   }
 
   /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
-  async merge(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+  async merge(
+    bucket: string,
+    { key, record: json }: ExportedKey,
+    counts?: RestoreCounts,
+  ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     await this.#expectQuota(bucket, exported);
     const { kind, properties } = this.#node.buckets.served(bucket);
     if (properties.readOnly) throw isReadOnly();
-    if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge");
+    if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge", counts);
     // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
     await untilReached(this.#node, exported);
     try {
+      const outcome =
+        counts && (await this.#restore.mergeOutcome(bucket, key, exported).catch(unknownInOutage));
       const verified = await this.#restore.verified(bucket, key, exported);
       const record = await this.#restore.mergeable(bucket, key, verified ?? exported);
-      return await this.#parts.gate.counted(() => {
+      const dropped = await this.#parts.gate.counted(() => {
         const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
         const state = verified === undefined ? { record } : { record, isVerified: true };
         return importState(this.#parts.shared, { place, ...state });
       });
+      if (counts && outcome) counts[outcome]++;
+      return dropped;
     } catch (thrown) {
       const isOutage = thrown instanceof HutchError && OUTAGES.has(thrown.code);
       if (!isOutage || !this.#node.time.horizon.mayHavePassed(exported)) throw thrown;
@@ -91,11 +102,15 @@ export class KeyImport {
   }
 
   /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
-  async write(bucket: string, { key, record: json }: ExportedKey): Promise<number> {
+  async write(
+    bucket: string,
+    { key, record: json }: ExportedKey,
+    counts?: RestoreCounts,
+  ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     if (this.#node.buckets.served(bucket).properties.readOnly) throw isReadOnly();
     await this.#expectQuota(bucket, exported);
-    return this.#write(bucket, key, exported, "overwrite");
+    return this.#write(bucket, key, exported, "overwrite", counts);
   }
 
   /** Throws `quota-exceeded`, unless the state holds only deletions. */
@@ -109,6 +124,7 @@ export class KeyImport {
     key: Uint8Array,
     record: Record,
     mode: RestoreMode,
+    counts: RestoreCounts | undefined,
   ): Promise<number> {
     const { kind, properties } = this.#node.buckets.served(bucket);
     const live = liveValues(record, this.#node.nowMs());
@@ -116,11 +132,13 @@ export class KeyImport {
     const keepsAll = kind.mergesVersions && properties.conflicts === "siblings";
     if (!kind.isDurable) {
       if (live.length > 0) await this.#writeToCache(bucket, key, record);
+      if (counts) counts[live.length > 0 ? "restored" : "expired"]++;
       return Math.max(0, live.length - 1);
     }
     try {
       const outcome = await this.#restore.importWrite(bucket, key, record, mode);
       if (outcome === "maybeDeleted") throw mayBeDeleted();
+      if (counts) counts[outcome]++;
       const isWritten = outcome === "restored" || outcome === "overwritten";
       return isWritten && !keepsAll ? live.length - 1 : 0;
     } catch (thrown) {
@@ -165,4 +183,10 @@ export class KeyImport {
       throw thrown;
     }
   }
+}
+
+/** Fallback nodes may still acknowledge the write, which reports the outage otherwise. */
+function unknownInOutage(thrown: unknown): undefined {
+  if (thrown instanceof HutchError && OUTAGES.has(thrown.code)) return undefined;
+  throw thrown;
 }

@@ -17,7 +17,12 @@ import type { LargeValue } from "../../../causality/large-value.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { recordToJson } from "../../../causality/record-json.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
-import { type RestorePlan, isLive, planRestore } from "../../../causality/restore-plan.ts";
+import {
+  type RestorePlan,
+  isLive,
+  mergeOutcome,
+  planRestore,
+} from "../../../causality/restore-plan.ts";
 import { rewritten, withReplacedPayloads } from "../../../causality/rewritten-state.ts";
 import { knowsAll, merge } from "../../../causality/siblings.ts";
 import { unmarked } from "../../../causality/timeline.ts";
@@ -137,6 +142,19 @@ export class KeyRestore {
     return this.floors.raise(bucket, { foreignHlc: hlcOfWallMs(this.#clamped(span).fromMs) });
   }
 
+  /** No tombstone of this Unix time or a later one has been collected, even by a node whose clock is ahead. */
+  get deletesKnownFromMs(): number {
+    const { driftMaxMs, gcDelayMs } = this.#node.config;
+    return Math.ceil(this.#node.nowMs() + driftMaxMs - gcDelayMs);
+  }
+
+  /** The outcome that a merge of the exported state would have now. */
+  async mergeOutcome(bucket: string, key: Uint8Array, record: Record): Promise<RestoreOutcome> {
+    const { conflicts } = this.#node.buckets.served(bucket).properties;
+    const held = await this.#read(bucket, key);
+    return mergeOutcome(held, record, { nowMs: this.#node.nowMs(), conflicts });
+  }
+
   /** An exported state as a new write, or in a strong bucket as a write with its saved time. */
   async importWrite(
     bucket: string,
@@ -233,7 +251,7 @@ export class KeyRestore {
       conflicts: isStrong ? "strong" : conflicts,
       isOwnWrite: (actor, counter) => counter > baselineHlc && this.#actors.has(actor),
     });
-    const { write = [], mayBeCollected = false } = plan;
+    const { write = [], wanted = saved, mayBeCollected = false } = plan;
     // The request also detects a replica of a strong key whose version cannot keep the saved time.
     if (mayBeCollected || (isStrong && write.length > 0)) {
       const floors = await this.floors.at(this.#placeOf(bucket, key));
@@ -246,7 +264,7 @@ export class KeyRestore {
     if (write !== "rewrite") return { ...plan, state: this.#withNewDots(write, unsafe) };
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
-    return { ...plan, state: rewritten(held, saved, this.#actors.newRewriter(), tick, nowMs) };
+    return { ...plan, state: rewritten(held, wanted, this.#actors.newRewriter(), tick, nowMs) };
   }
 
   /** Without the marks of strong keys, which a backup does not have. */

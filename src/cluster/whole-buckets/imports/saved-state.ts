@@ -17,6 +17,7 @@ import { type Payload, tombstone } from "../../../causality/payload.ts";
 import { recordFromJson } from "../../../causality/record-json.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { LargeSource } from "../../../administration/restore.ts";
+import { CHUNK_BYTES } from "../../keys/large/large-values.ts";
 
 export class SavedState {
   readonly record: Record;
@@ -26,15 +27,23 @@ export class SavedState {
 
   /** Throws `bad-request` for JSON that is not an exported state. */
   constructor(json: unknown, nowMs: number) {
-    const read = readSent(() => recordFromJson(json, (sizeBytes) => this.#placeholder(sizeBytes)));
+    const read = readSent(() =>
+      recordFromJson(json, (sizeBytes, digest) => this.#placeholder(sizeBytes, digest)),
+    );
     this.record = this.#placeholders.length === 0 ? read : withoutExpiredLarge(read, nowMs);
   }
 
-  #placeholder(sizeBytes: number): LargeValue {
+  /** With its digest, the placeholder equals a stored value of the same bytes. */
+  #placeholder(sizeBytes: number, digest: Uint8Array | undefined): LargeValue {
     const uploadId = new Uint8Array(UPLOAD_ID_BYTES);
     new DataView(uploadId.buffer).setUint32(0, this.#placeholders.length);
     // Different digests keep two values of one size from counting as equal siblings.
-    const placeholder = { sizeBytes, chunkBytes: 1, digest: uploadId, uploadId };
+    const placeholder = {
+      sizeBytes,
+      chunkBytes: CHUNK_BYTES,
+      digest: digest ?? uploadId,
+      uploadId,
+    };
     this.#placeholders.push(placeholder);
     return placeholder;
   }
