@@ -7,7 +7,7 @@ export type DeletionState = (typeof DELETION_STATES)[number];
 export const DELETIONS_RUNNING_MAX = 4;
 /** Jobs that one node remembers. A further one replaces the oldest that has ended. */
 export const DELETIONS_KEPT_MAX = 64;
-/** The rate that the jobs of one node share. */
+/** The rate that the jobs of one node share, for the keys that they cannot delete in pages. */
 export const DELETED_KEYS_PER_SECOND = 2000;
 /** Attempts for one key or one page of keys, with pauses that double. After the last, the failure is reported. */
 export const DELETION_ATTEMPTS_MAX = 10;

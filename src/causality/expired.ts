@@ -45,9 +45,13 @@ function tombstoneOf(payload: Payload): Payload {
 
 /** The values that can be trimmed after their expiry. */
 export function expiringValues(record: Record): Payload[] {
-  const payloads = record.flatMap(({ values }) => values.map(({ payload }) => payload));
-  if (payloads.some(({ piece }) => piece === "part")) return [];
-  return payloads.filter(({ isTombstone, expiresAtMs }) => !isTombstone && expiresAtMs !== 0);
+  const expiring: Payload[] = [];
+  for (const { values } of record)
+    for (const { payload } of values) {
+      if (payload.piece === "part") return [];
+      if (!payload.isTombstone && payload.expiresAtMs !== 0) expiring.push(payload);
+    }
+  return expiring;
 }
 
 /**

@@ -70,15 +70,13 @@ function entryToJson(entry: Entry<Payload>): Members {
 
 function payloadToJson(counter: number, payload: Payload): Members {
   const meta = shownMetadata(unmarked(payload).meta);
-  return {
-    counter,
-    ...(payload.hlc === counter ? {} : { hlc: payload.hlc }),
-    ...(payload.expiresAtMs === 0 ? {} : { expiresAtMs: payload.expiresAtMs }),
-    ...(payload.contentType === "" ? {} : { contentType: payload.contentType }),
-    ...(payload.contentEncoding === "" ? {} : { contentEncoding: payload.contentEncoding }),
-    ...(meta.length === 0 ? {} : { meta }),
-    ...contentToJson(payload),
-  };
+  const json: { [name: string]: unknown } = { counter };
+  if (payload.hlc !== counter) json["hlc"] = payload.hlc;
+  if (payload.expiresAtMs !== 0) json["expiresAtMs"] = payload.expiresAtMs;
+  if (payload.contentType !== "") json["contentType"] = payload.contentType;
+  if (payload.contentEncoding !== "") json["contentEncoding"] = payload.contentEncoding;
+  if (meta.length > 0) json["meta"] = meta;
+  return Object.assign(json, contentToJson(payload));
 }
 
 function contentToJson({ piece, isTombstone, value, meta }: Payload): Members {

@@ -98,7 +98,8 @@ export class NodePeerHandler {
         return this.hintsHeld(request, from);
       case "scan":
       case "list":
-        return answerScan(this.node, request);
+      case "resume":
+        return answerScan(this.node, request, this.clients.keptScans);
       case "status":
         return this.node.data.status();
       case "knock":
@@ -106,10 +107,10 @@ export class NodePeerHandler {
       default: {
         const { kind, body } = request;
         const topic = "topic" in request ? request.topic : request.kind;
-        return this.answer({ topic, body }, from, budgetMs).then((answer) => ({
-          kind,
-          body: answer,
-        }));
+        // The reply to each of these kinds is a body. They are too many for the compiler to try.
+        return this.answer({ topic, body }, from, budgetMs).then(
+          (answer) => ({ kind, body: answer }) as PeerReply,
+        );
       }
     }
   }

@@ -13,6 +13,11 @@ import {
   FLOOR_QUESTION,
   ONE_FLOOR,
 } from "../../src/cluster/local/node/floor-exchange.ts";
+import {
+  PAGE_MERGED,
+  PAGE_QUESTION,
+  PAGE_READ,
+} from "../../src/cluster/keys/replicated/page-answers.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
 import { whole } from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, REFUSED } from "./decoder.ts";
@@ -115,6 +120,30 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
           failedSample: fc.array(fc.uint8Array(), { maxLength: 3 }),
           problem: fc.string(),
         }),
+      ],
+      ["keys/replicated/page-answers.ts PAGE_MERGED", PAGE_MERGED, fc.array(fc.boolean())],
+      [
+        "keys/replicated/page-answers.ts PAGE_READ",
+        PAGE_READ,
+        fc.array(fc.option(fc.record({ record: fc.uint8Array(), floors }), { nil: undefined })),
+      ],
+      [
+        "keys/replicated/page-answers.ts PAGE_QUESTION",
+        PAGE_QUESTION,
+        fc.oneof(
+          fc.record({ kind: fc.constant("read"), keys: fc.array(fc.uint8Array()) }),
+          fc.record({
+            kind: fc.constant("merge"),
+            merges: fc.array(
+              fc.record({
+                internalKey: fc.uint8Array(),
+                record: fc.uint8Array(),
+                isVerified: fc.boolean(),
+                isConditional: fc.boolean(),
+              }),
+            ),
+          }),
+        ),
       ],
       ["local/node/floor-exchange.ts ONE_FLOOR", ONE_FLOOR, floors],
       [

@@ -21,6 +21,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "entries of a cache; whatever cannot be read is a miss; `adapters/next.test.ts`",
   "adapters/workers/kv-namespace.ts": "metadata, by `JSON.parse`; what is no JSON stays a text",
   "adapters/workers/kv-service.ts": "metadata that `workerd` has made, by `JSON.parse`",
+  "http/keys/exported-line.ts": "fuzzed against the strict reader; `exported-line.test.ts`",
   "http/keys/redis-subscribe.ts": "asks `JSON.parse` whether a message is JSON",
   "http/keys/deletion-routes.ts": "`JSON.parse` and a schema, on the response of another node",
   "http/admin/transfer-routes.ts": "`JSON.parse` and a schema, on the response of another node",

@@ -23,6 +23,7 @@ import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
+import { PAGE_BUGS } from "./page-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { RECOVERY } from "./recovery-bugs.ts";
 import { REMOVALS } from "./removal-bugs.ts";
@@ -106,6 +107,7 @@ export const OWN_RUN_NAMES = [
   "restores",
   "expired exports",
   "prefix deletions",
+  "pages",
   "full disks",
   "full manifest",
   "short lives",
@@ -800,6 +802,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STOP_CHECKS,
   ...RESTORES,
   ...PREFIX_DELETIONS,
+  ...PAGE_BUGS,
   ...FULL_DISK_BUGS,
   ...SHIPPING,
   ...ABSENCES,

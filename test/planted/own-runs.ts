@@ -45,6 +45,7 @@ import {
   runOldValues,
   runRestoredMajority,
 } from "../support/scenarios/old-values-run.ts";
+import { runPages } from "../support/scenarios/pages-run.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
@@ -167,6 +168,7 @@ export const OWN_RUNS = {
   "expired exports": (seed) => runExpiredExports(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
+  pages: (seed) => runPages(seed),
   "full manifest": (seed) => runFullManifest(seed),
   "full disks": (seed) => runFullDisks(seed),
   "short lives": (seed) => runShortLives(seed),

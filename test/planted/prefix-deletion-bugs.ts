@@ -24,4 +24,10 @@ export const PREFIX_DELETIONS: readonly PlantedBug[] = [
     foundBy: "prefix deletions",
     edits: [{ file, find: "hlc > job.startHlc", replace: "hlc < 0" }],
   },
+  {
+    name: "paged-delete-takes-later-writes",
+    what: "A deletion by prefix does the same for the keys of a page.",
+    foundBy: "prefix deletions",
+    edits: [{ file, find: " && newestTick(held) <= job.startHlc", replace: "" }],
+  },
 ];

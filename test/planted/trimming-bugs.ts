@@ -40,7 +40,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     3,
     {
       file: EXPIRED,
-      find: 'if (payloads.some(({ piece }) => piece === "part")) return [];',
+      find: 'if (payload.piece === "part") return [];',
       replace: "",
     },
     { file: EXPIRED, find: ' || first.piece === "part"', replace: "" },

@@ -124,6 +124,7 @@ export class BucketSaver implements AsyncDisposable {
 
   async #take(lines: Uint8Array): Promise<void> {
     const nowMs = Date.now();
+    const waitingBefore = this.#waiting.length;
     const plain: Uint8Array[] = [];
     for (let start = 0; start < lines.length;) {
       const line = lines.subarray(start, lines.indexOf(NEWLINE, start) + 1);
@@ -137,7 +138,7 @@ export class BucketSaver implements AsyncDisposable {
       this.#lastKey = key;
       start += line.length;
     }
-    await this.#file.write(joinBytes(plain));
+    await this.#file.write(this.#waiting.length === waitingBefore ? lines : joinBytes(plain));
   }
 
   /** The key is read anew together with its values, so a write in between does no harm. */

@@ -46,15 +46,24 @@ export function parseSavedLine(bytes: Uint8Array, nowMs: number): SavedLine {
     !files.every(isSavedFile)
   )
     throw new HutchError("data-corrupt", "the line is no exported key");
-  const values = entries.flatMap((entry) => Object(entry).values ?? []).map<ValueJson>(Object);
-  const liveCount = values.filter(
-    ({ deleted, memo, expiresAtMs = Infinity }) => !deleted && !memo && expiresAtMs > nowMs,
-  ).length;
-  const largeSizes = values.flatMap(({ large }) => (large ? [Number(large.size)] : []));
-  const newest = values.reduce(
-    (max, { counter, hlc = counter }) => (typeof hlc === "number" ? Math.max(max, hlc) : max),
-    0,
-  );
+  const largeSizes: number[] = [];
+  let [liveCount, newest] = [0, 0];
+  for (const entry of entries) {
+    const values: unknown = Object(entry).values ?? [];
+    for (const value of Array.isArray(values) ? values : [values]) {
+      const {
+        counter,
+        hlc = counter,
+        deleted,
+        memo,
+        large,
+        expiresAtMs = Infinity,
+      }: ValueJson = Object(value);
+      if (!deleted && !memo && expiresAtMs > nowMs) liveCount++;
+      if (large) largeSizes.push(Number(large.size));
+      if (typeof hlc === "number") newest = Math.max(newest, hlc);
+    }
+  }
   const writtenByMs = wallMsOfHlc(newest) + 1;
   return { key, exported, isLive: liveCount > 0, liveCount, writtenByMs, largeSizes, files };
 }

@@ -71,6 +71,7 @@ export const REPLY_CODES = {
   outage: 159,
   missed: 160,
   revoke: 161,
+  page: 162,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -72,6 +72,8 @@ export const REQUEST_CODES = {
   outage: 34,
   missed: 35,
   revoke: 36,
+  page: 37,
+  resume: 38,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -424,5 +424,5 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
 function replyKindOf(request: PeerRequest): PeerReply["kind"] {
   if (isTraceable(request)) return REPLY_TO[request.kind];
-  return request.kind === "list" ? "scan" : request.kind;
+  return request.kind === "list" || request.kind === "resume" ? "scan" : request.kind;
 }

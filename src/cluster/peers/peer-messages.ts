@@ -145,6 +145,8 @@ export const TOPIC_KINDS = {
   floors: BODY,
   /** Sorted records for a new replica to write into SSTables (`shipping/ship-messages.ts`). */
   ship: BODY,
+  /** Reads or merges many keys at the receiver's replica (`replicated/page-answers.ts`). */
+  page: BODY,
   /** Which protocol versions does the receiver remember of members that are down (`node/remembered-versions.ts`)? */
   versions: BODY,
   /** Where does the receiver's bucket table differ from the sender's (`node/bucket-exchange.ts`)? */
@@ -194,6 +196,14 @@ export const RARE_REQUESTS = {
   scan: struct(SCAN_FIELDS),
   /** A scan whose reply has tombstones for the values that have expired by the sender's clock. */
   list: struct({ ...SCAN_FIELDS, expiredByMs: whole }),
+  /** A `list` whose receiver may keep its position for the reader's next page (`listing/kept-scans.ts`). */
+  resume: struct({
+    ...SCAN_FIELDS,
+    expiredByMs: whole,
+    reader: text(TEXT_BYTES_MAX),
+    /** The partitions whose records may come as digests (`listing/record-digest.ts`). */
+    digested: SCAN_FIELDS.partitions,
+  }),
   exchange: struct({ topic: choice(EXCHANGE_TOPICS, "topic"), body: bytes }),
   /** A node's status for `/v1/cluster/nodes` and `/v1/admin/hints`. */
   status: struct({}),
@@ -207,7 +217,7 @@ export type FrequentRequest = ReadMessage | MergeMessage | HintMessage | Coordin
 export type PeerRequest = FrequentRequest | KindsOf<typeof RARE_REQUESTS>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
-export type ScanMessage = RequestOf<"scan" | "list">;
+export type ScanMessage = RequestOf<"scan" | "list" | "resume">;
 export type KnockMessage = RequestOf<"knock">;
 
 export interface RecordReply {

@@ -89,6 +89,8 @@ export const EXPIRY_EVENTS_VERSION = 9;
 export const ABSENT_CONTEXT_VERSION = 9;
 /** The first protocol version that takes a forwarded touch of an ordinary bucket. The batch format is unchanged. */
 export const ROUTED_TOUCH_VERSION = 10;
+/** The first protocol version that takes pages of keys, and resumes scans. The batch format is unchanged. */
+export const PAGES_VERSION = 10;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

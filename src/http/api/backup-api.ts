@@ -16,6 +16,8 @@ export interface BackupApi {
     bucket: string,
     key: Uint8Array,
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined>;
+  /** Whether concurrent keys of the bucket can be expected to share their messages now. */
+  takesPages(bucket: string): boolean;
   /** Sets saved properties, unless an operator or a later backup has set some; returns whether it did. */
   restoreProperties(
     bucket: string,

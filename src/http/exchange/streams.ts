@@ -9,7 +9,7 @@
 import { utf8 } from "../../base/bytes.ts";
 import type { KeyState } from "../../quorum/operation.ts";
 import { type HeaderBlock, bytesAnswer, typedHeaders } from "./answers.ts";
-import { jsonLinePieces } from "../text/json-pieces.ts";
+import { jsonLinePieces, shortJsonLine } from "../text/json-pieces.ts";
 import type { Exchange } from "./exchange.ts";
 import { type AnswerPlaces, STREAMS_OF_TOKEN_MAX } from "../request/answer-places.ts";
 
@@ -109,7 +109,9 @@ async function* linesFor(
 ): AsyncGenerator<string, void, undefined> {
   for await (const value of values) {
     exchange.requireAllowed();
-    yield* jsonLinePieces(value);
+    const line = shortJsonLine(value);
+    if (line === undefined) yield* jsonLinePieces(value);
+    else yield line;
   }
 }
 

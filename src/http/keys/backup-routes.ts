@@ -17,7 +17,7 @@ import {
   type RestoreRequest,
   noCounts,
 } from "../../administration/restore.ts";
-import { memberSteps } from "../../records/members.ts";
+import { type Members, memberSteps } from "../../records/members.ts";
 import type { BackupApi } from "../api/backup-api.ts";
 import { jsonAnswer, typedHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
@@ -31,7 +31,8 @@ import { parseJsonSteps } from "../text/json-text.ts";
 import { keyMember, restCodeOf } from "../text/problem.ts";
 import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { bytesOf } from "./batch-routes.ts";
-import { KeyLanes } from "./key-lanes.ts";
+import { readExportedLine } from "./exported-line.ts";
+import { KeyLanes, PAGED_LINE_LENGTH_MAX } from "./key-lanes.ts";
 import { RECORD_BOUNDS } from "./transfer-routes.ts";
 
 const BYTES_TYPE = "application/octet-stream";
@@ -156,6 +157,7 @@ class Restore {
     const { bodies, room, limits, turns } = exchange.services;
     await using reader = new LineReader(bodies.chunks(exchange), LINE_BYTES_MAX);
     const lanes = new KeyLanes(limits.concurrentWritesMax);
+    const takesPages = this.#backups.takesPages(this.#bucket);
     const slice = turns.begin();
     try {
       for (let line = 1; ; line++) {
@@ -176,12 +178,14 @@ class Restore {
         );
         if (saved === undefined) continue;
         const takenBytes = room.take(bytes.length);
-        await lanes.add(base64url(saved.key), async () => {
+        const task = async (): Promise<void> => {
           await this.#restore(line, saved, reader).catch((thrown: unknown) =>
             this.#fail(line, thrown),
           );
           room.release(takenBytes);
-        });
+        };
+        const isPaged = takesPages && bytes.length <= PAGED_LINE_LENGTH_MAX;
+        await lanes.add(base64url(saved.key), task, isPaged);
       }
     } finally {
       await lanes.drained();
@@ -189,15 +193,23 @@ class Restore {
   }
 
   async #decoded(text: string): Promise<ExportedKey> {
+    const exported = readExportedLine(text);
+    if (exported !== undefined)
+      return { key: this.#keyOf(exported.members), record: exported.record };
     const { turns } = this.#exchange.services;
     const members = await turns.run(memberSteps(text));
     if (members.record === undefined)
       throw new HutchError("bad-request", 'Cannot restore the line: want an exported "record"');
-    const key = checkKey(bytesOf(members, "key", "bad-key"));
-    this.#exchange.grant?.requirePrefix(this.#bucket, key);
+    const key = this.#keyOf(members);
     // The length of the line bounds the work; a saved set or map must come back whatever its size.
     const bounds = { ...RECORD_BOUNDS, valuesMax: Infinity, restBytesMax: Infinity };
     return { key, record: await turns.run(parseJsonSteps(members.record, bounds)) };
+  }
+
+  #keyOf(members: Members): Uint8Array {
+    const key = checkKey(bytesOf(members, "key", "bad-key"));
+    this.#exchange.grant?.requirePrefix(this.#bucket, key);
+    return key;
   }
 
   async #restore(line: number, saved: ExportedKey, reader: LineReader): Promise<void> {

@@ -8,8 +8,14 @@
 import { Semaphore } from "../../base/semaphore.ts";
 import { SlotMap } from "../../base/slots.ts";
 
+/** Short exported keys share their messages, so this many of them run at once. It fills two pages. */
+const PAGED_TASKS_MAX = 256;
+/** Their memory is then no more than that of the other tasks. */
+export const PAGED_LINE_LENGTH_MAX = 16 * 1024;
+
 export class KeyLanes {
   readonly #running: Semaphore;
+  readonly #paged = new Semaphore(PAGED_TASKS_MAX);
   /** The last task of each key that has one under way. */
   readonly #lanes = new SlotMap<string, Promise<void>>();
 
@@ -22,12 +28,13 @@ export class KeyLanes {
    *
    * @param task must not reject
    */
-  async add(key: string, task: () => Promise<void>): Promise<void> {
-    await this.#running.take();
+  async add(key: string, task: () => Promise<void>, isPaged = false): Promise<void> {
+    const slots = isPaged ? this.#paged : this.#running;
+    await slots.take();
     const before = this.#lanes.get(key);
     const lane = (before === undefined ? task() : before.then(task)).then(() => {
       if (this.#lanes.get(key) === lane) this.#lanes.delete(key);
-      this.#running.giveBack();
+      slots.giveBack();
     });
     this.#lanes.set(key, lane);
   }

@@ -6,7 +6,7 @@
  * in any form that `records/` reads. The state of an exported one is merged, which assigns no
  * version and is idempotent; the others are written, and with `mode=write` exported ones are too.
  *
- * Memory: the records of one piece of the body, plus at most `concurrentWritesMax` writes under
+ * Memory: the records of one piece of the body, plus the writes that `KeyLanes` has under
  * way, each of which waits for a disk sync: that many go into one sync. Records of one key keep
  * their order. When all slots are taken the body is not read on. The replicas therefore set the
  * pace, and a write waits much longer for them than a client's would.
@@ -49,7 +49,8 @@ import { checkBodyType } from "../exchange/json-body.ts";
 import { JSON_DEPTH_MAX, type JsonBounds, parseJsonSteps } from "../text/json-text.ts";
 import { expectStorable } from "../request/limits.ts";
 import { changeOf } from "./change-body.ts";
-import { KeyLanes } from "./key-lanes.ts";
+import { readExportedLine } from "./exported-line.ts";
+import { KeyLanes, PAGED_LINE_LENGTH_MAX } from "./key-lanes.ts";
 import { bucketOf, checkKey } from "../exchange/key-path.ts";
 import { refuseNewKey } from "./new-key.ts";
 import { NDJSON_TYPE, ndjsonAnswer } from "../exchange/streams.ts";
@@ -178,6 +179,7 @@ interface ImportStep {
   /** Returns how many concurrent values were dropped for it. */
   readonly run: () => Promise<number>;
   readonly isIdempotent: boolean;
+  readonly isExported?: true;
 }
 
 /** The import of one body, and its progress. */
@@ -220,6 +222,7 @@ class Import {
       seenKeys: this.seenKeys,
       valueBytesMax: wholeBytesMax(this.#properties),
     };
+    const takesPages = exchange.services.kv.backups?.takesPages(this.#bucket) === true;
     const slice = turns.begin();
     try {
       for await (const rows of readRows(bodies.chunks(exchange), options)) {
@@ -236,10 +239,12 @@ class Import {
           }
           // Reading a long record and writing it are two long things.
           if (slice.isOver) await slice.next();
-          await lanes.add(base64url(step.key), async () => {
+          const task = async (): Promise<void> => {
             await this.#take(step, row);
             room.release(takenBytes);
-          });
+          };
+          const isShort = row.json.length <= PAGED_LINE_LENGTH_MAX;
+          await lanes.add(base64url(step.key), task, takesPages && isShort && step.isExported);
         }
       }
     } finally {
@@ -277,6 +282,8 @@ class Import {
     const { json, refusal } = row;
     try {
       if (refusal !== undefined) throw refusal;
+      const exported = readExportedLine(json);
+      if (exported !== undefined) return this.#merge(exported.members, exported.record);
       const { turns } = this.#exchange.services;
       const members = await turns.run(memberSteps(json));
       if (members.record === undefined) return this.#write(members);
@@ -301,6 +308,7 @@ class Import {
       key: exported.key,
       run: () => run(this.#bucket, exported, this.counts),
       isIdempotent: true,
+      isExported: true,
     };
   }
 

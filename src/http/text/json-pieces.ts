@@ -29,6 +29,20 @@ function* jsonPieces(value: unknown): Generator<string, void, undefined> {
   }
 }
 
+/** The whole line of a value without long strings, at a fraction of the cost of its pieces. */
+export function shortJsonLine(value: unknown): string | undefined {
+  return hasLongString(value) ? undefined : `${JSON.stringify(value)}\n`;
+}
+
+function hasLongString(value: unknown): boolean {
+  if (typeof value === "string") return value.length > SHORT_STRING_CHARACTERS_MAX;
+  if (typeof value !== "object" || value === null) return false;
+  if (Array.isArray(value)) return value.some(hasLongString);
+  const object: Record<string, unknown> = Object(value);
+  for (const name in object) if (hasLongString(object[name])) return true;
+  return false;
+}
+
 export function* jsonLinePieces(value: unknown): Generator<string, void, undefined> {
   yield* jsonPieces(value);
   yield "\n";

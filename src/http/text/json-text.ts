@@ -23,7 +23,7 @@ import { isDouble, numberText } from "../../records/number-text.ts";
 export const JSON_DEPTH_MAX = 32;
 /** As long as a name of metadata may be, with every character escaped. */
 const NAME_CHARACTERS_MAX = 32 * 1024;
-const FORBIDDEN_NAMES: readonly string[] = ["__proto__", "constructor", "prototype"];
+export const FORBIDDEN_NAMES: readonly string[] = ["__proto__", "constructor", "prototype"];
 /** The limit for a text without its long strings. The parsed value takes many times as much memory. */
 const REST_BYTES_MAX = 4 * 1024 * 1024;
 const SHORT_STRING_BYTES_MAX = 256;

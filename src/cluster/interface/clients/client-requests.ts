@@ -10,6 +10,8 @@ import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import { BucketAdmin } from "../../whole-buckets/bucket-changes/bucket-admin.ts";
 import { BucketInventory } from "../../whole-buckets/listing/bucket-inventory.ts";
 import { PrefixDeletions } from "../../whole-buckets/deletion/prefix-deletions.ts";
+import { PagedDeletes } from "../../whole-buckets/deletion/paged-deletes.ts";
+import type { KeptScans } from "../../whole-buckets/listing/kept-scans.ts";
 import { Listing } from "../../whole-buckets/listing/listing.ts";
 import type { PauseGuard } from "../../membership/pause-guard.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
@@ -42,6 +44,7 @@ export class ClientRequests implements Mechanism {
   readonly buckets: BucketRequests;
   readonly backups: KeyRestore;
   readonly deletions: PrefixDeletions;
+  readonly keptScans: KeptScans;
   readonly topics: Topics;
   readonly replicated: ReplicatedKeys;
   readonly strong: StrongKeys;
@@ -76,6 +79,7 @@ export class ClientRequests implements Mechanism {
     this.replicated = new ReplicatedKeys(shared);
 
     const listing = new Listing(node);
+    this.keptScans = listing.kept;
     const inventory = new BucketInventory(node, listing);
     const feed = (this.feed = new ChangeFeed(node));
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
@@ -106,10 +110,12 @@ export class ClientRequests implements Mechanism {
       { ...parts, caches, bounded, replicated: this.replicated, buckets: this.buckets },
       this.backups,
     );
-    this.deletions = new PrefixDeletions(node, this);
+    const paged = new PagedDeletes({ shared, gate, bounded });
+    this.deletions = new PrefixDeletions(node, this, paged);
     this.topics = {
       ...sizes.topics,
       ...this.#kinds.topics,
+      page: (body, from) => shared.pages.answers.answer(body, from),
       fence: (body) => this.voter.answer(body),
       inventory: (body) => inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
@@ -139,6 +145,7 @@ export class ClientRequests implements Mechanism {
     this.#gate.isClosed = true;
     const stopping = Promise.all([this.deletions.stop(), this.#kinds.stop()]);
     this.voter.stop();
+    this.keptScans.stop();
     this.#chunkWrites.stop();
     this.sweep.rounds.stop();
     this.#watching.stop();

@@ -11,6 +11,7 @@ import { unavailable } from "../request/errors.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { Coordination } from "./coordination.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
+import type { MergeTally } from "../../local/replica/merge-gate.ts";
 import { untilStorable } from "../../local/replica/merging-format.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
@@ -44,6 +45,8 @@ export interface ImportedState {
   readonly isStrict?: boolean;
   /** The touch that has made the state. Its level and deadline apply instead of those of an import. */
   readonly write?: PendingWrite;
+  /** For one of many states, which are offered to a page first. */
+  readonly isPaged?: boolean;
   /** For a chunk, which has no hints: called at most once, when nothing reads the encoded state any more. */
   readonly onReleased?: (() => void) | undefined;
 }
@@ -76,12 +79,36 @@ export async function importState(shared: Coordination, imported: ImportedState)
   if (isLong) await clock.sleep(0);
   const encoded = encodeState(record);
   if (isLong) await clock.sleep(0);
+  const tally = { conflictDropped: 0 };
+  const paging = mergeInPage(shared, imported, encoded, tally);
+  if (paging !== undefined && (await paging)) return tally.conflictDropped;
   try {
-    return await spreadState(shared, imported, encoded);
+    return (await spreadState(shared, imported, encoded)) + tally.conflictDropped;
   } catch (thrown) {
     if (!(thrown instanceof HutchError) || thrown.code !== "suspect-state") throw thrown;
     throw mayBeDeleted(thrown);
   }
+}
+
+/** Settles with true if all replicas have the state. A state that may be suspect is judged before anything is sent. */
+function mergeInPage(
+  { node, pages }: Coordination,
+  { place, record, isPaged = false, isVerified = false }: ImportedState,
+  encoded: Uint8Array,
+  tally: MergeTally,
+): Promise<boolean> | undefined {
+  const { replica } = node.data;
+  const replicas = isPaged ? pages.replicasOf(place) : undefined;
+  if (replicas === undefined) return undefined;
+  if (!isVerified && replica.gate?.isSuspect(place.partition, [], record) === true)
+    return undefined;
+  if (replicas.includes(node.id)) {
+    node.time.trusted.nowMsForWrite();
+    replica.witness(record, false);
+  }
+  const { internalKey } = place;
+  const merge = { internalKey, record: encoded, isVerified, isConditional: false, tally };
+  return pages.merge(replicas, merge);
 }
 
 export function mayBeDeleted(cause?: unknown): HutchError {

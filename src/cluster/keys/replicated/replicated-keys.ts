@@ -101,7 +101,7 @@ export class ReplicatedKeys implements KeyProtocol {
 
   /** The record is merged, so a later write becomes its sibling or supersedes it. The caller has verified it. */
   async import(place: KeyPlace, _key: Uint8Array, record: Record): Promise<boolean> {
-    await importState(this.#shared, { place, record, isVerified: true });
+    await importState(this.#shared, { place, record, isVerified: true, isPaged: true });
     return true;
   }
 

@@ -77,6 +77,11 @@ export class FloorExchange {
     return ONE_FLOOR.encode(floors.of(question.bucket));
   }
 
+  /** This replica's floors for a key; `undefined` while it still has to fetch them. */
+  knownAt({ bucket, partition }: KeyPlace): Floors | undefined {
+    return this.#unexplained.has(partition) ? undefined : this.#node.buckets.floors.of(bucket.name);
+  }
+
   async #here(bucket: string, partition: number): Promise<Floors> {
     if (this.#unexplained.has(partition)) await this.#explain();
     const ownHlc = this.#unexplained.get(partition) ?? 0;

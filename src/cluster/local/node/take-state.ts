@@ -5,6 +5,7 @@ import { type Waiter, detour } from "../../../base/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../../peers/peer-messages.ts";
+import type { MergeTally } from "../replica/merge-gate.ts";
 import { notOwner } from "../replica/replica-rules.ts";
 import type { Store, WritePurpose } from "../../../storage/store.ts";
 import type { Decision, SharedBatches } from "../replica/shared-batch.ts";
@@ -24,9 +25,10 @@ export function takeState(
   message: MergeMessage,
   from: NodeId,
   waiter: Waiter<PeerReply>,
+  tally?: MergeTally,
 ): void {
   if (message.purpose === "write") node.work.foreground.operations++;
-  node.work.deciding.add(new Merge(node, message, from, waiter));
+  node.work.deciding.add(new Merge(node, message, from, waiter, tally));
 }
 
 class Merge implements Decision {
@@ -34,15 +36,23 @@ class Merge implements Decision {
   readonly #message: MergeMessage;
   readonly #from: NodeId;
   readonly #waiter: Waiter<PeerReply>;
+  readonly #tally: MergeTally | undefined;
   readonly #pausesBefore: number;
   #hasWaited = false;
 
-  constructor(node: LocalNode, message: MergeMessage, from: NodeId, waiter: Waiter<PeerReply>) {
+  constructor(
+    node: LocalNode,
+    message: MergeMessage,
+    from: NodeId,
+    waiter: Waiter<PeerReply>,
+    tally: MergeTally | undefined,
+  ) {
     this.#node = node;
     this.#message = message;
     this.#from = from;
     this.#pausesBefore = node.time.pauseCount;
     this.#waiter = waiter;
+    this.#tally = tally;
   }
 
   decide(batches: SharedBatches): void {
@@ -91,7 +101,15 @@ class Merge implements Decision {
     const source = { node: this.#from, purpose, ownedSince: 0 };
     // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
     const isVerified = purpose === "link";
-    const options = { encoded: record, isConditional, side, isFromPeer: true, isVerified, source };
+    const options = {
+      encoded: record,
+      isConditional,
+      side,
+      isFromPeer: true,
+      isVerified,
+      source,
+      tally: this.#tally,
+    };
     return node.data.replica.merge(place, incoming, options, batches.before(place, record.length));
   }
 }

@@ -19,7 +19,7 @@ export interface MergeOptions {
   /** The merge heals the key, so a corrupt local record counts as absent. */
   readonly isHealing?: boolean;
   /** Counts the effects of this merge, including parts of it that are applied later. */
-  readonly tally?: MergeTally;
+  readonly tally?: MergeTally | undefined;
 }
 
 export interface MergeTally {

@@ -3,6 +3,9 @@
  *
  *   list a page of keys -> for each key: read at a quorum, delete what was read -> save the cursor -> next page
  *
+ * Most keys share their messages with others (`paged-deletes.ts`), at the pace of the replicas. The rest take the
+ * requests of a client, at a limited rate.
+ *
  * Invariants:
  * - The cursor passes a key only when a quorum has acknowledged its deletion, or it is counted as kept or failed.
  * - A key with a value that is newer than the job is kept. The deletion carries the context and the ETag of the read,
@@ -13,7 +16,9 @@
  */
 import { concatBytes } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
+import { Semaphore } from "../../../base/semaphore.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { isLive } from "../../../causality/restore-plan.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import { type ReadResult, emptyWrite } from "../../../quorum/operation.ts";
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
@@ -26,16 +31,19 @@ import {
   type PrefixDeletion,
 } from "../../../administration/prefix-deletion.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { newestTick } from "../../local/replica/replica-rules.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { Pace } from "../../peers/pacing/pace.ts";
 import { isExpected } from "../../peers/topics.ts";
 import type { KeyOperations } from "./key-operations.ts";
 import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
+import type { PagedDeletes } from "./paged-deletes.ts";
 import { expectHintsDelivered } from "./undelivered-hints.ts";
 
 /** Each page costs a seek in every partition and a sync. */
 const PAGE_KEYS = 10_000;
-const KEYS_IN_FLIGHT_MAX = 32;
+const KEYS_IN_FLIGHT_MAX = 256;
+const SINGLE_KEYS_IN_FLIGHT_MAX = 32;
 const KEY_TIMEOUT_MS = 2000;
 /** The pauses between all attempts add up to a minute and a half, which outlasts the restart of a replica. */
 const PAUSE_MS_MIN = 250;
@@ -46,6 +54,7 @@ const ZERO = new Uint8Array([0]);
 export interface RunParts {
   readonly node: LocalNode;
   readonly requests: KeyOperations;
+  readonly paged: PagedDeletes;
   readonly table: DeletionTable;
   readonly pace: Pace;
 }
@@ -56,6 +65,7 @@ type Interruption = "cancel" | "stop" | "lost-state";
 export class DeletionRun {
   readonly #parts: RunParts;
   readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
+  readonly #singles = new Semaphore(SINGLE_KEYS_IN_FLIGHT_MAX);
   #interruption: Interruption | undefined;
   #wake: (() => void) | undefined;
   #lastProblem = "";
@@ -164,6 +174,18 @@ export class DeletionRun {
   }
 
   async #deleteKey(key: Uint8Array): Promise<void> {
+    const { node, paged } = this.#parts;
+    const job = this.#job;
+    const held = await paged.read(job.bucket, key);
+    if (this.#interruption !== undefined) return;
+    if (held !== undefined && !isLive(held, node.nowMs())) return;
+    const isOld = held !== undefined && newestTick(held) <= job.startHlc;
+    if (isOld && (await paged.delete(job.bucket, key, held))) job.deletedCount++;
+    else await this.#singles.run(() => this.#deleteSingle(key));
+  }
+
+  async #deleteSingle(key: Uint8Array): Promise<void> {
+    if (this.#interruption !== undefined) return;
     const { node, requests, pace } = this.#parts;
     const job = this.#job;
     // Even a wait of 0 yields the turn, so that client requests come between the keys.

@@ -21,6 +21,7 @@ import { isReadOnly } from "../../keys/request/impossible-write.ts";
 import { DeletionRun, type RunParts } from "./deletion-run.ts";
 import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";
+import type { PagedDeletes } from "./paged-deletes.ts";
 
 /** A page ends early after a long run of dead keys. After this many, the count of a preview is a lower bound. */
 const PREVIEW_PAGES_MAX = 5;
@@ -36,8 +37,9 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   #beginningCount = 0;
   #isStopped = false;
 
-  constructor(node: LocalNode, requests: KeyOperations) {
-    this.#parts = { node, requests, table: new DeletionTable(node), pace: new Pace(BURST_MS) };
+  constructor(node: LocalNode, requests: KeyOperations, paged: PagedDeletes) {
+    const table = new DeletionTable(node);
+    this.#parts = { node, requests, paged, table, pace: new Pace(BURST_MS) };
     node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
   }
 

@@ -76,8 +76,8 @@ export class KeyImport {
       const record = await this.#restore.mergeable(bucket, key, verified ?? exported);
       const dropped = await this.#parts.gate.counted(() => {
         const place = this.#parts.gate.placeForWrite(bucket, key, kind.name);
-        const state = verified === undefined ? { record } : { record, isVerified: true };
-        return importState(this.#parts.shared, { place, ...state });
+        const isVerified = verified !== undefined;
+        return importState(this.#parts.shared, { place, record, isVerified, isPaged: true });
       });
       if (counts && outcome) counts[outcome]++;
       return dropped;

@@ -7,6 +7,8 @@
  *   4. upload the large values that the plan needs
  *   5. merge the planned state at a quorum; in a strong bucket, write the value through the leader
  *
+ * Concurrent keys share their messages (`key-pages.ts`). The read of a page brings the floors with it.
+ *
  * Invariant: the floors are fetched after the read. A replica raises its floor in the batch that drops a tombstone, so
  * either the read shows the tombstone or the floors show its collection.
  */
@@ -35,12 +37,12 @@ import type {
   RestoreOutcome,
   RestoreRequest,
 } from "../../../administration/restore.ts";
-import { mayHaveDeleted } from "../../local/buckets/bucket-floors.ts";
+import { type Floors, mayHaveDeleted } from "../../local/buckets/bucket-floors.ts";
 import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { CHUNK_FORMAT } from "../../local/buckets/chunk-bucket.ts";
 import type { Quota } from "../sizes/quota.ts";
 import type { BucketAdmin } from "../bucket-changes/bucket-admin.ts";
-import { FloorExchange } from "../../local/node/floor-exchange.ts";
+import type { FloorExchange } from "../../local/node/floor-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { NativeActors } from "../../local/node/native-actors.ts";
 import type { ChunkWrites } from "../../keys/large/chunk-writes.ts";
@@ -50,6 +52,7 @@ import { untilReached } from "../../keys/replicated/import-state.ts";
 import { isReadOnly } from "../../keys/request/impossible-write.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
+import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
 import { UnsafeTombstones } from "./unsafe-tombstones.ts";
 import { trimmedByMs } from "../listing/listing.ts";
@@ -80,7 +83,7 @@ export class KeyRestore {
     this.#parts = parts;
     this.#node = parts.shared.node;
     this.#actors = new NativeActors(this.#node);
-    this.floors = new FloorExchange(this.#node);
+    this.floors = parts.shared.floors;
   }
 
   /** One key for a backup, with the large values whose bytes follow it; `undefined` for an absent key. */
@@ -94,6 +97,12 @@ export class KeyRestore {
     const state = withoutExpiredLarge(held, this.#node.nowMs());
     if (state.length === 0) return undefined;
     return { record: recordToJson(state), large: largeValuesOf(state) };
+  }
+
+  takesPages(bucket: string): boolean {
+    const { buckets, cluster, view } = this.#node;
+    const { strong, cache } = buckets.entryOf(bucket)?.explicit ?? {};
+    return !strong && !cache && view.down.length === 0 && cluster.versions.allSpeak(PAGES_VERSION);
   }
 
   restoreProperties(
@@ -118,6 +127,8 @@ export class KeyRestore {
     if (!request.isDryRun) await this.#begin(bucket);
     const plan = await this.#plan(bucket, key, saved.record, request.mode, span);
     if (request.isDryRun) return plan.outcome;
+    if (!saved.hasLarge)
+      return (await this.#write(bucket, key, plan.state, kind.name)) ? plan.outcome : "newer";
     await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body));
     const actor = plan.write === "rewrite" ? this.#actors.newRewriter() : this.#actors.newCopier();
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
@@ -151,7 +162,7 @@ export class KeyRestore {
   /** The outcome that a merge of the exported state would have now. */
   async mergeOutcome(bucket: string, key: Uint8Array, record: Record): Promise<RestoreOutcome> {
     const { conflicts } = this.#node.buckets.served(bucket).properties;
-    const held = await this.#read(bucket, key);
+    const { held } = await this.#readInPage(bucket, key);
     return mergeOutcome(held, record, { nowMs: this.#node.nowMs(), conflicts });
   }
 
@@ -193,9 +204,9 @@ export class KeyRestore {
       await this.#begin(bucket);
       if (record.every(({ counterMax }) => counterMax > collectableHlc)) return undefined;
       if (mayHaveDeleted(this.#node.buckets.floors.of(bucket), maxHlc(record))) return undefined;
-      const held = await this.#read(bucket, key);
+      const { held, knownFloors } = await this.#readInPage(bucket, key);
       if (knowsAll(held, record)) return undefined;
-      const floors = await this.floors.at(this.#placeOf(bucket, key));
+      const floors = knownFloors ?? (await this.floors.at(this.#placeOf(bucket, key)));
       return mayHaveDeleted(floors, maxHlc(record)) ? undefined : merge(held, record);
     } catch (thrown) {
       if (isOlderNode(thrown)) return undefined;
@@ -236,7 +247,7 @@ export class KeyRestore {
   ): Promise<RestorePlan & { readonly state: Record }> {
     const node = this.#node;
     await untilReached(node, saved);
-    const held = await this.#read(bucket, key);
+    const { held, knownFloors } = await this.#readInPage(bucket, key);
     const { kind, properties } = node.buckets.served(bucket);
     const { conflicts, links } = properties;
     const isStrong = kind.name === "strong";
@@ -254,7 +265,7 @@ export class KeyRestore {
     const { write = [], wanted = saved, mayBeCollected = false } = plan;
     // The request also detects a replica of a strong key whose version cannot keep the saved time.
     if (mayBeCollected || (isStrong && write.length > 0)) {
-      const floors = await this.floors.at(this.#placeOf(bucket, key));
+      const floors = knownFloors ?? (await this.floors.at(this.#placeOf(bucket, key)));
       if (
         mayBeCollected &&
         mayHaveDeleted(floors, maxHlc(saved), span && hlcOfWallMs(span.untilMs))
@@ -265,6 +276,17 @@ export class KeyRestore {
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
     return { ...plan, state: rewritten(held, wanted, this.#actors.newRewriter(), tick, nowMs) };
+  }
+
+  async #readInPage(
+    bucket: string,
+    key: Uint8Array,
+  ): Promise<{ readonly held: Record; readonly knownFloors: Floors | undefined }> {
+    const { gate, shared } = this.#parts;
+    const read = await gate.counted(() => shared.pages.read(this.#placeOf(bucket, key)));
+    if (read === undefined) return { held: await this.#read(bucket, key), knownFloors: undefined };
+    const { record, floors } = read;
+    return { held: record.length === 0 ? [] : decodeRecord(record), knownFloors: floors };
   }
 
   /** Without the marks of strong keys, which a backup does not have. */

@@ -48,13 +48,16 @@ export class SavedState {
     return placeholder;
   }
 
+  get hasLarge(): boolean {
+    return this.#placeholders.length > 0;
+  }
+
   /** Reads all large values from `source`, and stores those that `wanted` has. */
   async upload(
     wanted: Record,
     source: LargeSource,
     store: (body: AsyncIterable<Uint8Array>) => Promise<LargeValue>,
   ): Promise<void> {
-    if (this.#placeholders.length === 0) return;
     const names = new Set(largeValuesOf(wanted).map(({ uploadId }) => hex(uploadId)));
     for (const { sizeBytes, uploadId } of this.#placeholders) {
       const name = hex(uploadId);

@@ -16,7 +16,7 @@ import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 
 export class UnsafeTombstones {
   readonly #saved: Record;
-  readonly #payloads: readonly Payload[];
+  readonly #payloads: Payload[] = [];
 
   constructor(node: NodeWith<"buckets" | "cluster" | "nowMs">, bucket: string, saved: Record) {
     const isSafe = ({ expiresAtMs }: Payload): boolean =>
@@ -24,9 +24,9 @@ export class UnsafeTombstones {
       node.buckets.served(bucket).properties.links.length === 0 &&
       node.cluster.versions.allSpeak(TRIMMING_VERSION);
     this.#saved = saved;
-    this.#payloads = saved
-      .flatMap(({ values }) => values.map(({ payload }) => payload))
-      .filter((payload) => isTrimmed(payload) && !isSafe(payload));
+    for (const { values } of saved)
+      for (const { payload } of values)
+        if (isTrimmed(payload) && !isSafe(payload)) this.#payloads.push(payload);
   }
 
   get isEmpty(): boolean {

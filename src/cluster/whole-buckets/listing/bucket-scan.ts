@@ -67,6 +67,8 @@ class Run {
 export class BucketScan implements KeyScan {
   /** Opening yields after every seek, which is slower, but keeps no client request waiting. */
   isBackground = false;
+  /** The monotonic time of the snapshot. */
+  readonly openedMs: number;
   private readonly snapshot: Snapshot;
   private readonly bucketPrefix: Uint8Array;
   /** Where the key starts inside an internal key. */
@@ -107,6 +109,7 @@ export class BucketScan implements KeyScan {
     this.partitions = partitions;
     this.clock = clock;
     this.heldBytesMax = heldBytesMax;
+    this.openedMs = clock.monoMs();
     this.snapshot = store.snapshot();
   }
 
@@ -152,6 +155,10 @@ export class BucketScan implements KeyScan {
   get valueLength(): number {
     const { valueStart, valueEnd } = this.first();
     return valueEnd - valueStart;
+  }
+
+  get partition(): number {
+    return this.heap[0]!.partition;
   }
 
   get sequence(): number {

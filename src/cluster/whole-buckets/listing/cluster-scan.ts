@@ -7,6 +7,7 @@
  *   that no source lists is on none of them.
  * - A source that fails or has lost data is replaced, from where it stopped, by another serving replica of each
  *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
+ * - A digest counts only if another source has sent its record. Otherwise its source rewinds, and sends the record.
  * - Pages are read at different times: a key appears as it was at some moment during the scan, and a key written
  *   meanwhile may or may not appear.
  *
@@ -19,6 +20,8 @@ import type { ClusterView } from "../../local/view/cluster-view.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
 import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
 import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
+import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { isDigest, isDigestOf } from "./record-digest.ts";
 import { PAGE_BYTES_MAX } from "./scan-answer.ts";
 import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
 
@@ -54,6 +57,11 @@ export class ClusterScan implements KeyScan {
     const coverage = coverByQuorum(view, copies, (node) => this.isReachable(node));
     this.hasGap = !coverage.partial.isEmpty || !coverage.missing.isEmpty;
     this.addSources(coverage.nodes, range);
+    const covered = PartitionSet.none(view.layout.q).bytes;
+    for (const source of this.sources) {
+      source.digested = covered.slice();
+      source.partitions.bytes.forEach((bits, at) => (covered[at]! |= bits));
+    }
   }
 
   get gap(): HutchError | undefined {
@@ -70,7 +78,7 @@ export class ClusterScan implements KeyScan {
     if (this.isSettled) return undefined;
     if (this.sources.some((source) => source.isDry)) return this.fill();
     this.choose();
-    return undefined;
+    return this.settle();
   }
 
   /** Terminates because a node fails at most once, and a source is replaced only once. */
@@ -82,7 +90,7 @@ export class ClusterScan implements KeyScan {
       for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
       for (const source of dry) this.replaceSource(source);
     }
-    this.choose();
+    return this.settle();
   }
 
   next(): void {
@@ -118,8 +126,20 @@ export class ClusterScan implements KeyScan {
     }
     this.isValid = this.holders.length > 0;
     if (!this.isValid) return;
+    const unmatched = this.holders.find(({ head }) => !this.isKnown(head!.record));
+    if (unmatched !== undefined) {
+      this.isSettled = false;
+      return unmatched.rewind();
+    }
     this.key = this.holders[0]!.head!.key;
     this.value = this.joined();
+  }
+
+  private isKnown(sent: Uint8Array): boolean {
+    if (!isDigest(sent)) return true;
+    return this.holders.some(
+      ({ head }) => !isDigest(head!.record) && isDigestOf(sent, head!.record),
+    );
   }
 
   private order(a: ScanSource, b: ScanSource): number {
@@ -129,11 +149,14 @@ export class ClusterScan implements KeyScan {
 
   /** Equal states have equal bytes, so replicas that agree, as nearly all do, are not decoded here. */
   private joined(): Uint8Array {
-    const first = this.holders[0]!.head!.record;
-    let joined = first;
-    for (const { head } of this.holders)
-      if (!equalBytes(head!.record, joined))
-        joined = joinStates(this.plan.bucket.properties.conflicts, joined, head!.record);
+    let joined: Uint8Array = EMPTY_BYTES;
+    for (const { head } of this.holders) {
+      const { record } = head!;
+      if (isDigest(record)) continue;
+      if (joined === EMPTY_BYTES) joined = record;
+      else if (!equalBytes(record, joined))
+        joined = joinStates(this.plan.bucket.properties.conflicts, joined, record);
+    }
     return joined;
   }
 

@@ -29,6 +29,7 @@ import { BucketScan } from "./bucket-scan.ts";
 import { ClusterScan } from "./cluster-scan.ts";
 import { type KeyRange, type KeyScan, ScanTurn } from "../../local/keyspace/key-scan.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
+import { KeptScans } from "./kept-scans.ts";
 import { decodeCursor, encodeCursor } from "./list-cursor.ts";
 import { SCAN_TIMEOUT_MS } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
@@ -43,9 +44,11 @@ const GROUPED_KEYS = 256;
 const BACKGROUND_TURN_KEYS = 8;
 
 export class Listing {
+  readonly kept: KeptScans;
   private readonly node: LocalNode;
 
   constructor(node: LocalNode) {
+    this.kept = new KeptScans(node.clock);
     this.node = node;
   }
 
@@ -173,7 +176,8 @@ export class Listing {
     if (view.isWhole)
       return new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse);
     const expiredByMs = trimmedByMs(this.node);
-    return new ClusterScan({ local: this.node, bucket, isReverse, wantedKeys, expiredByMs }, range);
+    const { node: local, kept } = this;
+    return new ClusterScan({ local, kept, bucket, isReverse, wantedKeys, expiredByMs }, range);
   }
 }
 

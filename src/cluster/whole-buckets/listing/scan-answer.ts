@@ -2,12 +2,17 @@
  * Responds to a scan from the local store: one page of durable records in key order, bounded in keys and bytes.
  *
  * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
- * seek per partition, so pages should not be small if many keys are wanted.
+ * seek per partition, so a long scan asks to keep it open (`kept-scans.ts`).
  */
+import { pooledCopy } from "../../../base/byte-pool.ts";
+import { concatBytes } from "../../../base/bytes.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { isSingleWithoutExpiry } from "../../../causality/record.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";
 import { BucketScan } from "./bucket-scan.ts";
+import type { KeptScans } from "./kept-scans.ts";
+import { digestOf } from "./record-digest.ts";
+import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
 import { type KeyRange, ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
@@ -23,18 +28,35 @@ export const PAGE_KEYS_MAX = 4096;
 export const PAGE_BYTES_MAX = 1024 * 1024;
 /** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
 export const SCAN_TIMEOUT_MS = 2000;
+/** No client waits for one page of a long scan, so its turns are shorter. */
+const RESUMED_SHARE = 1 / 8;
+const ZERO = new Uint8Array([0]);
 
 /**
  * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans report
  * its range as lost.
  */
-export async function answerScan(node: NodeParts, message: ScanMessage): Promise<ScanReply> {
+export async function answerScan(
+  node: NodeParts,
+  message: ScanMessage,
+  kept?: KeptScans,
+): Promise<ScanReply> {
+  const reader = message.kind === "resume" && !message.isReverse ? message.reader : undefined;
+  let scan: BucketScan | PartitionScan | undefined;
   try {
-    using scan = openScan(node, message);
-    return await answerFrom(scan, node, message);
+    if (reader !== undefined) scan = kept?.take(reader, message.lower);
+    scan ??= openScan(node, message);
+    const reply = await answerFrom(scan, node, message);
+    if (reader !== undefined && reply.hasMore && scan instanceof BucketScan) {
+      const lower = concatBytes(reply.entries.at(-1)!.key, ZERO); // a full page has an entry
+      if (kept?.keep(reader, lower, scan) === true) scan = undefined;
+    }
+    return reply;
   } catch (thrown) {
     node.store.reportDamage(thrown);
     throw thrown;
+  } finally {
+    scan?.[Symbol.dispose]();
   }
 }
 
@@ -58,16 +80,24 @@ async function answerFrom(
   const keysMax = Math.min(message.keysMax, PAGE_KEYS_MAX);
   const bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
   const entries: ScannedEntry[] = [];
-  const turn = new ScanTurn();
+  if (scan instanceof BucketScan) scan.isBackground = message.kind === "resume";
+  const turn = new ScanTurn(message.kind === "resume" ? RESUMED_SHARE : 1);
+  const digested = message.kind === "resume" ? new PartitionSet(message.digested) : undefined;
   let bytes = 0;
   let sequenceMax = 0;
   for (; ; scan.next()) {
     const hasEntry = scan.hasEntry();
     if (hasEntry !== true && !(await hasEntry)) break;
-    const entryBytes = scan.key.length + scan.valueLength;
+    const { key } = scan;
+    const entryBytes = key.length + scan.valueLength;
     const isFull = entries.length >= keysMax || bytes + entryBytes > bytesMax;
     if (isFull && entries.length > 0) break;
-    entries.push({ key: scan.key.slice(), record: sentRecord(scan.value, message) });
+    const record = sentRecord(scan.value, message);
+    const isDigested =
+      scan instanceof BucketScan &&
+      record.length >= DIGESTED_BYTES_MIN &&
+      digested?.has(scan.partition);
+    entries.push({ key: key.slice(), record: isDigested ? digestOf(record) : pooledCopy(record) });
     bytes += entryBytes;
     if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
     if (turn.add(entryBytes)) await node.clock.sleep(0);
@@ -80,8 +110,8 @@ async function answerFrom(
 
 /** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
 function sentRecord(stored: Uint8Array, message: ScanMessage): Uint8Array {
-  if (message.kind === "scan" || isSingleWithoutExpiry(stored)) return stored.slice();
+  if (message.kind === "scan" || isSingleWithoutExpiry(stored)) return stored;
   const record = decodeStored(stored);
   const trimmed = withoutExpired(record, message.expiredByMs);
-  return trimmed === record ? stored.slice() : encodeState(trimmed);
+  return trimmed === record ? stored : encodeState(trimmed);
 }

@@ -7,7 +7,7 @@
  * Pages start small and double, up to 4096 keys and 1 MiB. The next page is prefetched, unless the reader already has
  * as many keys as it wants.
  */
-import { EMPTY_BYTES, compareBytes, concatBytes } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, compareBytes, concatBytes, equalBytes, hex } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
@@ -21,19 +21,27 @@ import {
 } from "../../peers/peer-messages.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
+import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
+import type { KeptScans } from "./kept-scans.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, answerScan } from "./scan-answer.ts";
 
-type NodeParts = NodeWith<"id" | "identity" | "clock" | "store" | "peers" | "work" | "view">;
+type NodeParts = NodeWith<
+  "id" | "identity" | "clock" | "store" | "peers" | "work" | "view" | "cluster" | "ports"
+>;
 
 const FIRST_PAGE_BYTES = 256 * 1024;
 /** The page size after a seek: enough to find small groups in one page, and little to discard if they are large. */
 const SEEK_PAGE_KEYS = 256;
+/** Pages without digests after one has differed, so that a source repeats only a small share of its work. */
+const UNDIGESTED_PAGES = 16;
+const READER_BYTES = 16;
 const ZERO = new Uint8Array([0]);
 
 /** The parameters that all sources of one scan share. */
 export interface ScanPlan {
   /** The node that runs the scan. */
   readonly local: NodeParts;
+  readonly kept: KeptScans;
   readonly bucket: Bucket;
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
@@ -58,6 +66,10 @@ export class ScanSource {
    * that became known.
    */
   unanswered: KeyRange | undefined;
+  /** The bitmap of the partitions whose records another source sends. */
+  digested: Uint8Array = EMPTY_BYTES;
+  private rewoundKey: Uint8Array = EMPTY_BYTES;
+  private undigestedPages = 0;
   private readonly plan: ScanPlan;
   private readonly sizes: PageSizes;
   /** The range that has not arrived yet. Entries outside it are skipped. */
@@ -68,6 +80,8 @@ export class ScanSource {
   private pageKeys: number;
   private pageBytes: number;
   private keysTaken = 0;
+  /** The name under which the node keeps its position. */
+  private reader: string | undefined;
   private inFlight: Promise<ScanReply | undefined> | undefined;
 
   constructor(
@@ -128,9 +142,9 @@ export class ScanSource {
   }
 
   private ask(): Promise<ScanReply | undefined> {
-    const { bucket, isReverse, expiredByMs } = this.plan;
+    const { bucket, isReverse } = this.plan;
     const message: ScanMessage = {
-      ...(expiredByMs === 0 ? { kind: "scan" } : { kind: "list", expiredByMs }),
+      ...this.kindOfPage(),
       bucket: bucket.name,
       partitions: this.partitions.bytes,
       lower: this.range.lower,
@@ -144,17 +158,44 @@ export class ScanSource {
     return this.answerTo(message);
   }
 
+  /** A long scan is resumed from its second page on. */
+  private kindOfPage():
+    | { kind: "scan" }
+    | { kind: "list"; expiredByMs: number }
+    | { kind: "resume"; expiredByMs: number; reader: string; digested: Uint8Array } {
+    const { local, wantedKeys, expiredByMs, isReverse } = this.plan;
+    const isLong = this.keysTaken > 0 && wantedKeys > PAGE_KEYS_MAX && !isReverse;
+    if (!isLong || (local.cluster.versions.of(this.node) ?? 0) < PAGES_VERSION)
+      return expiredByMs === 0 ? { kind: "scan" } : { kind: "list", expiredByMs };
+    this.reader ??= hex(local.ports.random.bytes(READER_BYTES));
+    const digested = this.undigestedPages-- > 0 ? EMPTY_BYTES : this.digested;
+    return { kind: "resume", expiredByMs, reader: this.reader, digested };
+  }
+
   /** Returns `undefined` for no response and for a refusal. In both cases the scan asks another replica. */
   private async answerTo(message: ScanMessage): Promise<ScanReply | undefined> {
-    const { local } = this.plan;
+    const { local, kept } = this.plan;
     try {
-      if (this.node === local.id) return await answerScan(local, message);
+      if (this.node === local.id) return await answerScan(local, message, kept);
       const reply = await local.peers.call(this.node, message, SCAN_TIMEOUT_MS, "client");
       return reply.kind === "scan" ? reply : undefined;
     } catch (thrown) {
       if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
       throw thrown;
     }
+  }
+
+  /** The head is the digest of a record that no other source has. The source reads again from there, with records. */
+  rewind(): void {
+    const { key } = this.head!;
+    // A record that still looks like a digest is damaged.
+    const isRepeated = equalBytes(key, this.rewoundKey);
+    this.rewoundKey = key;
+    this.range = { lower: key, upper: this.range.upper };
+    this.at = this.entries.length;
+    this.hasMore = true;
+    this.inFlight = isRepeated ? Promise.resolve(undefined) : undefined;
+    this.undigestedPages = UNDIGESTED_PAGES;
   }
 
   advance(): void {

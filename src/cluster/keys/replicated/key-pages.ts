@@ -1,0 +1,99 @@
+/**
+ * Reads and merges for work on many keys: the concurrent calls share one message to each replica
+ * (docs/decisions/pages.md).
+ *
+ * Invariant: a page decides a key only unanimously. Every replica in every active layout has shown the same state, or
+ * has stored the new one. That includes every quorum, and leaves nothing for read repair or for a hint. In any other
+ * case the caller repeats the step on the path for single keys, which is safe because reads and merges are idempotent.
+ *
+ * The caller is inside the request gate, as for any read or write.
+ */
+import { equalBytes } from "../../../base/bytes.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { joinFloors } from "../../local/buckets/bucket-floors.ts";
+import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { FloorExchange } from "../../local/node/floor-exchange.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
+import { ask } from "../../peers/topics.ts";
+import {
+  PAGED_RECORD_BYTES_MAX,
+  PAGE_MERGED,
+  PAGE_QUESTION,
+  PAGE_READ,
+  PageAnswers,
+  type PagedMerge,
+  type PagedRead,
+} from "./page-answers.ts";
+import { PAGE_TIMEOUT_MS, PageQueues } from "./page-queues.ts";
+
+export class KeyPages {
+  readonly answers: PageAnswers;
+  readonly #node: LocalNode;
+  readonly #reads: PageQueues<Uint8Array, PagedRead>;
+  readonly #merges: PageQueues<PagedMerge, boolean>;
+
+  constructor(node: LocalNode, floors: FloorExchange) {
+    this.answers = new PageAnswers(node, floors);
+    this.#node = node;
+    this.#reads = new PageQueues(node, (replica, keys) => this.#readAt(replica, keys));
+    this.#merges = new PageQueues(node, (replica, merges) => this.#mergeAt(replica, merges));
+  }
+
+  /** All replicas of the key, its coordinator first; `undefined` unless each of them can take a page now. */
+  replicasOf(place: KeyPlace): readonly NodeId[] | undefined {
+    if (!place.bucket.kind.mergesVersions) return undefined;
+    const { cluster, peers } = this.#node;
+    const { primaries, holders } = cluster.replicaSets.of(place);
+    for (const { node, isSelf, isServing } of primaries) {
+      const isSlow =
+        cluster.aside.has(node) || this.#reads.avoids(node) || this.#merges.avoids(node);
+      if (!isServing || isSlow) return undefined;
+      if (isSelf) continue;
+      if (!peers.isReachable(node) || (cluster.versions.of(node) ?? 0) < PAGES_VERSION)
+        return undefined;
+    }
+    return holders;
+  }
+
+  /** The state on which all replicas agree, with the join of their floors; `undefined` in any other case. */
+  async read(place: KeyPlace): Promise<PagedRead | undefined> {
+    const replicas = this.replicasOf(place);
+    if (replicas === undefined) return undefined;
+    const { internalKey } = place;
+    return (await this.#reads.ask(replicas, internalKey, internalKey.length)).reduce(agreed);
+  }
+
+  /** Returns whether all `replicas` have stored the state. Otherwise any of them may have. */
+  async merge(replicas: readonly NodeId[], merge: PagedMerge): Promise<boolean> {
+    const { internalKey, record } = merge;
+    if (record.length > PAGED_RECORD_BYTES_MAX) return false;
+    const stored = await this.#merges.ask(replicas, merge, internalKey.length + record.length);
+    return stored.every(Boolean);
+  }
+
+  async #readAt(
+    replica: NodeId,
+    keys: readonly Uint8Array[],
+  ): Promise<readonly (PagedRead | undefined)[]> {
+    const { id, work } = this.#node;
+    if (replica === id) return work.inTime(this.answers.read(keys), PAGE_TIMEOUT_MS);
+    return PAGE_READ.decode(await this.#ask(replica, PAGE_QUESTION.encode({ kind: "read", keys })));
+  }
+
+  async #mergeAt(replica: NodeId, merges: readonly PagedMerge[]): Promise<readonly boolean[]> {
+    const { id, work } = this.#node;
+    if (replica === id) return work.inTime(this.answers.merge(merges, id), PAGE_TIMEOUT_MS);
+    const body = PAGE_QUESTION.encode({ kind: "merge", merges });
+    return PAGE_MERGED.decode(await this.#ask(replica, body));
+  }
+
+  #ask(replica: NodeId, body: Uint8Array): Promise<Uint8Array> {
+    return ask(this.#node.peers, replica, { topic: "page", body }, PAGE_TIMEOUT_MS, "client");
+  }
+}
+
+function agreed(a: PagedRead | undefined, b: PagedRead | undefined): PagedRead | undefined {
+  if (a === undefined || b === undefined || !equalBytes(a.record, b.record)) return undefined;
+  return { record: a.record, floors: joinFloors(a.floors, b.floors) };
+}
