@@ -1,158 +1,116 @@
 /**
- * The time and the memory of `hutch snapshot save` and `restore`:
- * bun bench/backup.ts [--keys 100000,1000000] [--rounds 5] [--seconds 5] [--places directory,s3]
+ * How fast the keys of three nodes are saved, restored, imported and deleted: bun run bench backup [OPTIONS]
  *
- * A lone node holds keys with 1,000 random characters each. Every round saves them to each place and restores them
- * into a new node. A command is repeated until its runs have taken `--seconds` together. The time of a round is the mean
- * of these runs, with the start of the command, and its memory is their highest peak resident set size.
+ *   --rows save,delete   of those below; all but `s3` by default
+ *   --gb 2               the size of a node's SSTables; with a list, each row runs for each size
+ *   --values base64      of 1 KB; or json, small-json or noise, as in `bench recovery`
+ *   --against 7176083    a commit or a checkout that runs on the same data, or "none"
+ *   --loads idle,busy    the first four rows run without clients, and with them
+ *   --rate 800           requests a second of those clients: the reference workload, in a small bucket of its own
+ *   --warmup 5           seconds of load before a measurement
+ *   --patience 600       seconds after its first key at which one of the first four rows is cut off
+ *   --period 60          seconds between two recovery points
+ *   --rounds 1           runs of each version, in turns; a figure is their median
+ *   --keep DIRECTORY     keeps the built stores and their backups there, and reuses them
+ *
+ *   save      `snapshot save` to a directory
+ *   restore   `snapshot restore` into an empty cluster
+ *   import    `import` of an export into an empty cluster
+ *   delete    `delete --all`
+ *   point     `snapshot save --incremental` after 10,000 writes
+ *   writes    the highest rate of writes for a period with a point, and for the periods before and after it
+ *   s3        a whole save to a local S3 server, and its restore
+ *
+ * A rate counts the bytes of values, from the first key on, so that it means the same for a run that was cut off. The
+ * time before that key, in which a restore verifies its files, is shown apart. The chains of `point` and `writes`
+ * select only the bucket that is written, which spares a full backup of the store. Every saved line is compared with
+ * its value, and so is a sample of the restored and the deleted keys. The nodes share their SSTables by hard links, in
+ * a warm page cache. The bench needs Linux, and free disk space of eight times the size that it moves.
  */
-import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { HAS_S3_SERVER, S3Server } from "../test/harness/s3-server.ts";
-import { temporaryDirectory } from "./support/cleanup.ts";
-import { median, printTable, rangeText } from "./support/figures.ts";
-import { freePort } from "../test/harness/free-port.ts";
-import { type Server, startHutch } from "./support/servers.ts";
+import * as moves from "./backup/moves.ts";
+import * as points from "./backup/points.ts";
+import type { Trial } from "./backup/trial.ts";
+import { BuiltStore } from "./depth/built-store.ts";
+import { VALUES, type ValuesName } from "./depth/records.ts";
+import { THIS_CHECKOUT } from "./depth/storage-code.ts";
+import { printComparison } from "./recovery/comparison.ts";
+import type { Figures } from "./recovery/watch.ts";
+import { keptData } from "./soak/kept-data.ts";
+import { directoryOf } from "./support/checkouts.ts";
+import { removeDirectory, temporaryDirectory } from "./support/cleanup.ts";
+import { positive, selected } from "./support/options.ts";
 
-const MAIN = join(import.meta.dir, "..", "src", "cli", "main.ts");
-/** Their base64 form has 1,000 characters. */
-const RANDOM_BYTES = 750;
-const LINES_PER_REQUEST = 1000;
-const RSS_MB_GOAL = 200;
-/** Ten times the keys may take twelve times as long. */
-const GROWTH_GOAL = 1.2;
+const MOVES = {
+  save: moves.save,
+  restore: moves.restore,
+  import: moves.importExport,
+  delete: moves.deleteAll,
+} as const;
+/** These run only for this version. */
+const OTHERS = { point: points.point, writes: points.writes, s3: moves.throughS3 } as const;
+const ROWS = { ...MOVES, ...OTHERS } satisfies Record<string, (trial: Trial) => Promise<Figures>>;
+type Row = keyof typeof ROWS;
 
-const { values } = parseArgs({
+const { values: options } = parseArgs({
   options: {
-    keys: { type: "string", default: "100000,1000000" },
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "5" },
-    places: { type: "string", default: HAS_S3_SERVER ? "directory,s3" : "directory" },
+    rows: { type: "string", default: "save,restore,import,delete,point,writes" },
+    gb: { type: "string", default: "2" },
+    values: { type: "string", default: "base64" },
+    against: { type: "string", default: "7176083" },
+    loads: { type: "string" },
+    rate: { type: "string", default: "800" },
+    warmup: { type: "string", default: "5" },
+    patience: { type: "string", default: "600" },
+    period: { type: "string", default: "60" },
+    rounds: { type: "string", default: "1" },
+    keep: { type: "string" },
   },
 });
-const KEY_COUNTS = values.keys.split(",").map(Number);
-const ROUNDS = Number(values.rounds);
-const SECONDS = Number(values.seconds);
-const PLACES = values.places.split(",");
-const KNOWN_PLACES = HAS_S3_SERVER ? ["directory", "s3"] : ["directory"];
-if (
-  ![...KEY_COUNTS, ROUNDS, SECONDS].every((count) => Number.isInteger(count) && count > 0) ||
-  !PLACES.every((place) => KNOWN_PLACES.includes(place))
-) {
-  console.log(
-    `--keys, --rounds and --seconds take positive integers, --places ${KNOWN_PLACES.join(", ")}`,
-  );
-  process.exit(64);
-}
 
-interface Run {
-  readonly seconds: number;
-  readonly rssMb: number;
-}
-
-const directory = temporaryDirectory("backup");
-const s3 = PLACES.includes("s3") ? await S3Server.start(directory) : undefined;
-/** The rounds of each command and place, by the number of keys. */
-const runs = new Map<string, Map<number, Run[]>>();
-
-async function withNode<Result>(body: (node: Server) => Promise<Result>): Promise<Result> {
-  const node = await startHutch(["--peer", `127.0.0.1:${freePort()}`, "--log-level", "error"]);
-  try {
-    return await body(node);
-  } finally {
-    await node.stop();
-  }
-}
-
-async function fill(node: Server, count: number): Promise<void> {
-  for (let first = 0; first < count; first += LINES_PER_REQUEST) {
-    const lines = Array.from({ length: Math.min(LINES_PER_REQUEST, count - first) }, (_, at) =>
-      JSON.stringify({ key: `user-${first + at}`, value: randomBytes(RANDOM_BYTES).toBase64() }),
-    );
-    const request = { method: "POST", body: lines.join("\n") };
-    const answer = await (await fetch(`${node.url}/v1/import/users`, request)).text();
-    if (JSON.parse(answer).imported !== lines.length) throw new Error(`cannot fill: ${answer}`);
-  }
-}
-
-/** Runs `hutch snapshot ARGS`. */
-async function snapshot(node: Server, args: readonly string[]): Promise<Run & { stdout: string }> {
-  const startMs = performance.now();
-  const child = Bun.spawn([process.execPath, MAIN, "snapshot", ...args, "--url", node.url], {
-    env: { ...process.env, ...s3?.environment, BUN_BE_BUN: "1", XDG_STATE_HOME: directory },
-    stderr: "pipe",
-  });
-  const [stdout, stderr] = await Promise.all([child.stdout.text(), child.stderr.text()]);
-  if ((await child.exited) !== 0) throw new Error(`snapshot ${args[0]} failed: ${stderr}`);
-  const seconds = (performance.now() - startMs) / 1000;
-  return { seconds, rssMb: child.resourceUsage()!.maxRSS / 1e6, stdout };
-}
-
-async function measureRound(what: string, keys: number, run: () => Promise<Run>): Promise<void> {
-  let [count, totalSeconds, rssMb] = [0, 0, 0];
-  for (; totalSeconds < SECONDS; count++) {
-    const one = await run();
-    totalSeconds += one.seconds;
-    rssMb = Math.max(rssMb, one.rssMb);
-  }
-  const seconds = totalSeconds / count;
-  const byKeys = runs.get(what) ?? new Map<number, Run[]>();
-  runs.set(what, byKeys.set(keys, [...(byKeys.get(keys) ?? []), { seconds, rssMb }]));
-  console.log(`${what}, ${keys} keys: ${count} x ${seconds.toFixed(2)} s, ${rssMb.toFixed(0)} MB`);
-}
-
-async function saveAndRestore(source: Server, keys: number, kind: string): Promise<void> {
-  const parent = kind === "s3" ? s3!.objects : directory;
-  let [name, place] = ["", ""];
-  const remove = (): void => rmSync(join(parent, name), { recursive: true });
-  await measureRound(`save, ${kind}`, keys, () => {
-    if (name !== "") remove();
-    // The S3 server caches its listings, so a name is not used twice.
-    name = `backup-${crypto.randomUUID()}`;
-    place = kind === "s3" ? `s3://backups/${name}` : join(parent, name);
-    return snapshot(source, ["save", place]);
-  });
-  await measureRound(`restore, ${kind}`, keys, async () => {
-    const run = await withNode((target) => snapshot(target, ["restore", place, "--yes", "--json"]));
-    if (JSON.parse(run.stdout).counts.restored !== keys)
-      throw new Error(`keys are missing: ${run.stdout}`);
-    return run;
-  });
-  remove();
-}
-
-function rowsOf(what: string, byKeys: ReadonlyMap<number, readonly Run[]>): object[] {
-  const baseKeys = KEY_COUNTS[0]!;
-  const baseSeconds = median(byKeys.get(baseKeys)!.map((run) => run.seconds));
-  return [...byKeys].map(([keys, own]) => {
-    const [seconds, rssMb] = [own.map((run) => run.seconds), own.map((run) => run.rssMb)];
-    const ratio = median(seconds) / baseSeconds;
-    const goal = (GROWTH_GOAL * keys) / baseKeys;
-    const verdict = `${ratio.toFixed(1)}x, goal ${goal.toFixed(1)}x${ratio > goal ? ", missed" : ""}`;
-    return {
-      what,
-      keys: keys.toLocaleString("en"),
-      seconds: rangeText(seconds, (figure) => figure.toFixed(2)),
-      "ratio of times": keys === baseKeys ? "" : verdict,
-      "peak RSS, MB": rangeText(rssMb, (figure) => figure.toFixed(0)),
-      goal: `${RSS_MB_GOAL} MB${Math.max(...rssMb) < RSS_MB_GOAL ? "" : ", missed"}`,
-    };
-  });
-}
-
-try {
-  for (const keys of KEY_COUNTS)
-    await withNode(async (source) => {
-      await fill(source, keys);
-      for (let round = 0; round < ROUNDS; round++)
-        for (const kind of PLACES) await saveAndRestore(source, keys, kind);
-    });
-} finally {
-  await s3?.stop();
-}
-printTable(
-  `keys of 1 KB on a lone node: the median of ${ROUNDS} rounds of at least ${SECONDS} s, and the range`,
-  [...runs].flatMap(([what, byKeys]) => rowsOf(what, byKeys)),
+const wanted = selected("rows", options.rows, Object.keys(ROWS) as Row[]);
+const kinds = selected("values", options.values, Object.keys(VALUES) as ValuesName[]);
+const sizes = options.gb.split(",").map((gb) => positive("gb", gb));
+const rates = selected("loads", options.loads, ["idle", "busy"]).map((load) =>
+  load === "idle" ? 0 : positive("rate", options.rate),
 );
+const roundCount = positive("rounds", options.rounds);
+const times = {
+  warmupMs: 1000 * positive("warmup", options.warmup),
+  patienceMs: 1000 * positive("patience", options.patience),
+  periodMs: 1000 * positive("period", options.period),
+};
+const checkouts = [THIS_CHECKOUT];
+if (options.against !== "none") checkouts.push(await directoryOf(options.against));
+const root = options.keep ?? temporaryDirectory("backup");
+mkdirSync(root, { recursive: true });
+
+async function measure(row: Row, values: ValuesName, gb: number, rate: number): Promise<void> {
+  const keyCount = Math.round((gb * 1e9) / VALUES[values].storedBytes);
+  // `bench soak` and `bench recovery` keep the same stores under these names.
+  const name = values === "base64" ? `hutch-${keyCount}-keys` : `${values}-${gb}gb`;
+  const tables = await keptData(root, name, (path) =>
+    BuiltStore.write(THIS_CHECKOUT, { keyCount, isExpired: false, values }, path),
+  );
+  const runs = checkouts
+    .slice(0, row in MOVES ? 2 : 1)
+    .map((checkout) => ({ checkout, rounds: [] as Figures[] }));
+  for (let round = 0; round < roundCount; round++)
+    for (const { checkout, rounds } of runs) {
+      using store = await BuiltStore.open(checkout, tables);
+      const scratch = temporaryDirectory("scratch", root);
+      const backup = `${tables}-backup`;
+      rounds.push(
+        await ROWS[row]({ ...times, store, values: VALUES[values], rate, scratch, backup }),
+      );
+      removeDirectory(scratch);
+    }
+  const title = `${row}: ${gb} GB of ${values}${rate > 0 ? `, ${rate} requests a second` : ""}`;
+  printComparison(title, runs[0]!.rounds, options.against, runs[1]?.rounds);
+}
+
+for (const row of wanted)
+  for (const values of kinds)
+    for (const gb of sizes)
+      for (const rate of row in MOVES ? rates : [0]) await measure(row, values, gb, rate);

@@ -40,7 +40,6 @@ const FILES = {
   cache: "cache",
   backup: "backup",
   import: "import",
-  "prefix-delete": "prefix-delete",
 } as const;
 
 const words = process.argv.slice(2);

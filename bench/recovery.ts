@@ -31,12 +31,12 @@ import { BuiltStore } from "./depth/built-store.ts";
 import { KVROCKS, KVROCKS_ADVICE } from "./depth/kvrocks.ts";
 import { VALUES, type ValuesName } from "./depth/records.ts";
 import { THIS_CHECKOUT } from "./depth/storage-code.ts";
+import { printComparison } from "./recovery/comparison.ts";
 import * as rows from "./recovery/rows.ts";
 import type { Figures, Trial } from "./recovery/watch.ts";
 import { keptData } from "./soak/kept-data.ts";
 import { directoryOf } from "./support/checkouts.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
-import { asRatio, median, printTable, rangeText } from "./support/figures.ts";
 import { positive, refuse, selected } from "./support/options.ts";
 
 /** This version is cut off too, so that the bench always ends. */
@@ -111,30 +111,12 @@ async function measure(row: Row, values: ValuesName, gb: number): Promise<void> 
         await ROWS[row]({ ...load, store, values, receiver, patienceMs: version.patienceMs }),
       );
     }
-  report(`${row}: ${gb} GB of ${values}`, runs[0]!.rounds, runs[1]?.rounds);
-}
-
-function report(
-  title: string,
-  own: readonly Figures[],
-  other: readonly Figures[] | undefined,
-): void {
-  const rounded = (figure: number): string =>
-    figure.toFixed(Number.isInteger(figure) || figure >= 100 ? 0 : 1);
-  const textOf = (figures: number[]): string =>
-    roundCount > 1 ? rangeText(figures, rounded) : rounded(figures[0]!);
-  const lines = Object.keys(own[0]!).map((what) => {
-    const [ours, theirs] = [own, other ?? []].map((rounds) =>
-      rounds.map((figures) => figures[what]!),
-    );
-    const ratio = median(ours!) / median(theirs!);
-    const compared = other && {
-      [`at ${options.against}`]: textOf(theirs!),
-      ratio: Number.isFinite(ratio) ? asRatio(ratio) : "",
-    };
-    return { what, figure: textOf(ours!), ...compared };
-  });
-  printTable(title, lines);
+  printComparison(
+    `${row}: ${gb} GB of ${values}`,
+    runs[0]!.rounds,
+    options.against,
+    runs[1]?.rounds,
+  );
 }
 
 for (const row of wanted)

@@ -119,11 +119,11 @@ export class RecoveryCluster {
   readonly nodes: RecoveryNode[];
   readonly #store: BuiltStore;
 
-  private constructor(store: BuiltStore, length: number) {
+  private constructor(store: BuiltStore, length: number, directory: () => string) {
     this.#store = store;
     this.nodes = Array.from(
       { length },
-      (_, at) => new RecoveryNode(`n${at + 1}`, store.copy(), store.checkout),
+      (_, at) => new RecoveryNode(`n${at + 1}`, directory(), store.checkout),
     );
   }
 
@@ -132,12 +132,21 @@ export class RecoveryCluster {
     count: number,
     flags: readonly string[] = [],
   ): Promise<RecoveryCluster> {
-    const cluster = new RecoveryCluster(store, count);
-    const { nodes } = cluster;
-    await warmPageCache([nodes[0]!.directory]);
-    for (const node of nodes) node.spawn([...cluster.#seeds(count), ...flags]);
+    const cluster = new RecoveryCluster(store, count, () => store.copy());
+    await warmPageCache([cluster.nodes[0]!.directory]);
+    return cluster.#spawn(flags);
+  }
+
+  /** A new cluster of the store's version, without its keys. */
+  static startEmpty(store: BuiltStore, count: number): Promise<RecoveryCluster> {
+    return new RecoveryCluster(store, count, () => store.emptyDirectory()).#spawn([]);
+  }
+
+  async #spawn(flags: readonly string[]): Promise<this> {
+    const { nodes } = this;
+    for (const node of nodes) node.spawn([...this.#seeds(nodes.length), ...flags]);
     await Promise.all(nodes.map((node) => node.ready()));
-    return cluster;
+    return this;
   }
 
   #seeds(count: number): string[] {

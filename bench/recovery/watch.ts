@@ -87,7 +87,7 @@ export async function watch(
   return { seconds, isFinished, figures };
 }
 
-function clientFigures(tally: Tally): Figures {
+export function clientFigures(tally: Tally): Figures {
   if (tally.problems.has("wrong body"))
     throw new Error(`Cannot trust the reads${tally.problemText()}`);
   if (tally.failed > 0) console.log(`Failed requests${tally.problemText()}`);
