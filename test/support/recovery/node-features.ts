@@ -33,8 +33,16 @@ class StalledDeletion {
 
   begin(): void {
     const { cluster } = this.#stage;
-    for (let i = 0; i < DOOMED_KEYS; i++)
-      expectStatus(this.#stage.request(WITNESS, "PUT", `${this.#bucket}/k${i}`, ALL, "v"), 204, "");
+    // Counters are deleted one by one, which leaves the time to stall the job.
+    const headers = { ...ALL, "Content-Type": "application/json" };
+    for (let i = 0; i < DOOMED_KEYS; i++) {
+      const path = `${this.#bucket}/k${i}`;
+      expectStatus(
+        this.#stage.request(WITNESS, "PATCH", path, headers, `{"increment":1}`),
+        200,
+        "",
+      );
+    }
     const begun = cluster.request(VICTIM, `/v1/deletions/${this.#bucket}?all=1`, {
       method: "POST",
     });

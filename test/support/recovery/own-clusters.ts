@@ -11,6 +11,8 @@ import { copyOfSnapshot } from "../snapshot-copy.ts";
 import { UNFLUSHED, startFrom, takeSnapshot } from "./causes.ts";
 import { ALL, LIMIT_MS, ONE, demand } from "./stage.ts";
 
+/** Counters are deleted one by one, which leaves the time to stop a job. */
+const COUNTER = `{"increment":1}`;
 const KEYS = Array.from({ length: 40 }, (_, i) => `/v1/kv/b/k${i}`);
 const DEAD = 2;
 const AHEAD_MS = 30 * 86_400_000;
@@ -31,7 +33,7 @@ function restoreSingle({ request, run, restore }: SingleNode): void {
   const count = () => KEYS.filter((path) => request(path).status === 200).length;
   send("PUT", "/v1/buckets/s", `{"strong":true}`);
   expectStatus(send("PUT", "/v1/kv/s/k", "1"), 204, "a strong write");
-  for (const path of KEYS) send("PUT", path, "v");
+  for (const path of KEYS) send("PATCH", path, COUNTER);
   const job = send("POST", "/v1/deletions/b?all=1").headers.get("Location")!;
   send("PATCH", "/v1/buckets/b", `{"readOnly":true}`);
   expectStatus(send("POST", "/v1/admin/snapshot", `{"name":"then"}`), 202, "the snapshot");
@@ -215,7 +217,7 @@ function damagedCancellation(seed: number): void {
     cluster.request(0, path, { method, body });
   const flush = () => cluster.world.runUntil(cluster.node(0).inside.store.flush());
   const count = () => KEYS.filter((path) => cluster.request(1, path).status === 200).length;
-  for (const path of KEYS) send("PUT", path, "v");
+  for (const path of KEYS) send("PATCH", path, COUNTER);
   const job = send("POST", "/v1/deletions/b?all=1").headers.get("Location")!;
   send("PATCH", "/v1/buckets/b", `{"readOnly":true}`);
   flush();
