@@ -6,6 +6,8 @@ import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts"
 import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
 import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
+import { parseLineHead } from "../../src/cli/backup/sorted-runs.ts";
+import { parseTime } from "../../src/cli/console/time-option.ts";
 import { DELETION_ENTRY } from "../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import { FLOOR_ENTRY } from "../../src/cluster/local/buckets/bucket-floors.ts";
 import {
@@ -86,6 +88,20 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
     }),
     decode: (input) => parseSavedLine(input, 0),
     refusals: ["data-corrupt"],
+  }),
+  decoder({
+    name: "key of a line of a backup",
+    covers: ["cli/backup/sorted-runs.ts parseLineHead"],
+    valid: fc.string({ minLength: 1 }).map((key) => json({ key, record: {} })),
+    decode: (input) => parseLineHead(Buffer.from(input)) ?? REFUSED,
+    refusals: [],
+  }),
+  decoder({
+    name: "time of a restore",
+    covers: ["cli/console/time-option.ts parseTime"],
+    valid: fc.constantFrom(at, "2026-11-22 02:00", "2026-11-22", "90m", "1h30m ago").map(utf8),
+    decode: (input) => parseTime(textOf(input), Date.parse(at)) ?? REFUSED,
+    refusals: [],
   }),
   decoder({
     name: "large value in the first format of backups",

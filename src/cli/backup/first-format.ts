@@ -7,7 +7,7 @@
  * These files have no versions. The values get the end of the backup as their time, so a later backup still wins.
  */
 
-import { base64url, utf8, utf8Text } from "../../base/bytes.ts";
+import { base64url, compareBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { hlcOfWallMs } from "../../causality/hlc.ts";
 import { UNVERSIONED } from "../../causality/restore-plan.ts";
@@ -30,15 +30,20 @@ export async function* firstFormatLargeKeys(
   backup: Place,
   bucket: string,
   savedMs: number,
-): AsyncGenerator<{ line: Uint8Array; large: readonly (() => AsyncIterable<Uint8Array>)[] }> {
+  order: "file" | "key" = "file",
+): AsyncGenerator<{
+  key: Uint8Array;
+  line: Uint8Array;
+  large: readonly (() => AsyncIterable<Uint8Array>)[];
+}> {
   const place = backup.child(largeFolderOf(bucket));
   const sizes = new Map(
     (await Array.fromAsync(place.list())).map(({ name, bytes }) => [name, bytes]),
   );
-  for (const name of [...sizes.keys()].filter((file) => file.endsWith(ABOUT)).sort()) {
+  const names = [...sizes.keys()].filter((file) => file.endsWith(ABOUT)).sort();
+  for (const name of order === "key" ? await inKeyOrder(place, names) : names) {
     const tried = `Cannot use "${shownIn(place, name)}"`;
-    const saved = parseFirstFormatKey(utf8Text((await place.read(name)) ?? utf8("")) ?? "");
-    if (saved === undefined) throw new HutchError("data-corrupt", `${tried}: it is damaged`);
+    const saved = await keyAt(place, name);
     // The key was deleted while it was saved.
     if (saved.values.length === 0) continue;
     const large: (() => AsyncIterable<Uint8Array>)[] = [];
@@ -60,8 +65,24 @@ export async function* firstFormatLargeKeys(
     }
     const counterMax = hlcOfWallMs(savedMs) + values.length - 1;
     const record = { v: 1, entries: [{ actor: UNVERSIONED, counterMax, values }] };
-    yield { line: utf8(`${JSON.stringify({ ...keyMember(saved.key), record })}\n`), large };
+    yield {
+      key: saved.key,
+      line: utf8(`${JSON.stringify({ ...keyMember(saved.key), record })}\n`),
+      large,
+    };
   }
+}
+
+async function inKeyOrder(place: Place, names: readonly string[]): Promise<readonly string[]> {
+  const keys = new Map<string, Uint8Array>();
+  for (const name of names) keys.set(name, (await keyAt(place, name)).key);
+  return names.toSorted((a, b) => compareBytes(keys.get(a)!, keys.get(b)!));
+}
+
+async function keyAt(place: Place, name: string): Promise<FirstFormatKey> {
+  const saved = parseFirstFormatKey(utf8Text((await place.read(name)) ?? utf8("")) ?? "");
+  if (saved !== undefined) return saved;
+  throw new HutchError("data-corrupt", `Cannot use "${shownIn(place, name)}": it is damaged`);
 }
 
 /** Returns `undefined` for text that cannot come from a finished backup. */

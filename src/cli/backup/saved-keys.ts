@@ -1,6 +1,6 @@
 /** The keys of one bucket of a backup, in either format (`manifest.ts`). */
 
-import { utf8 } from "../../base/bytes.ts";
+import { compareBytes, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { LineReader } from "../../base/line-reader.ts";
 import { counted, sizeText } from "../console/table.ts";
@@ -9,6 +9,10 @@ import { type Backup, type BucketContents, keysFileOf, spanOf } from "./manifest
 import { type Place, shownIn } from "./place.ts";
 import { type SavedFile, readSavedFile } from "./saved-file.ts";
 import { LINE_BYTES_MAX, type SavedLine, parseSavedLine } from "./saved-line.ts";
+import { latestLines } from "./sorted-runs.ts";
+
+const RUNS = ["file", "largeIndex"] as const;
+type Run = (typeof RUNS)[number];
 
 export interface SavedKey {
   /** The line that a node gets, with its newline. */
@@ -50,11 +54,32 @@ export class SavedKeys {
     if (contents === undefined)
       yield* firstFormatLargeKeys(place, this.#bucket, spanOf(manifest).untilMs);
     if (contents?.largeIndex === undefined) return;
-    for await (const { exported, files } of largeKeysIn(place, contents.largeIndex))
-      yield {
-        line: utf8(`${JSON.stringify(exported)}\n`),
-        large: files.map((file) => () => readSavedFile(place, file)),
-      };
+    for await (const saved of largeKeysIn(place, contents.largeIndex)) yield largeKey(place, saved);
+  }
+
+  /** All keys in key order, with or without large values. */
+  sorted(): AsyncGenerator<SavedKey> {
+    const { contents } = this;
+    if (contents === undefined) return this.#sortedFirstFormat();
+    if (contents.largeIndex === undefined) return this[Symbol.asyncIterator]();
+    return merged([{ place: this.#backup.place, contents }]);
+  }
+
+  async *#sortedFirstFormat(): AsyncGenerator<SavedKey> {
+    const { place, manifest } = this.#backup;
+    const name = keysFileOf(this.#bucket);
+    const keyOf = (line: Uint8Array): Uint8Array => parseSavedLine(line, 0).key;
+    const others = firstFormatLargeKeys(place, this.#bucket, spanOf(manifest).untilMs, "key");
+    let other = await others.next();
+    for await (const line of linesIn(place.stream(name), shownIn(place, name))) {
+      while (other.done !== true && compareBytes(other.value.key, keyOf(line)) < 0) {
+        yield other.value;
+        other = await others.next();
+      }
+      yield { line, large: [] };
+    }
+    if (other.done !== true) yield other.value;
+    yield* others;
   }
 
   /** Reads every file to its end. Returns the number of keys, tombstones included. */
@@ -75,6 +100,35 @@ export class SavedKeys {
       `Cannot use "${name}": it has ${count} keys, want ${keys + tombstones}`,
     );
   }
+}
+
+/** The files of a bucket in one folder. */
+interface Layer {
+  readonly place: Place;
+  readonly contents: BucketContents;
+}
+
+/** @param run only the keys whose latest line is in this kind of file */
+async function* merged(layers: readonly Layer[], run?: Run): AsyncGenerator<SavedKey> {
+  const files = layers.flatMap(({ place, contents }) =>
+    RUNS.flatMap((kind) => {
+      const file = contents[kind];
+      if (file === undefined) return [];
+      return { place, kind, shown: shownIn(place, file.name), chunks: readSavedFile(place, file) };
+    }),
+  );
+  for await (const { file, line } of latestLines(files))
+    if (run === undefined || file.kind === run)
+      yield file.kind === "file"
+        ? { line, large: [] }
+        : largeKey(file.place, parseSavedLine(line, 0));
+}
+
+function largeKey(place: Place, { exported, files }: SavedLine): SavedKey {
+  return {
+    line: utf8(`${JSON.stringify(exported)}\n`),
+    large: files.map((file) => () => readSavedFile(place, file)),
+  };
 }
 
 export async function* largeKeysIn(place: Place, index: SavedFile): AsyncGenerator<SavedLine> {
