@@ -15,6 +15,8 @@ import {
   viewCommand,
   WINDOW_OPTION,
   YES,
+  onlyOnce,
+  withCommas,
 } from "./command-parts.ts";
 
 const NO_WAIT = ["--no-wait", "do not wait until it finishes"] as const;
@@ -119,6 +121,7 @@ export const CHANGE_COMMANDS: Commands = {
       .option("--watch", "refresh the progress every second, until Ctrl-C")
       .option("--all", "repair every node that is up, one at a time")
       .option(...ONE_NODE)
+      .repeatsFor("node")
       .option(...NO_WAIT)
       .option("--data-dir <DIR>", "the data directory of a stopped node instead")
       .option("--accept-loss", "with --data-dir: even if acknowledged writes may be lost")
@@ -146,6 +149,7 @@ export const CHANGE_COMMANDS: Commands = {
           "their checksums (scrub), or finish the requests in flight and refuse new ones (drain).",
       )
       .option(...ONE_NODE)
+      .repeatsFor("node")
       .option(...NO_WAIT)
       .option("--yes", "do not ask for confirmation before a drain")
       .addOption(jsonOption())
@@ -214,7 +218,11 @@ export const CHANGE_COMMANDS: Commands = {
           "Both clusters keep their data. If --from is one of several addresses of a working link, only that " +
           "address goes and the link continues; the name of the cluster ends it.",
       )
-      .requiredOption("--from <CLUSTER>", "the other cluster, by name or address")
+      .requiredOption(
+        "--from <CLUSTER>",
+        "the other cluster, by name or address",
+        onlyOnce("--from"),
+      )
       .option(...YES)
       .examples("hutch unlink shop --from us")
       .does(async () => (await import("../links/link-commands.ts")).unlink),
@@ -272,6 +280,7 @@ function addStage(layout: HutchCommand): void {
   clientCommand(layout, "stage", "stage a change of one node, or the weights of all")
     .description("Stages a layout change, and shows the data that all staged changes would move.")
     .option("--node <NODE>", "name or id of the node")
+    .repeatsFor("node")
     .option("--weight <NUMBER>", "its relative share of the partitions: 1 to 1000")
     .addOption(
       new Option("--weights <auto>", "weigh all nodes by disk and memory").choices(["auto"]),
@@ -345,7 +354,7 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
     )
     .option("--to <PLACE>", "upload it to a directory or to s3://BUCKET/PATH")
     .option("--keep <NUMBER>", "after a good upload, keep only this many snapshots in the place")
-    .option(...ONLY_NODES)
+    .option(...ONLY_NODES, withCommas)
     .addOption(jsonOption())
     .examples(
       "hutch snapshot take",
@@ -375,7 +384,8 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
     .description("Lists the node snapshots, and the nodes that have each.")
     .option("--from <PLACE>", "show the backups and the uploaded snapshots of this place")
     .option("--key <BUCKET/KEY>", "with --from: show which backups have this key")
-    .option(...ONLY_NODES)
+    .repeatsFor("key")
+    .option(...ONLY_NODES, withCommas)
     .addOption(jsonOption())
     .examples(
       "hutch snapshot ls",
@@ -391,7 +401,7 @@ function addNodeSnapshots(snapshot: HutchCommand): void {
   clientCommand(snapshot, "rm <NAME>", "remove a snapshot from all nodes")
     .description("Removes the snapshot of that name from every node that has it.")
     .option("--from <PLACE>", "remove an uploaded snapshot or a dated backup from this place")
-    .option(...ONLY_NODES)
+    .option(...ONLY_NODES, onlyOnce("--node"))
     .option(...YES)
     .examples(
       "hutch snapshot rm monday --yes",

@@ -4,6 +4,7 @@
  */
 
 import { type CommandOptions, Option } from "commander";
+import { HutchError } from "../../base/errors.ts";
 import { type BriefHelp, briefHelp } from "../console/brief-help.ts";
 import type { HutchCommand } from "../console/hutch-command.ts";
 
@@ -19,6 +20,22 @@ export const jsonOption = () => new Option("--json", "print JSON");
 /** Collects all values of a repeated option. */
 export function oneMore(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, text];
+}
+
+/** Joins the values of a repeated option that takes a list with commas. */
+export function withCommas(text: string, before?: string): string {
+  return before === undefined ? text : `${before},${text}`;
+}
+
+/** For the selection of a deletion, where neither the last value nor all values are a safe guess. */
+export function onlyOnce(flag: string): (text: string, before?: string) => string {
+  return (text, before) => {
+    if (before === undefined || before === text) return text;
+    throw new HutchError(
+      "usage",
+      `Cannot take ${flag} twice: a deletion has one selection; run the command once for each`,
+    );
+  };
 }
 
 /** Few users need credentials; `--url` is enough for the others. */

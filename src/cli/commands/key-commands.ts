@@ -1,7 +1,16 @@
 /** The commands for keys and buckets. */
 import { Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
-import { type Commands, clientCommand, jsonOption, USUALLY, YES } from "./command-parts.ts";
+import {
+  type Commands,
+  clientCommand,
+  jsonOption,
+  USUALLY,
+  YES,
+  oneMore,
+  onlyOnce,
+  withCommas,
+} from "./command-parts.ts";
 
 const consistencyOption = () =>
   new Option("--consistency <LEVEL>", "ONE, QUORUM, ALL, STRONG, EACH_QUORUM, or r=2, w=2");
@@ -78,12 +87,13 @@ export const KEY_COMMANDS: Commands = {
         "Deletes a key, even an absent one. With BUCKET and --prefix or --all, asks first, and " +
           "follows a job that keeps later writes and outlasts Ctrl-C.",
       )
-      .option("--prefix <TEXT>", "delete all keys of BUCKET with this prefix")
+      .option("--prefix <TEXT>", "delete all keys of BUCKET with this prefix", onlyOnce("--prefix"))
       .option("--all", "delete all keys of BUCKET")
       .option("--dry-run", "only count the keys, and show the first")
       .option("--detach", "print the id of the job, and do not wait")
       .option("--follow <ID>", "wait for the end of a job")
       .option("--cancel <ID>", "end a job")
+      .repeatsFor("follow", "cancel")
       .option(...YES)
       .addOption(consistencyOption())
       .addOption(contextOption())
@@ -94,7 +104,7 @@ export const KEY_COMMANDS: Commands = {
   list: (program) =>
     clientCommand(program, "list <BUCKET>", "list keys in byte order")
       .description("Lists the keys of a bucket, or those under BUCKET/PREFIX, in byte order.")
-      .option("--prefix <TEXT>", "only keys with this prefix")
+      .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
       .option("--start <KEY>", "only keys from this one on")
       .option("--end <KEY>", "only keys before this one")
       .option("--delimiter <TEXT>", "group keys by the text before it, like folders")
@@ -110,7 +120,7 @@ export const KEY_COMMANDS: Commands = {
       .description(
         "Prints the changes in a bucket, or under BUCKET/PREFIX, until Ctrl-C. Resumes after a node failure.",
       )
-      .option("--prefix <TEXT>", "only keys with this prefix")
+      .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
       .option(
         "--since <TIME>",
         "start earlier: 10m, a timestamp, an id from --json, or 0 for all keys",
@@ -180,7 +190,7 @@ export const KEY_COMMANDS: Commands = {
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
       .option("--escape", "the CSV escapes with backslashes, as cqlsh writes it")
-      .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas")
+      .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas", withCommas)
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
       .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")
       .addOption(

@@ -1,5 +1,11 @@
 /** The commands that show a cluster. */
-import { type Commands, clientCommand, jsonOption, viewCommand } from "./command-parts.ts";
+import {
+  type Commands,
+  clientCommand,
+  jsonOption,
+  viewCommand,
+  withCommas,
+} from "./command-parts.ts";
 
 export const LOOK_COMMANDS: Commands = {
   status: (program) =>
@@ -36,6 +42,7 @@ export const LOOK_COMMANDS: Commands = {
     viewCommand(program, "ring", "show which nodes hold which partitions")
       .description("Shows how the partitions are distributed, or which nodes hold one key.")
       .option("--key <BUCKET/KEY>", "show the replicas and fallback nodes of this key")
+      .repeatsFor("key")
       .option("--all", "list every node of a large cluster")
       .examples("hutch ring", "hutch ring --key demo/hello")
       .does(async () => (await import("../admin/ring.ts")).ring),
@@ -63,7 +70,11 @@ export const LOOK_COMMANDS: Commands = {
       .description("Checks whether one node is up (liveness), and reports it by the exit code.")
       .option("--ready", "also check that it can serve requests (readiness)")
       .option("--can-stop", "check that every partition keeps its quorums without it")
-      .option("--node <NAMES>", "with --can-stop: check these nodes instead, with commas")
+      .option(
+        "--node <NAMES>",
+        "with --can-stop: check these nodes instead, with commas",
+        withCommas,
+      )
       .examples("hutch health", "hutch health --ready", "hutch health --can-stop")
       .does(async () => (await import("../serve/health.ts")).health),
 };

@@ -9,6 +9,8 @@ import {
   CHANGE_TIME_OPTION,
   PER_NODE_OPTION,
   WINDOW_OPTION,
+  onlyOnce,
+  withCommas,
 } from "./command-parts.ts";
 
 export const RUN_COMMANDS: Commands = {
@@ -77,7 +79,8 @@ export const RUN_COMMANDS: Commands = {
         "hutch cluster --autoscale 3..8 --per-node 2000",
         "hutch cluster --base-port 8001 --data-dir second",
       )
-      .action(async (options) => {
+      .repeatsFor("kill", "start")
+      .does(async () => async (options) => {
         if (options.clusters !== undefined || options.cut !== undefined || options.mend === true)
           await (await import("../links/local-clusters.ts")).runClusters(options);
         else await (await import("../cluster/cluster.ts")).runCluster(options);
@@ -97,14 +100,14 @@ export const RUN_COMMANDS: Commands = {
           "install script, and one for the operator, with the authority and the tokens. A later " +
           "run updates the folders, and keeps all secrets and edited files.",
       )
-      .option("--machines <NAME=ADDRESS,...>", "the machines of a new cluster")
+      .option("--machines <NAME=ADDRESS,...>", "the machines of a new cluster", withCommas)
       .option("--expect-nodes <NUMBER>", "largest expected cluster size (default: 25)")
       .option("--port <PORT>", "client port of all machines (default: 7001)")
       .option("--peer-port <PORT>", "peer port of all machines (default: 7101)")
       .option("--redis-port <PORT>", "Redis port of all machines (default: 0, none)")
       .option("--host-names <NAME,...>", "DNS names that all machines share, for clients")
-      .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR")
-      .option("--remove <NAME,...>", "remove machines from the files in DIR")
+      .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR", withCommas)
+      .option("--remove <NAME,...>", "remove machines from the files in DIR", onlyOnce("--remove"))
       .option("--replace <NAME>", "a lost machine that the one of --add replaces")
       .option("--renew", "renew the certificates of all machines")
       .option("--renew-authority", "renew the authority's certificate too")

@@ -9,6 +9,7 @@ import { atHome, isPathPlaceholder } from "../../base/home.ts";
 import { nearest } from "../../base/nearest.ts";
 import { parseWord } from "../../base/spellings.ts";
 import { homeFolder } from "./home-folder.ts";
+import { runForEach } from "./run-for-each.ts";
 import { TypingMistake } from "./terminal.ts";
 
 type OtherWords = Readonly<Record<string, readonly string[]>>;
@@ -73,6 +74,9 @@ export class HutchCommand extends Command {
   /** The examples below its help, which the manual repeats. */
   exampleLines: readonly string[] = [];
 
+  /** The options for each of whose values the command runs once. */
+  #repeated: readonly string[] = [];
+
   override createCommand(name?: string): HutchCommand {
     return new HutchCommand(name);
   }
@@ -94,8 +98,22 @@ export class HutchCommand extends Command {
 
   /** @param load the function that does the work: it is loaded when the command runs, and gets arguments and options */
   does(load: () => Promise<Parameters<Command["action"]>[0]>): this {
-    // The command object itself follows the arguments.
-    return this.action(async (...given) => (await load()).apply(this, given.slice(0, -1)));
+    return this.action(async (...given) => {
+      const work = await load();
+      // The options and the command object itself follow the arguments.
+      await runForEach(this.#repeated, given.at(-2), async (options) =>
+        work.call(this, ...given.slice(0, -2), options),
+      );
+    });
+  }
+
+  /** Lets options that select one thing be repeated. The command then runs once for each value. */
+  repeatsFor(...names: readonly string[]): this {
+    this.#repeated = names;
+    for (const option of this.options)
+      if (names.includes(option.attributeName()))
+        option.argParser((text, before: readonly string[] = []) => [...before, text]);
+    return this;
   }
 
   /** Marks a command that streams much data, and therefore decides itself when its garbage is collected. */

@@ -59,3 +59,8 @@ export function duration(options: Options, name: string, min: number, max: numbe
 export function durationIfGiven(options: Options, name: string, min: number, max: number) {
   return options[name] === undefined ? undefined : duration(options, name, min, max);
 }
+
+/** The distinct values of an option that may be repeated. */
+export function allValues(options: Options, name: string): readonly string[] {
+  return [...new Set([options[name] ?? []].flat().map(String))];
+}

@@ -3,14 +3,14 @@
  * the shell.
  */
 
-import { utf8Text } from "../../base/bytes.ts";
+import { compareBytes, fromBase64url, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { Reading, SiblingAnswer, WriteOptions, Written } from "../../client/client.ts";
 import { Incoming } from "../../client/operations/download.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
 import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
 import { sizeText } from "../console/table.ts";
-import { type Options, wholeNumber } from "../console/option-values.ts";
+import { type Options, allValues, wholeNumber } from "../console/option-values.ts";
 import { checkBucket, connect, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
@@ -179,14 +179,15 @@ const SHOWN_KEYS = 1000;
  * @param place a bucket, or one followed by a slash and a key prefix
  */
 export async function listKeys(place: string, options: Options): Promise<void> {
-  const { bucket, prefix } = splitPlace(place, textOption(options, "prefix"));
+  const { bucket, prefixes } = splitPlace(place, options);
+  const left = inListOrder(prefixes, options);
   const client = connect(options);
   const isLimited = options["limit"] !== undefined;
   let wanted = isLimited ? wholeNumber(options, "limit") : SHOWN_KEYS;
   let cursor: string | undefined;
   do {
     const page = await client.list(bucket, {
-      prefix,
+      prefix: left[0] || undefined,
       start: textOption(options, "start"),
       end: textOption(options, "end"),
       delimiter: textOption(options, "delimiter"),
@@ -199,9 +200,24 @@ export async function listKeys(place: string, options: Options): Promise<void> {
     for (const prefix of page.prefixes ?? []) showPrefix(prefix, options);
     for (const listed of page.keys) showListed(listed, options);
     wanted -= page.keys.length + (page.prefixes?.length ?? 0);
-    cursor = page.complete ? undefined : page.cursor;
-  } while (cursor !== undefined && cursor !== "" && wanted > 0);
-  if (!isLimited && cursor) note("there are more keys; --limit NUMBER shows more");
+    cursor = page.complete ? undefined : page.cursor || undefined;
+    if (cursor === undefined) left.shift();
+  } while (left.length > 0 && wanted > 0);
+  if (!isLimited && left.length > 0)
+    note(`there ${cursor ? "are" : "may be"} more keys; --limit NUMBER shows more`);
+}
+
+/** Leaves out a prefix whose keys another one lists. With a delimiter, the other one may show only their folder. */
+function inListOrder(prefixes: readonly string[], options: Options): string[] {
+  const delimiter = textOption(options, "delimiter");
+  const lists = (outer: string, inner: string): boolean =>
+    inner !== outer &&
+    inner.startsWith(outer) &&
+    !(delimiter && inner.includes(delimiter, outer.length));
+  const sorted = prefixes
+    .filter((inner) => !prefixes.some((outer) => lists(outer, inner)))
+    .sort((a, b) => compareBytes(utf8(a), utf8(b)));
+  return options["reverse"] === true ? sorted.reverse() : sorted;
 }
 
 /** An incomplete listing is still shown, but scripts must not mistake it for a complete one. */
@@ -211,11 +227,15 @@ function tellGaps(): void {
 }
 
 /** `BUCKET`, or `BUCKET/PREFIX` where no prefix is asked for. */
-function splitPlace(place: string, asked: string | undefined) {
+function splitPlace(
+  place: string,
+  options: Options,
+): { bucket: string; prefixes: readonly string[] } {
+  const asked = allValues(options, "prefix");
   const slash = place.indexOf("/");
   const bucket = checkBucket(slash < 0 ? place : place.slice(0, slash));
-  if (slash < 0) return { bucket, prefix: asked };
-  if (asked === undefined) return { bucket, prefix: place.slice(slash + 1) };
+  if (slash < 0) return { bucket, prefixes: asked.length === 0 ? [""] : asked };
+  if (asked.length === 0) return { bucket, prefixes: [place.slice(slash + 1)] };
   throw new HutchError("usage", `Cannot take "${place}" with --prefix: give one of the two`);
 }
 
@@ -234,18 +254,33 @@ function showListed(listed: ListedJson, options: Options): void {
 
 /** Prints a line for each change, until it is interrupted. */
 export async function watchBucket(place: string, options: Options): Promise<void> {
-  const { bucket, prefix } = splitPlace(place, textOption(options, "prefix"));
+  const { bucket, prefixes } = splitPlace(place, options);
+  // One watch serves all prefixes, so that one id resumes it.
+  const prefix = prefixes.reduce(commonStart) || undefined;
+  const wanted = prefixes.map(utf8);
   const isJson = options["json"] === true;
   const since = textOption(options, "since");
   let isSilent = !isJson && process.stdout.isTTY === true;
   for await (const line of connect(options).watch(bucket, { prefix, since, withValues: isJson }))
-    if (isJson) print(JSON.stringify(line));
+    if (isOutside(line, wanted)) continue;
+    else if (isJson) print(JSON.stringify(line));
     else if (line.id === undefined && line.ready === undefined) print(changeText(line));
     else if (line.ready === true && isSilent) {
       // Nothing may change for long, and it must not look as if it hung.
       note(styled("dim", `watching ${place}, until Ctrl-C`, process.stderr));
       isSilent = false;
     }
+}
+
+function commonStart(a: string, b: string): string {
+  const characters = Array.from(a);
+  while (!b.startsWith(characters.join(""))) characters.pop();
+  return characters.join("");
+}
+
+function isOutside({ key, keyB64 }: WatchLine, prefixes: readonly Uint8Array[]): boolean {
+  const bytes = key === undefined ? keyB64 && fromBase64url(keyB64) : utf8(key);
+  return !!bytes && !prefixes.some((prefix) => startsWith(bytes, prefix));
 }
 
 function changeText(line: WatchLine): string {
