@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
 import { parseFirstFormatKey } from "../../src/cli/backup/first-format.ts";
 import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
+import { keyOfLine } from "../../src/cli/keys/export-lines.ts";
 import { restoreQuestion } from "../../src/cli/backup/restore.ts";
 import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
 import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
@@ -75,6 +76,13 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
     ),
     decode: (input) => parseCheckpoint(input) ?? REFUSED,
     refusals: [],
+  }),
+  decoder({
+    name: "key of an exported line",
+    covers: ["cli/keys/export-lines.ts"],
+    valid: fc.string({ minLength: 1 }).map((key) => json({ key, record: {} })),
+    decode: (input) => keyOfLine(input),
+    refusals: ["bad-json"],
   }),
   decoder({
     name: "line of a backup",

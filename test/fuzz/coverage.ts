@@ -44,8 +44,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "its own program, through a socket that only the owner can open",
   "cli/cluster/cluster-memory.ts": "numbers that it noted itself; whatever cannot be read is none",
   "cli/serve/config-print.ts": "reads back what it printed",
-  "cli/keys/bookmark.ts": "a place that it noted itself; whatever cannot be read is the beginning",
-  "cli/keys/export.ts": "the key of a line that a node has exported",
+  "cli/transfer/bookmark.ts":
+    "a place that it noted itself; whatever cannot be read is the beginning",
+  "cli/backup/large-digests.ts": "a line that a node has just accepted",
   "cli/console/key-file.ts parseSecretFile": "a file, by the parser that it is handed",
   "cli/console/key-file.ts readKeyFile": "a file, by `parseKeyFile`",
   "cli/console/key-file.ts readSecretFile": "reads text as it is",

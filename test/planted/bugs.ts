@@ -106,6 +106,7 @@ export const OWN_RUN_NAMES = [
   "stop checks",
   "restores",
   "expired exports",
+  "rollbacks",
   "prefix deletions",
   "pages",
   "full disks",

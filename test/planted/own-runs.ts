@@ -52,6 +52,7 @@ import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRemoval } from "../support/scenarios/removal-run.ts";
 import { runStopChecks } from "../support/scenarios/stop-run.ts";
+import { runRollbacks } from "../support/scenarios/rollback-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
 import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
@@ -166,6 +167,7 @@ export const OWN_RUNS = {
   "automatic removal": (seed) => runRemoval(seed),
   "stop checks": (seed) => runStopChecks(seed),
   "expired exports": (seed) => runExpiredExports(seed),
+  rollbacks: (seed) => runRollbacks(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
   pages: (seed) => runPages(seed),

@@ -13,7 +13,32 @@ const ofExpiry = (name: string, what: string, edit: Edit): PlantedBug => ({
   foundBy: "expired exports",
 });
 
+const ofRollback = (name: string, what: string, edit: Edit): PlantedBug => ({
+  ...bug(name, what, edit),
+  foundBy: "rollbacks",
+});
+
 export const RESTORES: readonly PlantedBug[] = [
+  ofRollback("exact-merges-old-tombstone", "An exact restore deletes without a new version.", {
+    file: "causality/restore-plan.ts",
+    find: 'write: "rewrite", wanted: []',
+    replace: "write: merge(held, saved)",
+  }),
+  ofRollback("exact-rewrites-equal-keys", "An exact restore compares versions, and not values.", {
+    file: "causality/restore-plan.ts",
+    find: "isEqual && !hasNewConflict",
+    replace: "knowsAll(saved, held) && isEqual && !hasNewConflict",
+  }),
+  ofRollback("changed-since-beyond-gc", "A node claims to know deletes that it has collected.", {
+    file: "cluster/whole-buckets/imports/key-restore.ts",
+    find: "+ driftMaxMs - gcDelayMs",
+    replace: "+ driftMaxMs - 2 * gcDelayMs",
+  }),
+  ofRollback("absent-key-counts-as-changed", "A rollback by time undoes an earlier delete.", {
+    file: "cli/backup/rollback.ts",
+    find: "return held !== undefined && parse",
+    replace: "return held === undefined || parse",
+  }),
   ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
     file: "cluster/whole-buckets/listing/scan-answer.ts",
     find: "sentRecord(scan.value, message)",

@@ -1,26 +1,30 @@
-/** Restores the keys of one bucket, with a bookmark from which an interrupted restore continues. */
+/** Restores the keys of one bucket through `transfer/pipeline.ts`. It knows no options, and asks no questions. */
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import type { RestoreCounts, RestoreRequest } from "../../administration/restore.ts";
 import { base64url, utf8Text } from "../../base/bytes.ts";
+import { rfc3339 } from "../../base/dates.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import { type RestoreCounts, noCounts } from "../../administration/restore.ts";
+import type { Client } from "../../client/client.ts";
 import { homeFolder } from "../console/home-folder.ts";
 import { Progress } from "../console/progress.ts";
 import { countText } from "../console/table.ts";
-import { note, visible } from "../console/terminal.ts";
-import { Bookmark, type Subject } from "../keys/bookmark.ts";
-import { type KeySender, type Sent, addCounts } from "./key-sender.ts";
-import type { Selection } from "./restore-selection.ts";
+import { note } from "../console/terminal.ts";
+import { keyOfLine } from "../keys/export-lines.ts";
+import { Bookmark, type Subject } from "../transfer/bookmark.ts";
+import type { Coordinators } from "../transfer/coordinators.ts";
+import type { Line, Page, PageAnswer } from "../transfer/page.ts";
+import { Pipeline, type Sink } from "../transfer/pipeline.ts";
+import { Report, addCounts } from "../transfer/report.ts";
+import { type KeyRange, hasAllKeys, matches } from "../transfer/selection.ts";
+import { isOfCluster } from "./bucket-saver.ts";
+import type { Preview } from "./restore-preview.ts";
+import { RestoreRoute } from "./restore-route.ts";
+import { heldKeysIn, keysToRollBack } from "./rollback.ts";
 import type { SavedKey, SavedKeys } from "./saved-keys.ts";
-import { parseSavedLine } from "./saved-line.ts";
 
-const BATCH_KEYS_MAX = 1000;
-const BATCH_BYTES_MAX = 1024 * 1024;
-/** A node restores 64 keys of a request at a time; a few requests fill its group commits. */
-const REQUESTS_AT_ONCE = 3;
-/** Further keys that failed are only counted. */
-const FAILURES_SHOWN_MAX = 20;
+const PROGRESS_EVERY_KEYS = 256;
 /** An older bookmark is ignored: the cluster may have lost the keys again. */
 const BOOKMARK_MS_MAX = 24 * 3_600_000;
 
@@ -53,46 +57,100 @@ interface Position {
   readonly savedMs: number;
 }
 
-/** A request under way, and the number of saved keys that are done when it and all before it have ended. */
-interface Sending {
-  readonly sent: Promise<Sent>;
-  readonly done: number;
+export interface BucketRun extends RestoreRequest {
+  readonly target: string;
+  readonly ranges: readonly KeyRange[];
+  readonly changedSinceMs?: number | undefined;
+  /** Everything that the position depends on. Without it, a run always starts at the first key. */
+  readonly subject?: Subject | string | undefined;
+  /** Gets the outcomes of a dry run. */
+  readonly preview?: Preview | undefined;
 }
 
-export class BucketRestore {
-  readonly #sender: KeySender;
-  readonly #keys: SavedKeys;
-  readonly #bookmark: Bookmark | undefined;
-  readonly #counts = noCounts();
-  #failed = 0;
-  readonly #sending: Sending[] = [];
-  readonly #progress = new Progress();
+type Source = Pick<SavedKeys, "contents" | "sorted" | typeof Symbol.asyncIterator>;
 
-  /**
-   * @param subject everything that the position depends on; `undefined` for a run that always
-   * starts at the first key
-   */
-  constructor(sender: KeySender, keys: SavedKeys, subject: Subject | string | undefined) {
-    this.#sender = sender;
+interface RestoreLine extends Line, Pick<SavedKey, "line" | "large"> {
+  /** The number of saved keys before it. */
+  readonly index: number;
+}
+
+export class BucketRestore implements Sink<RestoreLine> {
+  readonly fatal = ["disk-full", "quota-exceeded", "not-implemented", "read-only", "forbidden"];
+  readonly shouldRetry = isOfCluster;
+  readonly #nodes: Coordinators;
+  readonly #keys: Source;
+  readonly #run: BucketRun;
+  readonly #route: RestoreRoute;
+  readonly #bookmark: Bookmark | undefined;
+  readonly #report = new Report();
+  readonly #progress = new Progress();
+  #readCount = 0;
+
+  constructor(nodes: Coordinators, keys: Source, run: BucketRun) {
+    this.#nodes = nodes;
     this.#keys = keys;
-    this.#bookmark = subject === undefined ? undefined : bookmarkOf(subject);
+    this.#run = run;
+    this.#route = new RestoreRoute(nodes, run.target, run);
+    this.#bookmark = run.subject === undefined ? undefined : bookmarkOf(run.subject);
   }
 
-  async run(selection: Selection): Promise<BucketResult> {
+  async run(): Promise<BucketResult> {
+    const { mode, isDryRun, ranges, changedSinceMs, preview } = this.#run;
+    const isTimed = changedSinceMs !== undefined;
+    const { counts } = this.#report;
+    if (isTimed || mode === "exact" || preview?.isWhole) await this.#expectHistory();
     try {
-      await this.#sendAll(selection, this.#resume());
-      while (this.#sending.length > 0) await this.#finishOldest();
+      await new Pipeline(this.#nodes, this).run(this.#lines());
     } catch (error) {
       if (!isRefusal(error)) throw error;
-      for (const outcome of await Promise.allSettled(this.#sending.map(({ sent }) => sent)))
-        if (outcome.status === "fulfilled") this.#count(outcome.value);
-      return { counts: this.#counts, failed: this.#failed, refusal: error.message };
+      return { counts, failed: this.#report.failed, refusal: error.message };
     } finally {
-      await Promise.allSettled(this.#sending.map(({ sent }) => sent));
       this.#progress.stop();
     }
     this.#bookmark?.remove();
-    return { counts: this.#counts, failed: this.#failed };
+    const { failed } = this.#report;
+    // Tombstones may have been collected during a long scan.
+    if (isTimed) await this.#expectHistory();
+    else if (!isDryRun && hasAllKeys(ranges) && failed === 0) await this.#route.complete();
+    return { counts, failed };
+  }
+
+  async #expectHistory(): Promise<void> {
+    const { changedSinceMs = Infinity } = this.#run;
+    const knownMs = await this.#route.deletesKnownFromMs();
+    if (changedSinceMs >= knownMs) return;
+    throw new HutchError(
+      "too-old",
+      `Cannot find the keys that have changed since ${rfc3339(changedSinceMs)}: deletes before ` +
+        `${rfc3339(knownMs)} are beyond gc-delay; give a later time, or leave --changed-since out`,
+    );
+  }
+
+  async *#lines(): AsyncGenerator<readonly RestoreLine[]> {
+    const { mode, target, ranges, changedSinceMs } = this.#run;
+    const rollback = { isExact: mode === "exact", changedSinceMs, counts: this.#report.counts };
+    const isJoined = rollback.isExact || changedSinceMs !== undefined;
+    const held = heldKeysIn(this.#nodes.given, target, ranges);
+    const keys = isJoined
+      ? keysToRollBack(this.#selected(this.#keys.sorted(), 0), held, rollback)
+      : this.#selected(this.#keys, this.#resume());
+    for await (const { line, large } of keys) {
+      const [index, isAlone] = [this.#readCount - 1, large.length > 0];
+      // A line is a view, and a few selected ones must not keep all buffers of the file alive.
+      const own = isJoined || !hasAllKeys(ranges) ? new Uint8Array(line) : line;
+      yield [{ line: own, large, index, bytes: line.length, isAlone, isForAnyNode: !isAlone }];
+    }
+  }
+
+  async *#selected(source: AsyncIterable<SavedKey>, skipCount: number): AsyncGenerator<SavedKey> {
+    const { ranges } = this.#run;
+    const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
+    for await (const key of source) {
+      const done = ++this.#readCount - skipCount;
+      if ((hasAllKeys(ranges) || matches(ranges, keyOfLine(key.line))) && done > 0) yield key;
+      if (done > 0 && (done % PROGRESS_EVERY_KEYS === 0 || key.large.length > 0))
+        this.#progress.counted(Math.min(1, done / (keys + tombstones - skipCount)), done, "keys");
+    }
   }
 
   #resume(): number {
@@ -100,64 +158,36 @@ export class BucketRestore {
     const position = this.#bookmark?.load() as Position | undefined;
     if (position === undefined || Date.now() - position.savedMs > BOOKMARK_MS_MAX) return 0;
     note(`going on after ${countText(position.done)} keys`);
-    addCounts(this.#counts, position.counts);
+    addCounts(this.#report.counts, position.counts);
     return position.done;
   }
 
-  async #sendAll(selection: Selection, skipCount: number): Promise<void> {
-    let batch: Uint8Array[] = [];
-    let batchBytes = 0;
-    let read = 0;
-    const flush = async (done: number): Promise<void> => {
-      if (batch.length > 0) await this.#start(this.#sender.lines(batch), done);
-      [batch, batchBytes] = [[], 0];
-    };
-    for await (const key of this.#keys) {
-      if (++read <= skipCount || !isSelected(key, selection)) continue;
-      if (key.large.length > 0) {
-        await flush(read - 1);
-        await this.#start(this.#sender.large(key), read);
-        continue;
-      }
-      batch.push(key.line);
-      batchBytes += key.line.length;
-      if (batch.length >= BATCH_KEYS_MAX || batchBytes >= BATCH_BYTES_MAX) await flush(read);
-    }
-    await flush(read);
+  post(client: Client, lines: readonly RestoreLine[]): Promise<PageAnswer> {
+    return this.#route.send(client, lines);
   }
 
-  async #start(sent: Promise<Sent>, done: number): Promise<void> {
-    // Its turn reports a failure; until then it is not an unhandled rejection.
-    void Promise.allSettled([sent]);
-    if (this.#sending.push({ sent, done }) >= REQUESTS_AT_ONCE) await this.#finishOldest();
+  nameOf(line: RestoreLine): string {
+    return `key "${keyText(line)}"`;
   }
 
-  async #finishOldest(): Promise<void> {
-    const { sent, done } = this.#sending.shift()!; // the callers have looked
-    const result = await sent;
-    this.#count(result);
-    if (result.error !== undefined) throw result.error;
-    // The bookmark never passes a key that failed, and a bucket of one request needs none.
-    if (this.#failed === 0 && this.#sending.length > 0)
-      this.#bookmark?.save({ done, counts: this.#counts, savedMs: Date.now() } satisfies Position);
-    const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
-    this.#progress.counted(done / (keys + tombstones), done, "keys");
+  report({ counts, failures, outcomes }: Page<RestoreLine>): void {
+    const { target, preview } = this.#run;
+    addCounts(this.#report.counts, counts);
+    for (const [line, { detail }] of failures) this.#report.fail(this.nameOf(line), detail);
+    for (const [line, outcome] of outcomes) preview?.add(`${target}/${keyText(line)}`, outcome);
   }
 
-  #count({ counts, failures }: Sent): void {
-    addCounts(this.#counts, counts);
-    for (const { line, detail } of failures)
-      if (++this.#failed <= FAILURES_SHOWN_MAX) note(`key ${keyText(line)}: ${visible(detail)}`);
+  /** The bookmark never passes a key that failed. */
+  checkpoint({ index: done }: RestoreLine): void {
+    const { counts, failed } = this.#report;
+    if (failed === 0)
+      this.#bookmark?.save({ done, counts, savedMs: Date.now() } satisfies Position);
   }
 }
 
-function isSelected({ line }: SavedKey, selection: Selection): boolean {
-  return selection.hasAllKeys || selection.has(parseSavedLine(line, 0).key);
-}
-
-function keyText(line: Uint8Array): string {
-  const { key } = parseSavedLine(line, 0);
-  return `"${visible(utf8Text(key) ?? base64url(key))}"`;
+function keyText({ line }: SavedKey): string {
+  const key = keyOfLine(line);
+  return utf8Text(key) ?? `base64:${base64url(key)}`;
 }
 
 /** In the user's state directory, since a restore never writes to the backup. */

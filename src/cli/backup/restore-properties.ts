@@ -5,8 +5,9 @@ import type { Client } from "../../client/client.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withRetries } from "../console/with-retries.ts";
+import { isUsed } from "../keys/export-lines.ts";
 import type { NamedBucket } from "./bucket-list.ts";
-import { explainOlderNode } from "./key-sender.ts";
+import { explainOlderNode } from "./restore-route.ts";
 
 /** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
 export async function restoreProperties(
@@ -51,12 +52,6 @@ export async function expectSameKind(
   if (isSet || (await withRetries(() => isUsed(client, target))))
     throw otherKind(target, here, bucket);
   return here;
-}
-
-/** Tombstones count too. */
-async function isUsed(client: Client, bucket: string): Promise<boolean> {
-  for await (const _ of await client.export(bucket)) return true;
-  return false;
 }
 
 function otherKind(target: string, here: BucketProperties, saved: BucketProperties): HutchError {

@@ -1,7 +1,7 @@
 /**
  * `hutch snapshot restore`: a backup into a cluster (docs/decisions/restore.md).
  *
- *   verify the selected buckets -> with --overwrite or --undelete, count in a dry run -> ask -> properties, then keys
+ *   verify the selected buckets -> unless it is a plain restore, count in a dry run -> ask -> properties, then keys
  *
  * Nothing is written before all selected files have been verified.
  */
@@ -9,22 +9,24 @@
 import { HutchError } from "../../base/errors.ts";
 import { type RestoreCounts, type RestoreMode, noCounts } from "../../administration/restore.ts";
 import { confirm } from "../console/confirm.ts";
-import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
-import { type Subject, subjectIn } from "../keys/bookmark.ts";
+import { timeIfGiven } from "../console/time-option.ts";
+import { subjectIn } from "../transfer/bookmark.ts";
+import { Coordinators } from "../transfer/coordinators.ts";
+import { addCounts, adviceOn, countsText, writtenCount } from "../transfer/report.ts";
+import { type KeyRange, Selection, hasAllKeys, matches } from "../transfer/selection.ts";
 import { datedFolders, findBackup, noBackup } from "./backup-series.ts";
 import type { NamedBucket } from "./bucket-list.ts";
-import { KeySender, addCounts } from "./key-sender.ts";
 import { type Backup, type Manifest, spanOf } from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
 import { NODE_SNAPSHOTS, type Place } from "./place.ts";
-import { BucketRestore, type BucketResult, isRefusal } from "./restore-bucket.ts";
+import { BucketRestore, type BucketResult, type BucketRun, isRefusal } from "./restore-bucket.ts";
 import { expectSameKind, restoreProperties } from "./restore-properties.ts";
-import { adviceOn, countsText, writtenCount } from "./restore-report.ts";
-import { Selection } from "./restore-selection.ts";
+import { Preview } from "./restore-preview.ts";
 import { SavedKeys } from "./saved-keys.ts";
 import { parseSavedLine } from "./saved-line.ts";
 import { verifyBuckets } from "./verify.ts";
@@ -39,50 +41,49 @@ interface Result {
   readonly refused: string[];
 }
 
-interface BucketRun {
-  readonly target: string;
-  readonly isDryRun: boolean;
-  /** The saved bucket may have siblings, and the target keeps only the newest value. */
-  readonly dropsSiblings: boolean;
-}
-
 export async function restoreSnapshot(source: string, options: Options): Promise<void> {
   const mode = modeOf(options);
   const selection = new Selection(options);
+  checkSelection(selection, options);
   const place = openPlace(source);
   const backup = await findBackup(place);
   if (backup === undefined) throw await nothingToRestore(place);
   const restore = new Restore(backup, mode, selection, options);
   // A backup that was named by its own folder needs no listing.
   let search = backup.place === place ? undefined : await searchAdvice(place, selection);
-  const isDryRun = options["dryRun"] === true;
+  const isDryRun = options["dryRun"] === true || options["list"] === true;
   const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await restore.verify();
   const planned = mode !== "merge" && !isDryRun ? await restore.run(true) : undefined;
-  // A single key that would not be written leaves nothing to confirm, and nothing to do.
-  const isDone =
-    planned !== undefined && selection.address !== undefined && writtenCount(planned.counts) === 0;
+  const [written, removed] = planned
+    ? [writtenCount(planned.counts), planned.counts.removed]
+    : [0, 0];
+  // Named keys that would not change leave nothing to confirm, and nothing to do.
+  const isDone = planned !== undefined && selection.addresses.length > 0 && written + removed === 0;
   if (planned !== undefined && !isDone) {
-    reportNoMatch(planned, selection, backup, search);
-    const written = writtenCount(planned.counts);
+    reportNoMatch(unmatched(planned, selection, backup), backup, search);
     // A user who is offered no key declines, and would miss the advice at the end.
-    if (written === 0 && search !== undefined) {
+    if (written === 0 && search !== undefined && mode !== "exact") {
       note(search);
       search = undefined;
     }
-    const keys = counted(written, "key");
+    const keys =
+      counted(written, "key") + (removed > 0 ? ` and delete ${counted(removed, "key")}` : "");
     if (!(await confirm(`Write ${keys} as of ${backup.manifest.at}?`, options))) return;
   }
   const result = isDone ? planned : await restore.run(isDryRun);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
-  else print(countsText(result.counts, isDryRun));
-  if (planned === undefined || isDone) reportNoMatch(result, selection, backup, search);
-  for (const advice of adviceOn(result.counts)) note(advice);
-  const mayLackKeys =
-    mode !== "merge" || result.counts.expired > 0 || hasNoMatch(result, selection, backup);
-  if (search !== undefined && mayLackKeys) note(search);
-  if (!isDryRun) expectWhole(result);
+  else (options["list"] === true ? note : print)(countsText(result.counts, isDryRun));
+  const missing = unmatched(result, selection, backup);
+  if (planned === undefined || isDone) reportNoMatch(missing, backup, search);
+  if (mode !== "exact") {
+    for (const advice of adviceOn(result.counts, "--undelete", "--bucket NAME --overwrite"))
+      note(advice);
+    const mayLackKeys = mode !== "merge" || result.counts.expired > 0 || missing.length > 0;
+    if (search !== undefined && mayLackKeys) note(search);
+  }
+  if (!isDryRun) expectWhole(result, mode);
 }
 
 async function nothingToRestore(place: Place): Promise<HutchError> {
@@ -96,45 +97,62 @@ async function nothingToRestore(place: Place): Promise<HutchError> {
 }
 
 /** Returns `undefined` unless the place has several backups. */
-async function searchAdvice(place: Place, { address }: Selection): Promise<string | undefined> {
+async function searchAdvice(place: Place, { addresses }: Selection): Promise<string | undefined> {
   if ((await datedFolders(place)).length < 2) return undefined;
-  const key = address === undefined ? "BUCKET/KEY" : shellWord(address);
+  const key = addresses.map((address) => shellWord(address)).join(" --key ") || "BUCKET/KEY";
   const command = `hutch snapshot ls --from ${shellWord(place.shown)} --key ${key}`;
   return `older backups may have values that this one lacks; \`${command}\` finds them`;
 }
 
-function hasNoMatch(
-  { buckets, counts, refused }: Result,
+/** A refused bucket was not read, and a cache has no saved keys. The restore has reported both already. */
+function unmatched(
+  { refused }: Result,
   selection: Selection,
   { manifest }: Backup,
-): boolean {
-  if (selection.hasAllKeys || refused.length > 0 || buckets.some(({ failed }) => failed > 0))
-    return false;
-  if (Object.values(counts).some((count) => count > 0)) return false;
-  // A cache has no saved keys, which the restore has said already.
-  return !manifest.buckets.some(({ name, cache }) => cache && selection.buckets.includes(name));
+): readonly KeyRange[] {
+  if (hasAllKeys(selection.ranges) || refused.length > 0) return [];
+  const read = manifest.buckets.filter(
+    ({ name, cache }) => !cache && selection.buckets.includes(name),
+  );
+  const ranges = new Set(read.flatMap(({ name }) => selection.rangesIn(name)));
+  return [...ranges].filter(({ isMatched }) => !isMatched);
 }
 
 /** A prefix may have no keys, so only a missing `--key` throws. */
 function reportNoMatch(
-  result: Result,
-  selection: Selection,
+  missing: readonly KeyRange[],
   backup: Backup,
   search: string | undefined,
 ): void {
-  if (!hasNoMatch(result, selection, backup)) return;
-  if (selection.address === undefined) return note(`the backup does not have ${selection.text}`);
-  const message = `Cannot find ${selection.text} in "${backup.place.shown}"`;
+  if (missing.length === 0) return;
+  if (missing[0]!.bucket === undefined) return note(`the backup does not have ${textOf(missing)}`);
+  const message = `Cannot find ${textOf(missing)} in "${backup.place.shown}"`;
   throw new HutchError("key-not-found", search === undefined ? message : `${message}; ${search}`);
 }
 
 export function restoreQuestion({ buckets, at, cluster }: Manifest, selection?: Selection): string {
-  const what =
-    selection?.address === undefined ? counted(buckets.length, "bucket") : selection.text;
+  const what = selection?.addresses.length
+    ? textOf(selection.ranges)
+    : counted(buckets.length, "bucket");
   return `Restore ${what} of ${visible(cluster)} as of ${visible(at)}?`;
 }
 
+function textOf(ranges: readonly KeyRange[]): string {
+  return listed(ranges.map(({ text }) => text));
+}
+
+function checkSelection({ buckets }: Selection, options: Options): void {
+  const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
+  if (needy !== undefined && buckets.length === 0)
+    throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);
+  if (options["as"] === undefined) return;
+  if (buckets.length > 1)
+    throw new HutchError("usage", "Cannot use --as for several buckets; pass one --bucket");
+  checkBucket(String(options["as"]));
+}
+
 function modeOf(options: Options): RestoreMode {
+  if (options["exact"] === true) return "exact";
   if (options["overwrite"] === true) return "overwrite";
   return options["undelete"] === true ? "undelete" : "merge";
 }
@@ -146,6 +164,8 @@ class Restore {
   readonly #mode: RestoreMode;
   readonly #selection: Selection;
   readonly #options: Options;
+  readonly #nodes: Coordinators;
+  readonly #changedSinceMs: number | undefined;
   readonly #keys: ReadonlyMap<string, SavedKeys>;
 
   constructor(backup: Backup, mode: RestoreMode, selection: Selection, options: Options) {
@@ -153,6 +173,8 @@ class Restore {
     this.#mode = mode;
     this.#selection = selection;
     this.#options = options;
+    this.#nodes = Coordinators.of(options);
+    this.#changedSinceMs = timeIfGiven(options, "changedSince");
     this.buckets = selected(backup, selection.buckets);
     this.#keys = SavedKeys.of({
       ...backup,
@@ -168,19 +190,37 @@ class Restore {
     const client = connect(this.#options, ANSWER_TIMEOUT_MS);
     const { place, manifest } = this.#backup;
     // A mistake may be undone twice, so only a plain restore skips the keys of an interrupted one.
-    const isResumed = this.#mode === "merge" && !isDryRun;
+    const isResumed = this.#mode === "merge" && !isDryRun && this.#changedSinceMs === undefined;
     const work = { restore: place.shown, at: manifest.at };
     const subject = isResumed ? await subjectIn(client, work) : undefined;
     const result: Result = { buckets: [], counts: noCounts(), refused: [] };
     for (const bucket of this.buckets) {
       const target = String(this.#options["as"] ?? bucket.name);
+      if (bucket.cache && this.#mode === "exact") {
+        note(`bucket ${target}, a cache: left as it is`);
+        continue;
+      }
       try {
         const { conflicts } = isDryRun
           ? await expectSameKind(client, bucket, target)
           : await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
         const dropsSiblings = conflicts === "lww" && bucket.conflicts !== "lww";
-        const run = { target, isDryRun, dropsSiblings };
-        const restored = await this.#restoreKeys(bucket.name, run, subject);
+        const ranges = this.#selection.rangesIn(bucket.name);
+        const own = {
+          bucket: bucket.name,
+          target,
+          keys: JSON.stringify(ranges.map(({ bucket, typed }) => [bucket, typed])),
+        };
+        const restored = await this.#restoreKeys(bucket.name, dropsSiblings, {
+          ...spanOf(manifest),
+          mode: this.#mode,
+          isDryRun,
+          target,
+          ranges,
+          changedSinceMs: this.#changedSinceMs,
+          subject: typeof subject === "object" ? { ...subject, ...own } : subject,
+          preview: isDryRun ? new Preview(this.#options["list"] === true) : undefined,
+        });
         result.buckets.push({ name: target, ...restored });
         addCounts(result.counts, restored.counts);
         if (restored.refusal !== undefined) result.refused.push(bucket.name);
@@ -193,33 +233,27 @@ class Restore {
     return result;
   }
 
+  /** @param dropsSiblings the saved bucket may have siblings, and the target keeps only the newest value */
   async #restoreKeys(
     bucket: string,
-    { target, isDryRun, dropsSiblings }: BucketRun,
-    subject: Subject | string | undefined,
+    dropsSiblings: boolean,
+    run: BucketRun,
   ): Promise<BucketResult> {
+    const { target, isDryRun } = run;
     const keys = this.#keys.get(bucket);
     if (keys === undefined) {
       note(`bucket ${target}, a cache: its properties, without its keys`);
       return { counts: noCounts(), failed: 0 };
     }
-    const selection = this.#selection;
-    const { prefix, address } = selection;
-    const request = { ...spanOf(this.#backup.manifest), mode: this.#mode, isDryRun };
-    const sender = new KeySender(this.#options, target, request);
-    const own =
-      typeof subject === "object"
-        ? { ...subject, bucket, target, prefix, ...(address && { address }) }
-        : subject;
-    const result = await new BucketRestore(sender, keys, own).run(selection);
+    const result = await new BucketRestore(this.#nodes, keys, run).run();
+    run.preview?.end();
     const summary = `bucket ${target}: ${countsText(result.counts, isDryRun)}`;
     if (result.refusal !== undefined) {
       note(`${summary}, and was then refused: ${visible(result.refusal)}`);
       return result;
     }
-    if (!isDryRun && selection.hasAllKeys && result.failed === 0) await sender.complete();
     note(summary);
-    const withSiblings = dropsSiblings ? await countWithSiblings(keys, selection) : 0;
+    const withSiblings = dropsSiblings ? await countWithSiblings(keys, run.ranges) : 0;
     if (withSiblings === 0) return result;
     note(
       `bucket ${target} is lww here, so it keeps only the newest value of ` +
@@ -229,11 +263,11 @@ class Restore {
   }
 }
 
-async function countWithSiblings(keys: SavedKeys, selection: Selection): Promise<number> {
+async function countWithSiblings(keys: SavedKeys, ranges: readonly KeyRange[]): Promise<number> {
   let count = 0;
   for await (const { line } of keys) {
     const { key, liveCount } = parseSavedLine(line, Date.now());
-    if (liveCount > 1 && selection.has(key)) count++;
+    if (liveCount > 1 && matches(ranges, key)) count++;
   }
   return count;
 }
@@ -255,7 +289,7 @@ function listed(names: readonly string[]): string {
 }
 
 /** A key that the cluster has replaced or deleted was left on purpose. Every other one that is missing is a failure. */
-function expectWhole({ buckets, counts, refused }: Result): void {
+function expectWhole({ buckets, counts, refused }: Result, mode: RestoreMode): void {
   if (refused.length > 0)
     throw new HutchError(
       "data-refused",
@@ -267,6 +301,11 @@ function expectWhole({ buckets, counts, refused }: Result): void {
     throw new HutchError(
       "data-refused",
       `Cannot restore ${counted(failed, "key")}: see the reasons above`,
+    );
+  if (mode === "exact" && counts.newer > 0)
+    throw new HutchError(
+      "data-refused",
+      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile; stop them, and repeat the command`,
     );
   if (counts.maybeDeleted > 0)
     throw new HutchError(

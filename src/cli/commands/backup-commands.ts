@@ -34,12 +34,24 @@ export function addBackups(snapshot: HutchCommand): void {
         "older. Newer values, tombstones and changed properties stay, unless an option says otherwise.",
     )
     .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
-    .option("--prefix <TEXT>", "only keys with this prefix")
-    .addOption(new Option("--key <BUCKET/KEY>", "only this key").conflicts(["bucket", "prefix"]))
+    .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
+    .addOption(
+      new Option("--key <BUCKET/KEY>", "only this key; may be repeated")
+        .argParser(oneMore)
+        .conflicts(["bucket", "prefix"]),
+    )
+    .option("--changed-since <TIME>", "only keys written or deleted since")
     .option("--as <NAME>", "restore into this bucket instead")
     .option("--undelete", "also restore keys that were deleted since")
     .addOption(new Option("--overwrite", "also replace newer values").conflicts("undelete"))
-    .option("--dry-run", "count the keys, and write nothing")
+    .addOption(
+      new Option("--exact", "overwrite, and delete keys that the backup lacks").conflicts([
+        "undelete",
+        "overwrite",
+      ]),
+    )
+    .option("--dry-run", "count the keys, show the first, and write nothing")
+    .addOption(new Option("--list", "a dry run that prints all changes").conflicts("json"))
     .addOption(jsonOption())
     .option(...YES)
     .examples(

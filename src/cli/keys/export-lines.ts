@@ -1,9 +1,11 @@
 /** The lines of an export, for a reader that continues after its last key after a failure. */
 
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes, fromBase64url, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";
 import { bucketPath } from "../../client/wire/wire.ts";
+import { withRetries } from "../console/with-retries.ts";
 
 const NEWLINE = 0x0a;
 
@@ -43,4 +45,51 @@ function countOf(bytes: Uint8Array): number {
   let count = 0;
   for (let at = bytes.indexOf(NEWLINE); at >= 0; at = bytes.indexOf(NEWLINE, at + 1)) count++;
   return count;
+}
+
+/** All lines after a key, across broken connections. Only failures without progress count against the retries. */
+export async function* exportedLines(
+  client: Client,
+  bucket: string,
+  after: Uint8Array | undefined,
+): AsyncGenerator<WholeLines> {
+  let open: AsyncGenerator<WholeLines> | undefined;
+  const read = async (): Promise<IteratorResult<WholeLines>> => {
+    const lines = open ?? wholeLines(await wholeExport(client, bucket, after));
+    open = undefined;
+    const next = await lines.next();
+    open = lines;
+    return next;
+  };
+  try {
+    for (;;) {
+      const { done, value } = await withRetries(read, "going on");
+      if (done) return;
+      after = keyOfLine(value.last);
+      yield value;
+    }
+  } finally {
+    await open?.return(undefined);
+  }
+}
+
+/** Whether the bucket has a key or a tombstone. */
+export async function isUsed(client: Client, bucket: string): Promise<boolean> {
+  for await (const _ of await client.export(bucket)) return true;
+  return false;
+}
+
+const KEY_START = utf8('{"key":"');
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+
+/** The result may be a view of `line`. Only a key with escapes, or in base64, needs the parser. */
+export function keyOfLine(line: Uint8Array): Uint8Array {
+  const plain = line.subarray(KEY_START.length, line.indexOf(QUOTE, KEY_START.length));
+  if (startsWith(line, KEY_START) && !plain.includes(BACKSLASH)) return plain;
+  const { key, keyB64 } = Object(attempt(SyntaxError, () => JSON.parse(utf8Text(line) ?? "")));
+  if (typeof key === "string") return utf8(key);
+  const bytes = typeof keyB64 === "string" ? fromBase64url(keyB64) : undefined;
+  if (bytes === undefined) throw new HutchError("bad-json", "the line has no key");
+  return bytes;
 }

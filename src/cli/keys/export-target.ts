@@ -29,7 +29,7 @@ import { base64url, fromBase64url } from "../../base/bytes.ts";
 import { syncCalls } from "../../bun/disk/durable-sync.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { Bookmark, type Subject } from "./bookmark.ts";
+import { Bookmark, type Subject } from "../transfer/bookmark.ts";
 
 /** An export may hold secrets: a new file is its owner's alone. */
 const PRIVATE_MODE = 0o600;
@@ -65,7 +65,7 @@ export function openTarget(
   isFresh: boolean,
   mode = PRIVATE_MODE,
 ): ExportTarget {
-  if (file === "-" || file === "/dev/stdout") return new StandardOutput();
+  if (isStandardOutput(file)) return new StandardOutput();
   return withReason("usage", `Cannot write "${visible(file)}"`, () => {
     const old = existsSync(file) ? statSync(file) : undefined;
     const path = old === undefined ? file : realpathSync(file);
@@ -73,6 +73,10 @@ export function openTarget(
       ? new PartFile(path, old, subject, isFresh, mode)
       : new OpenFile(path);
   });
+}
+
+export function isStandardOutput(file: string): boolean {
+  return file === "-" || file === "/dev/stdout";
 }
 
 function partOf(file: string): string {

@@ -8,20 +8,25 @@
  * (comma or tab) and gzip compression.
  */
 
-import { fromBase64url, utf8 } from "../../base/bytes.ts";
-import { HutchError } from "../../base/errors.ts";
+import { readFileSync, statSync } from "node:fs";
+import { gunzipSync } from "node:zlib";
+import { utf8 } from "../../base/bytes.ts";
+import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { checkBucket, connect } from "../console/connect.ts";
-import { note } from "../console/terminal.ts";
-import { subjectIn } from "./bookmark.ts";
-import { wholeExport, wholeLines } from "./export-lines.ts";
+import { ask } from "../console/answers.ts";
+import { counted } from "../console/table.ts";
+import { note, visible } from "../console/terminal.ts";
+import { subjectIn } from "../transfer/bookmark.ts";
+import { exportedLines, isUsed, keyOfLine } from "./export-lines.ts";
 import { ExportTable } from "./export-table.ts";
-import { type ExportTarget, openTarget } from "./export-target.ts";
+import { type ExportTarget, isStandardOutput, openTarget } from "./export-target.ts";
 import type { Options } from "../console/option-values.ts";
 
 const NEWLINE = 0x0a;
 const PAGE_KEYS = 1000;
+const EMPTY_TABLE_BYTES_MAX = 1024;
 const TABLE_NAME = /\.(?:csv|tsv|tab)(?:\.gz)?$/i;
 const TABBED_NAME = /\.(?:tsv|tab)(?:\.gz)?$/i;
 
@@ -35,41 +40,83 @@ export async function exportFile(bucket: string, file: string, options: Options)
   const subject = isCsv
     ? "the export of a table cannot be resumed"
     : await subjectIn(client, { export: bucket, ...(isPacked && { packed: "gzip" }) });
+  const table = new ExportTable(options["plainCells"] === true, separator);
+  if (hasContent(file, isPacked, table.heading))
+    await expectKnown(client, bucket, file);
   const target = openTarget(file, subject, options["fresh"] === true);
   target.isPacked = isPacked;
   try {
-    const count = isCsv
-      ? await exportTable(
-          client,
-          bucket,
-          target,
-          new ExportTable(options["plainCells"] === true, separator),
-        )
+    const { keys, tombstones } = isCsv
+      ? await exportTable(client, bucket, target, table)
       : await exportLines(client, bucket, target);
     target.finish();
-    note(`exported ${count} ${count === 1 ? "key" : "keys"}`);
+    const dead = tombstones === 0 ? "" : ` and ${counted(tombstones, "tombstone")}`;
+    note(`exported ${keys} ${keys === 1 ? "key" : "keys"}${dead}`);
   } catch (error) {
     target.breakOff();
     throw error;
   }
 }
 
-/** @returns how many keys were written now, without those of an earlier part */
-async function exportLines(client: Client, bucket: string, target: ExportTarget): Promise<number> {
-  let count = 0;
-  let largeCount = 0;
-  let { lastKey } = target;
-  await withRetries(async () => {
-    for await (const lines of wholeLines(await wholeExport(client, bucket, lastKey))) {
-      const key = keyOfLine(lines.last);
-      await target.write(lines.bytes, key);
-      largeCount += largeCountOf(lines.bytes);
-      lastKey = key;
-      count += lines.count;
-    }
-  }, "going on");
+/** @param heading all that the table of an empty bucket has */
+function hasContent(file: string, isPacked: boolean, heading: string): boolean {
+  const stats = isStandardOutput(file) ? undefined : attempt(Error, () => statSync(file));
+  if (stats === undefined || !stats.isFile() || stats.size === 0) return false;
+  const read = (): string => String(isPacked ? gunzipSync(readFileSync(file)) : readFileSync(file));
+  return stats.size > EMPTY_TABLE_BYTES_MAX || attempt(Error, read) !== heading;
+}
+
+/** Any name is a valid, empty bucket, so a mistyped one would destroy the last export. */
+async function expectKnown(client: Client, bucket: string, file: string): Promise<void> {
+  const { buckets } = await withRetries(() => ask(client, "/v1/buckets"));
+  if (buckets.some(({ name }) => name === bucket)) return;
+  // A node lists only the buckets that have properties, or of which it has stored a key.
+  if (await withRetries(() => isUsed(client, bucket))) return;
+  throw new HutchError(
+    "usage",
+    `Cannot replace "${visible(file)}" by an empty export: bucket "${bucket}" has no keys and no properties; ` +
+      "`hutch buckets` lists the names, or remove the file first",
+  );
+}
+
+/** The counts of this run, without those of an earlier part. */
+interface Exported {
+  readonly keys: number;
+  readonly tombstones: number;
+}
+
+/** Inside a string, these quotes would be escaped. */
+const LARGE = '"large":{"size":';
+const DELETED = '"deleted":true';
+const MEMO = '"memo":[';
+const LIVE = /"(?:value|valueB64|part|large)":/;
+
+async function exportLines(
+  client: Client,
+  bucket: string,
+  target: ExportTarget,
+): Promise<Exported> {
+  let [lineCount, tombstones, largeCount] = [0, 0, 0];
+  for await (const { bytes, last, count } of exportedLines(client, bucket, target.lastKey)) {
+    await target.write(bytes, keyOfLine(last));
+    const marked = new Set([...linesWith(bytes, DELETED), ...linesWith(bytes, MEMO)]);
+    for (const line of marked) if (!LIVE.test(line)) tombstones++;
+    largeCount += linesWith(bytes, LARGE).length;
+    lineCount += count;
+  }
   tellLeftOut(largeCount);
-  return count;
+  return { keys: lineCount - tombstones, tombstones };
+}
+
+function linesWith(lines: Uint8Array, mark: string): readonly string[] {
+  const text = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
+  const found: string[] = [];
+  for (let at = text.indexOf(mark); at >= 0;) {
+    const end = text.indexOf(NEWLINE, at);
+    found.push(text.toString("latin1", text.lastIndexOf(NEWLINE, at) + 1, end));
+    at = text.indexOf(mark, end);
+  }
+  return found;
 }
 
 function tellLeftOut(largeCount: number): void {
@@ -79,34 +126,12 @@ function tellLeftOut(largeCount: number): void {
   );
 }
 
-/** Inside a string, these quotes would be escaped. */
-const LARGE = Buffer.from(`"large":{"size":`);
-
-function largeCountOf(lines: Uint8Array): number {
-  const text = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
-  let count = 0;
-  for (let at = text.indexOf(LARGE); at >= 0; at = text.indexOf(LARGE, text.indexOf(NEWLINE, at)))
-    count++;
-  return count;
-}
-
-function keyOfLine(line: Uint8Array): Uint8Array {
-  const { key, keyB64 } = JSON.parse(new TextDecoder().decode(line)) as {
-    key?: unknown;
-    keyB64?: unknown;
-  };
-  if (typeof key === "string") return utf8(key);
-  const bytes = typeof keyB64 === "string" ? fromBase64url(keyB64) : undefined;
-  if (bytes === undefined) throw new HutchError("bad-json", "the line has no key");
-  return bytes;
-}
-
 async function exportTable(
   client: Client,
   bucket: string,
   target: ExportTarget,
   table: ExportTable,
-): Promise<number> {
+): Promise<Exported> {
   await target.write(utf8(table.heading));
   let count = 0;
   let largeCount = 0;
@@ -128,5 +153,5 @@ async function exportTable(
     note(
       `cells in base64, as a spreadsheet would run them: ${table.movedCount}; --plain-cells writes them as they are`,
     );
-  return count;
+  return { keys: count, tombstones: 0 };
 }

@@ -1,43 +1,45 @@
 /**
- * `hutch import`: the records of a file into a bucket, in chunks, resumable.
+ * `hutch import`: the records of a file into a bucket, through `transfer/pipeline.ts`, resumable.
  *
  * A file is read twice: first to see that all of it is text, so that one in another character set
- * changes nothing. Then, after each chunk that the node has acknowledged, FILE.hutch-progress says
- * which record comes next. A chunk whose response was lost is sent again; importing a record is
+ * changes nothing. Then, after each page that the node has acknowledged, FILE.hutch-progress says
+ * which record comes next. A page whose response was lost is sent again; importing a record is
  * idempotent, unless it increments a counter.
  * That position is valid only for the same cluster, bucket and file, read in this way;
  * for any other the import begins anew.
  */
 import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
-import { utf8Text } from "../../base/bytes.ts";
+import { fromBase64url, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import type { Client, ImportAnswer } from "../../client/client.ts";
+import type { Client } from "../../client/client.ts";
+import { readJson } from "../../client/wire/readings.ts";
+import { bucketPath } from "../../client/wire/wire.ts";
 import { LeftOut } from "../../records/left-out.ts";
-import { isConsulRecord, onOneLine } from "../../records/members.ts";
+import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
 import { type RowOptions, readRows } from "../../records/read-rows.ts";
 import { type Row, refusedRow } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
 import { checkText } from "../../records/text.ts";
-import { checkBucket, connect } from "../console/connect.ts";
+import { checkBucket } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { Bookmark, subjectIn } from "./bookmark.ts";
-import { sendChunk } from "./import-chunk.ts";
+import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
+import { Coordinators } from "../transfer/coordinators.ts";
+import type { Line, Page, PageAnswer } from "../transfer/page.ts";
+import { Pipeline, type Sink } from "../transfer/pipeline.ts";
+import { FAILURES_SHOWN_MAX, Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
+import type { RestoreCounts } from "../../administration/restore.ts";
 import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
 import { systemReason } from "../../base/system-reason.ts";
 
-/**
- * The size of one request. It is cheap to retry, fills group commits, and the node lists this many
- * bad records.
- */
-const CHUNK_RECORDS_MAX = 1000;
-const CHUNK_LENGTH_MAX = 4 * 1024 * 1024;
-/** Bad records shown one by one; the rest is counted. */
-const ERRORS_SHOWN_MAX = 20;
+/** The usual start of a record, which gives its key without parsing. */
+const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;
+/** It also matches some plain values, which then only lose a retry and their concurrency. */
+const INCREMENT = /"patch"\s*:\s*(?:"\s*)?\{.*"increment\\?"/s;
 /** For the keys that `--key` finds: 12,582,912 of them. The command says how many came beyond that. */
 const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
@@ -53,59 +55,39 @@ interface Place {
   readonly line: number;
   /** Records before it that were refused. */
   readonly failed?: number;
+  /** The outcomes of the exported records before it. */
+  readonly counts?: RestoreCounts;
   /** Keys before it that were left out. */
   readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
 }
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
-  const client = connect(options);
+  const nodes = Coordinators.of(options);
   const source = new ImportSource(file);
   const reading = rowOptionsOf(file, options);
   await checkDatabase(bucket, source, reading);
   if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
-  const bookmark = await bookmarkOf(client, bucket, source, options);
+  const bookmark = await bookmarkOf(nodes.given, bucket, source, options);
   const place = placeOf(bookmark, options);
   if (place.line > 1) note(`resuming at line ${place.line}`);
-  const report = new Report(source);
-  Object.assign(report.leftOut, place.leftOut);
-  const failedBefore = place.failed ?? 0;
-  if (failedBefore > 0) note(`before the interruption: failed ${failedBefore}`);
-  const size = source.stats?.size ?? NaN;
-  const progress = new Progress();
-  try {
-    let isFirst = true;
-    for await (const chunk of chunksOf(source.rows(reading), place)) {
-      const { line } = chunk.rows[0]!;
-      const failed = failedBefore + report.failed;
-      const { leftOut } = report;
-      if (!isFirst)
-        bookmark.save({
-          record: chunk.record,
-          line,
-          ...(failed > 0 && { failed }),
-          ...(leftOut.expired + leftOut.otherDatabases > 0 && { leftOut }),
-        } satisfies Place);
-      isFirst = false;
-      const sent = chunk.rows.filter(({ refusal }) => refusal === undefined);
-      report.add(chunk.rows, sent, await sendChunk(client, bucket, sent, modeOf(options)));
-      progress.counted(source.bytesRead / size, line + chunk.rows.length, "lines");
-    }
-  } finally {
-    progress.stop(`imported ${report.imported}, failed ${failedBefore + report.failed}`);
-  }
+  if (place.failed) note(`before the interruption: failed ${place.failed}`);
+  const sink = new ImportSink(bucket, modeOf(options), source, bookmark, place);
+  await new Pipeline(nodes, sink)
+    .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
+    .finally(() => sink.stop());
   bookmark.remove();
-  const { expired, otherDatabases } = report.leftOut;
+  const { expired, otherDatabases } = sink.leftOut;
   if (expired > 0) note(`left out ${counted(expired, "key")} that had expired`);
   if (otherDatabases > 0) note(`left out ${counted(otherDatabases, "key")} of other databases`);
-  if (report.hasConsulRecords)
+  if (sink.hasConsulRecords)
     note('read the records with "flags" as those of Consul, and decoded their values from base64');
   const { uncheckedCount } = reading.seenKeys;
   if (uncheckedCount > 0)
     note(
       `too many keys to remember: the last ${uncheckedCount} rows may have overwritten each other`,
     );
-  if (failedBefore + report.failed > 0) process.exitCode = EXIT.refused;
+  if (sink.failed > 0) process.exitCode = EXIT.refused;
 }
 
 /**
@@ -186,82 +168,115 @@ function placeOf(bookmark: Bookmark, options: Options): Place {
   return (bookmark.load() as Place | undefined) ?? { line: 1 };
 }
 
-/** Records that are sent together. */
-class Chunk {
-  /** The number of the first one, from 0. */
+interface ImportLine extends Line {
+  readonly row: Row;
+  /** Its number, from 0. */
   readonly record: number;
-  readonly rows: Row[] = [];
-  length = 0;
-
-  constructor(record: number) {
-    this.record = record;
-  }
-
-  get isFull(): boolean {
-    return this.rows.length >= CHUNK_RECORDS_MAX || this.length >= CHUNK_LENGTH_MAX;
-  }
-
-  add(row: Row): void {
-    this.rows.push(onOneLine(row));
-    this.length += row.json.length;
-  }
 }
 
-/** Where the file cannot be read on, the records before that place still go out, and then the error. */
-async function* chunksOf(
+/** New writes stay with one coordinator: through two, the later record of a key could become a sibling or lose. */
+async function* linesFrom(
   batches: AsyncIterable<readonly Row[]>,
   place: Place,
-): AsyncGenerator<Chunk> {
-  let record = 0;
-  let chunk: Chunk | undefined;
-  try {
-    for await (const rows of batches) {
-      for (const row of rows) {
-        const isBefore = place.record === undefined ? row.line < place.line : record < place.record;
-        if (!isBefore) (chunk ??= new Chunk(record)).add(row);
-        record++;
-        if (chunk?.isFull !== true) continue;
-        yield chunk;
-        chunk = undefined;
-      }
-    }
-  } catch (error) {
-    if (chunk !== undefined) yield chunk;
-    throw error;
-  }
-  if (chunk !== undefined) yield chunk;
+  isMerging: boolean,
+): AsyncGenerator<readonly ImportLine[]> {
+  let count = 0;
+  for await (const rows of batches)
+    yield rows.flatMap((read) => {
+      const record = count++;
+      if (place.record === undefined ? read.line < place.line : record < place.record) return [];
+      const row = onOneLine(read);
+      const { json, refusal } = row;
+      const [, key = keyOf(row), content] = PLAIN_START.exec(json) ?? [];
+      const isIncrement = content === undefined && INCREMENT.test(json);
+      const isForAnyNode = isMerging && content === "record";
+      return { row, record, key, bytes: json.length, refusal, isIncrement, isForAnyNode };
+    });
 }
 
-/** Counts, and the first bad records in the order of the file. */
-class Report {
-  imported = 0;
-  failed = 0;
-  hasConsulRecords = false;
-  readonly leftOut = new LeftOut();
-  readonly #source: ImportSource;
+/** Both spellings of a key give the same text. */
+function keyOf({ json, refusal }: Row): string | undefined {
+  if (refusal !== undefined) return undefined;
+  const { key, keyB64 = "" } = attempt(HutchError, () => readMembers(json)) ?? {};
+  const bytes = fromBase64url(keyB64);
+  return key ?? (bytes && (utf8Text(bytes) ?? bytes.toHex()));
+}
 
-  constructor(source: ImportSource) {
+class ImportSink implements Sink<ImportLine> {
+  readonly fatal: readonly string[] = [];
+  readonly leftOut = new LeftOut();
+  hasConsulRecords = false;
+  readonly #report = new Report();
+  readonly #progress = new Progress();
+  readonly #bucket: string;
+  readonly #mode: string | undefined;
+  readonly #source: ImportSource;
+  readonly #bookmark: Bookmark;
+  /** Failures of an earlier run, and those that a node has only counted. */
+  #unnamedCount: number;
+  #imported = 0;
+
+  constructor(
+    bucket: string,
+    mode: string | undefined,
+    source: ImportSource,
+    bookmark: Bookmark,
+    from: Place,
+  ) {
+    this.#bucket = bucket;
+    this.#mode = mode;
     this.#source = source;
+    this.#bookmark = bookmark;
+    this.#unnamedCount = from.failed ?? 0;
+    Object.assign(this.leftOut, from.leftOut);
+    Object.assign(this.#report.counts, from.counts);
   }
 
-  /** @param sent those of `rows` that the node has responded to, one on each line */
-  add(rows: readonly Row[], sent: readonly Row[], answer: ImportAnswer): void {
-    const refused = rows.flatMap((row) =>
-      row.refusal === undefined ? [] : { row, code: row.refusal.code, detail: row.refusal.message },
-    );
-    const answered = answer.errors.map(({ line, ...why }) => ({ row: sent[line - 1]!, ...why }));
-    const errors = [...refused, ...answered]
-      .filter(({ row, code }) => !this.leftOut.takes(row, code, Date.now()))
-      .map(({ row: { line }, ...why }) => ({ line, ...why }))
-      .sort((a, b) => a.line - b.line);
-    const room = Math.max(0, ERRORS_SHOWN_MAX - this.failed);
-    for (const { line, code, detail } of errors.slice(0, room))
-      note(`${visible(this.#source.nameOf(line))}: ${code}: ${visible(detail)}`);
-    if (room > 0 && errors.length > room) note("more bad records are counted, not shown");
-    this.imported += answer.imported;
-    this.leftOut.expired += answer.expired ?? 0;
-    this.hasConsulRecords ||= sent.some(isConsulRecord);
-    this.failed += errors.length + answer.failed - answered.length;
+  get failed(): number {
+    return this.#report.failed + this.#unnamedCount;
+  }
+
+  async post(client: Client, lines: readonly ImportLine[]): Promise<PageAnswer> {
+    const request = {
+      method: "POST",
+      path: bucketPath("import", this.#bucket),
+      query: { mode: this.#mode, counts: 1 },
+      headers: { "Content-Type": "application/x-ndjson" },
+      body: `${lines.map(({ row }) => row.json).join("\n")}\n`,
+    } as const;
+    return (await client.exchange(request, readJson)) as PageAnswer; // by the OpenAPI document
+  }
+
+  nameOf({ row }: ImportLine): string {
+    return this.#source.nameOf(row.line);
+  }
+
+  report(page: Page<ImportLine>): void {
+    const { lines, open, failures, unlistedCount, expiredCount = 0 } = page;
+    for (const [line, { code, detail }] of [...failures].sort(([a], [b]) => a.record - b.record))
+      if (!this.leftOut.takes(line.row, code, Date.now()))
+        this.#report.fail(this.nameOf(line), `${code}: ${detail}`);
+    addCounts(this.#report.counts, page.counts);
+    this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
+    this.#unnamedCount += unlistedCount;
+    this.leftOut.expired += expiredCount;
+    this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
+  }
+
+  checkpoint({ record, row: { line } }: ImportLine): void {
+    const { failed, leftOut } = this;
+    const { counts } = this.#report;
+    this.#bookmark.save({ record, line, failed, leftOut, counts } satisfies Place);
+    const { bytesRead, stats } = this.#source;
+    this.#progress.counted(bytesRead / (stats?.size ?? NaN), line, "lines");
+  }
+
+  /** An imported record may have changed nothing, so any other outcome than `restored` is shown. */
+  stop(): void {
+    this.#progress.stop(`imported ${this.#imported}, failed ${this.failed}`);
+    const { counts } = this.#report;
+    if (Object.values({ ...counts, restored: 0 }).some(Boolean)) note(countsText(counts, false));
+    for (const advice of adviceOn(counts, "--mode write", "--mode write")) note(advice);
   }
 }
 
@@ -304,7 +319,7 @@ class ImportSource {
     const { files, leftOut } = filesBelow(this.path);
     this.#paths = files;
     if (leftOut.length > 0) {
-      const shown = visible(leftOut.slice(0, ERRORS_SHOWN_MAX).join(", "));
+      const shown = visible(leftOut.slice(0, FAILURES_SHOWN_MAX).join(", "));
       note(`left out ${leftOut.length} (hidden, linked folders or special files): ${shown}`);
     }
     for (const [at, path] of this.#paths.entries()) yield [rowOf(this.path, path, at + 1)];

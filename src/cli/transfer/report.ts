@@ -1,7 +1,11 @@
-/** Describes the result of a restore or of its dry run. */
+/** Describes the result of an import, a restore or a dry run. */
 
-import type { RestoreCounts, RestoreOutcome } from "../../administration/restore.ts";
+import { type RestoreCounts, type RestoreOutcome, noCounts } from "../../administration/restore.ts";
 import { countText, counted } from "../console/table.ts";
+import { note, visible } from "../console/terminal.ts";
+
+/** Further failures are only counted. */
+export const FAILURES_SHOWN_MAX = 20;
 
 const CHANGES: Partial<Record<RestoreOutcome, string>> = {
   overwritten: "over a live value",
@@ -15,6 +19,20 @@ const REASONS: Partial<Record<RestoreOutcome, string>> = {
   maybeDeleted: "absent and possibly deleted in the cluster",
   expired: "deleted or expired in the backup",
 };
+
+export class Report {
+  readonly counts = noCounts();
+  failed = 0;
+
+  fail(name: string, why: string): void {
+    if (++this.failed <= FAILURES_SHOWN_MAX) note(visible(`${name}: ${why}`));
+    if (this.failed === FAILURES_SHOWN_MAX + 1) note("more bad records are counted, not shown");
+  }
+}
+
+export function addCounts(sum: RestoreCounts, more: RestoreCounts): void {
+  for (const outcome of outcomesIn(sum)) sum[outcome] += more[outcome];
+}
 
 export function writtenCount({ restored, siblings, overwritten }: RestoreCounts): number {
   return restored + siblings + overwritten;
@@ -40,14 +58,18 @@ function details(counts: RestoreCounts, words: Partial<Record<RestoreOutcome, st
   return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
 }
 
-function outcomesIn(words: Partial<Record<RestoreOutcome, string>>): readonly RestoreOutcome[] {
+function outcomesIn(words: Partial<Record<RestoreOutcome, unknown>>): readonly RestoreOutcome[] {
   return Object.keys(words) as RestoreOutcome[]; // its type allows no others
 }
 
 /** The options that would restore the keys which were left. */
-export function adviceOn({ newer, deleted, maybeDeleted }: RestoreCounts): readonly string[] {
+export function adviceOn(
+  { newer, deleted, maybeDeleted }: RestoreCounts,
+  undelete: string,
+  overwrite: string,
+): readonly string[] {
   return [
-    ...(deleted + maybeDeleted > 0 ? ["--undelete brings deleted keys back"] : []),
-    ...(newer > 0 ? ["--bucket NAME --overwrite writes the saved values over newer ones"] : []),
+    ...(deleted + maybeDeleted > 0 ? [`${undelete} brings deleted keys back`] : []),
+    ...(newer > 0 ? [`${overwrite} writes the saved values over newer ones`] : []),
   ];
 }
