@@ -102,10 +102,23 @@ class Candidate {
     return this.#ends.at(-1) === LIST_END ? last === LIST || last === COMMA : last === COLON;
   }
 
-  takeInString(character: number): void {
-    if (this.#isEscaped) this.#isEscaped = false;
-    else if (character === BACKSLASH) this.#isEscaped = true;
-    else if (character === QUOTE) this.isInString = false;
+  /** Advances to the end of the string, the line or the text, and returns that offset. Most of an import is strings. */
+  takeString(text: string, from: number): number {
+    let escapedAt = this.#isEscaped ? from : -1;
+    let at = from;
+    for (; at < text.length; at++) {
+      const character = text.charCodeAt(at);
+      if (character > QUOTE && character !== BACKSLASH) continue;
+      if (character === NEWLINE || character === RETURN) break;
+      if (at === escapedAt) continue;
+      if (character === BACKSLASH) escapedAt = at + 1;
+      else if (character === QUOTE) {
+        this.isInString = this.#isEscaped = false;
+        return at + 1;
+      }
+    }
+    this.#isEscaped = at === escapedAt;
+    return at;
   }
 
   /** One outside of strings that is no space. */
@@ -214,7 +227,7 @@ export class JsonRows implements RowReader {
       const character = text.charCodeAt(at);
       const isLineEnd = character === NEWLINE || character === RETURN;
       if (candidate.isInString && !isLineEnd) {
-        candidate.takeInString(character);
+        at = candidate.takeString(text, at) - 1;
         continue;
       }
       if (character === SPACE || character === TAB) continue;
