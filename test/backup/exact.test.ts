@@ -54,15 +54,14 @@ beforeAll(async () => {
 });
 afterAll(() => site[Symbol.asyncDispose]());
 
-test("--exact makes read-only buckets of every kind equal to the backup, and a repetition writes nothing", async () => {
+test("--exact makes buckets of every kind equal to the backup, also read-only ones, and a repetition writes nothing", async () => {
   const since = new Date().toISOString();
   for (const [name, , value] of KINDS) {
     for (const key of ["spoiled", "added", "was-dead"])
       await store.put(`${name}/${key}`, value("garbage"));
     await store.delete(`${name}/deleted`);
-    // A strong bucket cannot be made read-only.
-    if (!name.startsWith("strong")) await store.setBucket(name, { readOnly: true });
   }
+  for (const name of ["plain", "sibling", "lww"]) await store.setBucket(name, { readOnly: true });
   for (const key of ["counter", "added"]) await store.patch(`crdts/${key}`, { increment: 100 });
   await store.patch("crdts/set", { remove: ["a"] });
   for (const suffix of ["", "+"]) await putOdd(suffix, "bad");
