@@ -305,7 +305,7 @@ function expectWhole({ buckets, counts, refused }: Result, mode: RestoreMode): v
   if (mode === "exact" && counts.newer > 0)
     throw new HutchError(
       "data-refused",
-      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile; stop them, and repeat the command`,
+      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile; stop them, and restore again`,
     );
   if (counts.maybeDeleted > 0)
     throw new HutchError(

@@ -9,6 +9,7 @@
  * - The command's clock decides nothing. The node reads each key again, and judges every expiry.
  */
 
+import { Buffer } from "node:buffer";
 import type { RestoreCounts } from "../../administration/restore.ts";
 import { EMPTY_BYTES, compareBytes, concatBytes, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";

@@ -1,7 +1,7 @@
 /** `hutch snapshot save`, `verify` and `restore`. */
 import { Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
-import { YES, clientCommand, jsonOption, oneMore } from "./command-parts.ts";
+import { USUALLY, YES, clientCommand, jsonOption, oneMore } from "./command-parts.ts";
 
 const PLACE = "PLACE is a directory, or s3://BUCKET/PATH with the usual AWS_* variables.";
 
@@ -28,7 +28,8 @@ export function addBackups(snapshot: HutchCommand): void {
     .examples("hutch snapshot verify backup-monday", "hutch snapshot verify s3://backups/hutch")
     .streams()
     .does(async () => verify);
-  clientCommand(snapshot, "restore <PLACE>", "restore keys from a backup")
+  const brief = { without: `${USUALLY.without} as json list changed-since` };
+  clientCommand(snapshot, "restore <PLACE>", "restore keys from a backup", { brief })
     .description(
       "Verifies a backup, or the newest of a series, and restores the keys that are missing or " +
         "older. Newer values, tombstones and changed properties stay, unless an option says otherwise.",

@@ -341,9 +341,10 @@ function addLimit(layout: HutchCommand): void {
 }
 
 /** The snapshots of the nodes' files, on the nodes and in a place. */
+const onNodes = () => import("../admin/node-snapshots.ts");
+const inPlace = () => import("../snapshots/list-and-remove.ts");
+
 function addNodeSnapshots(snapshot: HutchCommand): void {
-  const onNodes = () => import("../admin/node-snapshots.ts");
-  const inPlace = () => import("../snapshots/list-and-remove.ts");
   clientCommand(snapshot, "take [NAME]", "snapshot the files of all nodes")
     .description(
       "Each node flushes its memtable and hard-links its SSTables into snapshots/NAME of its " +

@@ -41,8 +41,7 @@ export async function exportFile(bucket: string, file: string, options: Options)
     ? "the export of a table cannot be resumed"
     : await subjectIn(client, { export: bucket, ...(isPacked && { packed: "gzip" }) });
   const table = new ExportTable(options["plainCells"] === true, separator);
-  if (hasContent(file, isPacked, table.heading))
-    await expectKnown(client, bucket, file);
+  if (hasContent(file, isPacked, table.heading)) await expectKnown(client, bucket, file);
   const target = openTarget(file, subject, options["fresh"] === true);
   target.isPacked = isPacked;
   try {
