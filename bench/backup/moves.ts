@@ -90,18 +90,26 @@ async function fill(trial: Trial, words: readonly string[]): Promise<Figures> {
 
 export async function deleteAll(trial: Trial): Promise<Figures> {
   await using cluster = await RecoveryCluster.start(trial.store, 3);
-  const progress = progressOf(trial, async (key) => !(await hasKey(trial, cluster, BUCKET, key)));
+  const isGone = async (key: number): Promise<boolean> =>
+    !(await hasKey(trial, cluster, BUCKET, key));
   const jobs = `${cluster.nodes[0]!.url}/v1/deletions/${BUCKET}`;
+  const jobId = async (): Promise<string | undefined> =>
+    /"id":"([^"]+)"/.exec(await (await fetch(jobs)).text())?.[1];
   return await measure(trial, cluster, ["delete", BUCKET, "--all", "--yes"], {
-    ...progress,
+    hasBegun: async () => (await jobId()) !== undefined,
     async count(isFinished) {
       // The job outlives its command.
-      const id = /"id":"([^"]+)"/.exec(await (await fetch(jobs)).text())?.[1];
-      const { ok } = await fetch(`${jobs}/${id}`, { method: "DELETE" });
-      if (!ok) throw new Error("Cannot measure: the deletion was not cancelled");
-      return progress.count(isFinished);
+      const response = await fetch(`${jobs}/${await jobId()}`, { method: "DELETE" });
+      if (!response.ok) throw new Error("Cannot measure: the deletion was not cancelled");
+      const { deleted } = JSON.parse(await response.text());
+      await expectSample(settledOf(deleted, isFinished), isGone);
+      return deleted;
     },
   });
+}
+
+function settledOf(keyCount: number, isFinished: boolean): number {
+  return isFinished ? keyCount : Math.max(0, keyCount - UNSETTLED_KEYS_MAX);
 }
 
 /** Finds the last moved key by bisection. */
@@ -115,7 +123,7 @@ function progressOf({ store }: Trial, isMoved: (key: number) => Promise<boolean>
         if (await isMoved(middle)) count = middle + 1;
         else end = middle;
       }
-      await expectSample(isFinished ? count : Math.max(0, count - UNSETTLED_KEYS_MAX), isMoved);
+      await expectSample(settledOf(count, isFinished), isMoved);
       return count;
     },
   };

@@ -11,10 +11,10 @@ export const PREFIX_DELETIONS: readonly PlantedBug[] = [
     edits: [
       {
         file,
-        find: "    const failed = await this.#withRetries(page,",
+        find: "    const failed = await this.#withRetries(ordered,",
         replace:
           "    await this.#parts.table.save({ ...job, cursor: page.at(-1) ?? job.cursor });\n" +
-          "    const failed = await this.#withRetries(page,",
+          "    const failed = await this.#withRetries(ordered,",
       },
     ],
   },

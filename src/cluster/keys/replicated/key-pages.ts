@@ -19,11 +19,11 @@ import { ask } from "../../peers/topics.ts";
 import {
   PAGED_RECORD_BYTES_MAX,
   PAGE_MERGED,
-  PAGE_QUESTION,
   PAGE_READ,
   PageAnswers,
   type PagedMerge,
   type PagedRead,
+  questionView,
 } from "./page-answers.ts";
 import { PAGE_TIMEOUT_MS, PageQueues } from "./page-queues.ts";
 
@@ -78,13 +78,13 @@ export class KeyPages {
   ): Promise<readonly (PagedRead | undefined)[]> {
     const { id, work } = this.#node;
     if (replica === id) return work.inTime(this.answers.read(keys), PAGE_TIMEOUT_MS);
-    return PAGE_READ.decode(await this.#ask(replica, PAGE_QUESTION.encode({ kind: "read", keys })));
+    return PAGE_READ.decode(await this.#ask(replica, questionView({ kind: "read", keys })));
   }
 
   async #mergeAt(replica: NodeId, merges: readonly PagedMerge[]): Promise<readonly boolean[]> {
     const { id, work } = this.#node;
     if (replica === id) return work.inTime(this.answers.merge(merges, id), PAGE_TIMEOUT_MS);
-    const body = PAGE_QUESTION.encode({ kind: "merge", merges });
+    const body = questionView({ kind: "merge", merges });
     return PAGE_MERGED.decode(await this.#ask(replica, body));
   }
 

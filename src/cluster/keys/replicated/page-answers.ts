@@ -4,10 +4,13 @@
  * A replica declines any key that needs more than the common case, and gives no reason. The sender then uses the
  * messages for a single key, which report the error if there is one.
  */
+import { ByteWriter } from "../../../base/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import {
+  type Field,
   type Message,
+  type ValueOf,
   bytes,
   flag,
   list,
@@ -49,19 +52,35 @@ export interface PagedMerge {
 
 const MERGE = struct({ internalKey: bytes, record: bytes, isVerified: flag, isConditional: flag });
 
-export const PAGE_QUESTION = message(
-  variants(
-    {
-      read: [1, struct({ keys: list(bytes, PAGED_KEYS_MAX) })],
-      merge: [2, struct({ merges: list(MERGE, PAGED_KEYS_MAX) })],
-    },
-    "question about a page",
-  ),
+const QUESTION = variants(
+  {
+    read: [1, struct({ keys: list(bytes, PAGED_KEYS_MAX) })],
+    merge: [2, struct({ merges: list(MERGE, PAGED_KEYS_MAX) })],
+  },
+  "question about a page",
 );
+const READS = list(
+  optional(struct<PagedRead>({ record: bytes, floors: FLOOR_FIELDS })),
+  PAGED_KEYS_MAX,
+);
+
+/** A buffer that grew anew for each page would allocate three times its bytes. The limits of a page bound it. */
+const scratch = new ByteWriter();
+
+function written<Value>(field: Field<Value>, value: Value): ByteWriter {
+  scratch.reset();
+  field.write(scratch, value);
+  return scratch;
+}
+
+/** `PAGE_QUESTION.encode` as a view, which must be sent before the next `await`. */
+export function questionView(question: ValueOf<typeof QUESTION>): Uint8Array {
+  return written(QUESTION, question).view();
+}
+
+export const PAGE_QUESTION = message(QUESTION);
 /** Both responses have one item for each key, in order. */
-export const PAGE_READ: Message<readonly (PagedRead | undefined)[]> = message(
-  list(optional(struct<PagedRead>({ record: bytes, floors: FLOOR_FIELDS })), PAGED_KEYS_MAX),
-);
+export const PAGE_READ: Message<readonly (PagedRead | undefined)[]> = message(READS);
 export const PAGE_MERGED: Message<readonly boolean[]> = message(list(flag, PAGED_KEYS_MAX));
 
 export class PageAnswers {
@@ -76,7 +95,7 @@ export class PageAnswers {
   /** Handles the topic `page`. */
   async answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
     const question = PAGE_QUESTION.decode(body);
-    if (question.kind === "read") return PAGE_READ.encode(await this.read(question.keys));
+    if (question.kind === "read") return written(READS, await this.read(question.keys)).finish();
     return PAGE_MERGED.encode(await this.merge(question.merges, from));
   }
 

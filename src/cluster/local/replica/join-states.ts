@@ -15,8 +15,11 @@ export function joinStates(
   return encodeState(mode === "lww" ? collapse(joined) : joined);
 }
 
+/** A longer state outgrows it, and gets a buffer of its own. */
+const SCRATCH = new Uint8Array(16 * 1024);
+
 export function encodeState(record: Record): Uint8Array {
-  const writer = new ByteWriter(512);
+  const writer = new ByteWriter(SCRATCH);
   encodeRecord(writer, record);
   return writer.finish();
 }

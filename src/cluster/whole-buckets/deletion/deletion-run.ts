@@ -42,7 +42,8 @@ import { expectHintsDelivered } from "./undelivered-hints.ts";
 
 /** Each page costs a seek in every partition and a sync. */
 const PAGE_KEYS = 10_000;
-const KEYS_IN_FLIGHT_MAX = 256;
+const KEYS_IN_FLIGHT_MAX = 512;
+const TURN_KEYS = 512;
 const SINGLE_KEYS_IN_FLIGHT_MAX = 32;
 const KEY_TIMEOUT_MS = 2000;
 /** The pauses between all attempts add up to a minute and a half, which outlasts the restart of a replica. */
@@ -108,15 +109,18 @@ export class DeletionRun {
   async #deletePage(): Promise<void> {
     const job = this.#job;
     let page: readonly Uint8Array[] = [];
+    let ordered: readonly Uint8Array[] = [];
     const unlisted = await this.#withRetries([job.cursor], async (cursor) => {
-      page = await this.#parts.requests.listings.storedKeys(
+      const listed = await this.#parts.requests.listings.storedKeys(
         job.bucket,
         job.prefix,
         cursor,
         PAGE_KEYS,
       );
+      ordered = await this.#byPartition(listed);
+      page = listed;
     });
-    const failed = await this.#withRetries(page, (key) => this.#deleteKey(key));
+    const failed = await this.#withRetries(ordered, (key) => this.#deleteKey(key));
     if (this.#interruption !== undefined) return;
     job.failedCount += failed.length;
     job.failedSample = [...job.failedSample, ...failed].slice(0, DELETION_SAMPLE_KEYS);
@@ -126,6 +130,18 @@ export class DeletionRun {
     if (unlisted.length > 0 || job.failedCount >= DELETION_FAILED_KEYS_MAX) job.state = "failed";
     else if (page.length < PAGE_KEYS)
       job.state = job.failedCount > 0 || job.problem !== "" ? "failed" : "done";
+  }
+
+  /** This is the order of the store, in which neighbours share their blocks and their replicas. */
+  async #byPartition(keys: readonly Uint8Array[]): Promise<readonly Uint8Array[]> {
+    const { buckets, clock } = this.#parts.node;
+    const bucket = buckets.served(this.#job.bucket);
+    const groups = new Map<number, Uint8Array[]>();
+    for (const [index, key] of keys.entries()) {
+      groups.getOrInsertComputed(buckets.placeOf(bucket, key).partition, () => []).push(key);
+      if ((index + 1) % TURN_KEYS === 0) await clock.sleep(0);
+    }
+    return [...groups.values()].flat();
   }
 
   /** If the hints stay, the job deletes the keys that it can list, and ends as `failed`. */

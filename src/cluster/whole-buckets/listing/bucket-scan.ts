@@ -27,6 +27,8 @@ const ZERO = new Uint8Array([0]);
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum number of seeks that wait for the disk concurrently while a scan opens. */
 const PAUSED_SEEKS_MAX = 64;
+/** 32 seeks a turn. With fewer, the turns of a busy node would add up to the timeout of a page. */
+const BACKGROUND_SHARE = 1 / 16;
 
 /** A partition, at its next key. */
 class Run {
@@ -65,7 +67,7 @@ class Run {
 }
 
 export class BucketScan implements KeyScan {
-  /** Opening yields after every seek, which is slower, but keeps no client request waiting. */
+  /** Opening yields more often, which is slower, but keeps no client request waiting. */
   isBackground = false;
   /** The monotonic time of the snapshot. */
   readonly openedMs: number;
@@ -285,7 +287,7 @@ export class BucketScan implements KeyScan {
   private async open(): Promise<void> {
     const { partitionCount, isReverse } = this;
     const step = isReverse ? -1 : 1;
-    const turn = new ScanTurn();
+    const turn = new ScanTurn(this.isBackground ? BACKGROUND_SHARE : 1);
     const paused = new Map<number, ScanIterator>();
     let partition = isReverse ? partitionCount - 1 : 0;
     for (; partition >= 0 && partition < partitionCount; partition += step) {
@@ -302,7 +304,7 @@ export class BucketScan implements KeyScan {
         if (reached !== partition) partition = reached - step;
       }
       const bytes = iterator.isValid ? iterator.valueEnd - iterator.valueStart : 0;
-      if (turn.add(bytes) || this.isBackground) await this.clock.sleep(0);
+      if (turn.add(bytes)) await this.clock.sleep(0);
       if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
     await this.addPausedRuns(paused);

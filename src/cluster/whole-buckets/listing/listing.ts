@@ -41,7 +41,7 @@ export const SCANNED_KEYS_MAX = 100_000;
 export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const GROUPED_KEYS = 256;
 /** A scan for background work yields more often than one that a client waits for. */
-const BACKGROUND_TURN_KEYS = 8;
+const BACKGROUND_TURN_KEYS = 64;
 
 export class Listing {
   readonly kept: KeptScans;

@@ -29,7 +29,7 @@ export const PAGE_BYTES_MAX = 1024 * 1024;
 /** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
 export const SCAN_TIMEOUT_MS = 2000;
 /** No client waits for one page of a long scan, so its turns are shorter. */
-const RESUMED_SHARE = 1 / 8;
+const RESUMED_SHARE = 1 / 4;
 const ZERO = new Uint8Array([0]);
 
 /**
