@@ -102,6 +102,8 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     ...json("importBucket", "ImportReport"),
     headers: ["X-Conflict-Dropped"],
   },
+  "POST /v1/backup": json("beginRecoveryPoint", "PointMarker"),
+  "POST /v1/backup/{bucket}": ok("saveChangedKeys", BYTES),
   "GET /v1/backup/{bucket}": ok("saveKey", BYTES),
   "POST /v1/restore/{bucket}": json("restoreKeys", "RestoreReport"),
   "GET /v1/watch/{bucket}": ok("watchBucket", { ...EVENTS, [NDJSON_TYPE]: "WatchLine" }),

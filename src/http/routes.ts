@@ -8,6 +8,7 @@
 import { z } from "zod";
 import { adminRoutes, healthRoutes } from "./admin/admin-routes.ts";
 import { clusterRoutes } from "./admin/cluster-routes.ts";
+import { pointRoutes } from "./keys/point-routes.ts";
 import { backupRoutes } from "./keys/backup-routes.ts";
 import { BATCH_BODY, postBatch } from "./keys/batch-routes.ts";
 import { bucketRoutes } from "./admin/bucket-routes.ts";
@@ -199,6 +200,7 @@ const manyKeysRoutes: readonly Route[] = [
     problems: ["bad-bucket", "body-timeout", "unsupported-media-type", "unsupported-encoding"],
     handle: importBucket,
   },
+  ...pointRoutes,
   ...backupRoutes,
   ...deletionRoutes,
   {

@@ -35,6 +35,7 @@ export class Snapshot {
   private readonly sequenceMax: number;
   private readonly durableSequence: number;
   private readonly durable: Promise<void> | undefined;
+  private since: number | undefined = undefined;
 
   constructor(views: ViewOwner, cold: ColdReads, log: WriteAheadLog, sequenceMax: number) {
     this.view = views.pin();
@@ -76,6 +77,7 @@ export class Snapshot {
 
   /** As `iterator`, but its moves pause if they would take long. */
   scan({ withLost = false, selection }: ScanOptions = {}): ScanIterator {
+    if (this.since !== undefined) return this.scanSince(this.since);
     return this.scanOf(this.view.levels, withLost ? [] : this.view.lostRanges, selection);
   }
 
@@ -87,6 +89,12 @@ export class Snapshot {
     const isNewer = ({ metadata }: Table): boolean => metadata.largestSequence > sequence;
     const levels = this.view.levels.map((level) => level.filter(isNewer));
     return this.scanOf(levels, [], { wants: (_dueMs, sequenceMax) => sequenceMax > sequence });
+  }
+
+  /** Makes every further `scan` a `scanSince`. */
+  onlySince(sequence: number): this {
+    this.since = sequence;
+    return this;
   }
 
   /** False if its scans assume that the SSTables are cached. */

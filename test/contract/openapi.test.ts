@@ -156,6 +156,8 @@ test("the responses about many keys", async () => {
   await call(200, "POST /v1/import/c", '{"key":"a","value":"b"}\n{"key":""}\n', {
     "content-type": LINES.accept,
   });
+  const point = await call(200, "POST /v1/backup", {});
+  await call(200, "POST /v1/backup/b", { marker: point.json.marker });
   const saved = await get("/v1/backup/b?key=count");
   await call(200, `POST /v1/restore/b?from=1&until=${Date.now()}`, `${saved.text}{}\n`, {
     "content-type": LINES.accept,

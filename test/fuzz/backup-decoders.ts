@@ -5,6 +5,7 @@ import { parseFirstFormatKey } from "../../src/cli/backup/first-format.ts";
 import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
 import { keyOfLine } from "../../src/cli/keys/export-lines.ts";
 import { restoreQuestion } from "../../src/cli/backup/restore.ts";
+import { encodePoint, parsePoint } from "../../src/cli/backup/point-manifest.ts";
 import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
 import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
 import { parseLineHead } from "../../src/cli/backup/sorted-runs.ts";
@@ -40,6 +41,7 @@ const contentsOf = (name: string) => ({
   file,
 });
 const at = "2026-11-22T02:00:00Z";
+const marker = { marker: "AQ", lifetimeMs: 9, takenMs: 1 };
 const floors = fc.record({ ownHlc: whole, foreignHlc: whole, baselineHlc: whole });
 
 export const BACKUP_DECODERS: readonly Decoder[] = [
@@ -50,7 +52,8 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
       const buckets = all.map((name) => ({ name, ...DEFAULT_BUCKET_PROPERTIES }));
       const first = { at, cluster: "hutch", buckets };
       const added = { startedAt: at, clusterId: "00", contents: all.map(contentsOf) };
-      return isFirstFormat ? json(first) : encodeManifest({ ...first, ...added });
+      const scope = all.length === 1 && { only: all, chain: { id: "0a", ...marker } };
+      return isFirstFormat ? json(first) : encodeManifest({ ...first, ...added, ...scope });
     }),
     decode: (input) => {
       const read = parseManifest(textOf(input));
@@ -60,6 +63,16 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
       if (/[\x00-\x1f\x7f]/.test(restoreQuestion(read))) throw new Error("the question is obeyed");
       return read;
     },
+    refusals: ["data-corrupt", "data-refused"],
+  }),
+  decoder({
+    name: "manifest of a recovery point",
+    covers: ["cli/backup/point-manifest.ts parsePoint"],
+    valid: names.map((all) => {
+      const links = { name: "b.json", chainId: "0a", parent: "a.json", level: 0 };
+      return encodePoint({ ...links, ...marker, startedAt: at, at, contents: all.map(contentsOf) });
+    }),
+    decode: (input) => parsePoint(textOf(input)),
     refusals: ["data-corrupt", "data-refused"],
   }),
   decoder({

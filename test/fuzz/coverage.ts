@@ -33,6 +33,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/init/secrets.ts readSecrets": "files, by `parseKeyFile` and `parseTokenFile`",
   "base/byte-reader.ts": "every row reads through it",
   "base/line-reader.ts": "splits bytes at newlines; `test/base/line-reader.test.ts`",
+  "cli/backup/changes-saver.ts": "the first line of a page that a node has made",
   "cli/backup/manifest.ts readBackup": "a file, by `parseManifest`",
   "cli/backup/s3-credentials.ts": "`JSON.parse` or `documentIn`, of which it takes only strings",
   "cli/backup/s3-place.ts open": "an address; `test/backup/places.test.ts`",

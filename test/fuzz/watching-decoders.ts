@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import * as message from "../../src/cluster/whole-buckets/watching/changes-message.ts";
+import * as points from "../../src/cluster/whole-buckets/points/point-messages.ts";
 import * as losses from "../../src/cluster/whole-buckets/watching/lost-history.ts";
 import { Marker } from "../../src/cluster/whole-buckets/watching/marker.ts";
 import {
@@ -14,7 +15,44 @@ import { type Decoder, decoder, REFUSED } from "./decoder.ts";
 const position = fc.record({ ms: whole, generation: whole, sequence: whole });
 const time = fc.nat(2_000_000_000);
 
+const few = <Item>(item: fc.Arbitrary<Item>) => fc.array(item, { maxLength: 3 });
+const read = { bucket: fc.constant("users"), layoutVersion: whole, bytesMax: whole };
+const POINT_MESSAGES = {
+  POSITION: position,
+  POSITIONS: fc.record({
+    clusterId: bytes,
+    sinceMs: whole,
+    beganMs: whole,
+    nodes: few(
+      fc.record({ node: nodeId, since: position, until: fc.option(position, { nil: undefined }) }),
+    ),
+  }),
+  POINT_QUESTION: fc.oneof(
+    fc.record({ kind: fc.constantFrom("position", "drain") }),
+    fc.record({ kind: fc.constant("held"), ...read, keys: few(bytes) }),
+    fc.record({
+      kind: fc.constant("changed"),
+      ...read,
+      since: position,
+      partitions: bytes,
+      after: bytes,
+      keysMax: whole,
+    }),
+  ),
+  RECORDS: fc.record({ entries: few(fc.record({ key: bytes, record: bytes })), end: bytes }),
+};
+
 export const WATCHING_DECODERS: readonly Decoder[] = [
+  ...Object.entries<fc.Arbitrary<unknown>>(POINT_MESSAGES).map(([name, valid]) =>
+    decoder({
+      name: `${name} of a recovery point`,
+      covers: [`cluster/whole-buckets/points/point-messages.ts ${name}`],
+      valid: valid.map<Uint8Array>(Object(points)[name].encode),
+      decode: Object(points)[name].decode,
+      encode: Object(points)[name].encode,
+      refusals: ["decode"],
+    }),
+  ),
   decoder({
     name: "question for changes",
     covers: ["cluster/whole-buckets/watching/changes-message.ts CHANGES_QUESTION"],

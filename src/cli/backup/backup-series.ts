@@ -1,11 +1,22 @@
 /** A place with one backup in each of its dated folders, as `save --keep` writes them. */
 
+import { rfc3339 } from "../../base/dates.ts";
 import { HutchError } from "../../base/errors.ts";
+import { spanText } from "../console/progress.ts";
 import { countText, counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
-import { type Backup, MANIFEST, readBackup } from "./manifest.ts";
+import { Chain, backupAt } from "./chain.ts";
+import {
+  type Backup,
+  type BackupScope,
+  MANIFEST,
+  damageOf,
+  isSameSelection,
+  readBackup,
+  spanOf,
+} from "./manifest.ts";
 import type { Place } from "./place.ts";
-import { canResume, checkpointIn } from "./save-progress.ts";
+import { type BackupSubject, canResume, checkpointIn } from "./save-progress.ts";
 
 const DATED = /^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d(?:-\d{3})?z$/;
 
@@ -28,12 +39,12 @@ export async function datedFolders(place: Place): Promise<readonly string[]> {
 }
 
 /** The folder for the cluster's next backup: the newest one if it can be continued, else a new one. */
-export async function nextFolder(place: Place, clusterId: string, now: Date): Promise<string> {
+export async function nextFolder(place: Place, subject: BackupSubject, now: Date): Promise<string> {
   const [newest] = await datedFolders(place);
   if (newest === undefined) return datedName(now);
   const folder = place.child(newest);
   const checkpoint = await checkpointIn(folder);
-  const isOpen = checkpoint !== undefined && canResume(checkpoint, clusterId);
+  const isOpen = checkpoint !== undefined && canResume(checkpoint, subject);
   if (isOpen && (await folder.read(MANIFEST)) === undefined) return newest;
   if (datedName(now) > newest) return datedName(now);
   // The order of the names decides which backup is restored and which ones are removed.
@@ -69,41 +80,138 @@ export async function removeBackup(folder: Place): Promise<void> {
   await folder.removeAll();
 }
 
-/** The backup in the place itself, else the newest finished one of its series; `undefined` without any. */
-export async function findBackup(place: Place): Promise<Backup | undefined> {
+/**
+ * The backup in the place itself, else the newest finished one of its series; `undefined` without any. A chain is
+ * returned at its newest recovery point.
+ *
+ * @param atMs only backups and points that have ended by then count; the call rejects if all are later
+ */
+export async function findBackup(place: Place, atMs = Infinity): Promise<Backup | undefined> {
+  const full = await findFullBackup(place, atMs);
+  if (full === undefined) return undefined;
+  const backup = await backupAt(full, atMs);
+  const { at, startedAt = at, chain } = backup.manifest;
+  if (chain === undefined && atMs === Infinity) return backup;
+  const kind = backup.layers === undefined ? "full backup" : "recovery point";
+  const distance =
+    atMs === Infinity ? "" : `, ${spanText((atMs - Date.parse(at)) / 1000)} before the given time`;
+  note(`the ${kind} began at ${startedAt} and ended at ${at}${distance}`);
+  return backup;
+}
+
+/** As `findBackup`, but a chain is returned without its points. */
+export async function findFullBackup(place: Place, atMs = Infinity): Promise<Backup | undefined> {
   const own = await readBackup(place);
+  if (own !== undefined && spanOf(own.manifest).untilMs > atMs) throw noneBy(place, atMs, own);
   if (own !== undefined) return own;
   const names = await datedFolders(place);
+  let later: Backup | undefined;
+  for await (const { backup, older } of candidatesIn(place, names, atMs)) {
+    if (spanOf(backup.manifest).untilMs > atMs) {
+      later = backup;
+      continue;
+    }
+    const chosen = await laterChainOr(backup, finishedIn(place, older, backup.manifest), atMs);
+    await expectNoSuccessor(chosen, finishedIn(place, older, backup.manifest), atMs);
+    note(
+      `the newest backup ${atMs === Infinity ? "" : "by then "}is ${visible(chosen.place.shown)}`,
+    );
+    return chosen;
+  }
+  if (later !== undefined) throw noneBy(place, atMs, later);
+  return undefined;
+}
+
+/** The whole backups from the newest on, or the partial ones in a series that has no other. */
+async function* candidatesIn(
+  place: Place,
+  names: readonly string[],
+  atMs: number,
+): AsyncGenerator<{ readonly backup: Backup; readonly older: readonly string[] }> {
+  const partial: { backup: Backup; older: readonly string[] }[] = [];
+  let hasWhole = false;
   for (const [at, name] of names.entries()) {
-    const backup = await readBackup(place.child(name));
+    const reading = readBackup(place.child(name));
+    // The damage of a backup that began too late does not matter.
+    const backup = await (timeOfName(name) > atMs ? reading.catch(damageOf) : reading);
     if (backup === undefined) note(`skipping ${name}, which is unfinished`);
+    if (typeof backup !== "object") continue;
+    const candidate = { backup, older: names.slice(at + 1) };
+    if (backup.manifest.only !== undefined) partial.push(candidate);
     else {
-      await expectNoSuccessor(place, backup, names.slice(at + 1));
-      note(`the newest backup is ${visible(backup.place.shown)}`);
-      return backup;
+      hasWhole = true;
+      for (const { backup: part } of partial.splice(0))
+        note(`skipping ${visible(part.place.shown)}, which has only some buckets`);
+      yield candidate;
     }
   }
-  return undefined;
+  if (hasWhole) return;
+  if (partial.some(({ backup }) => !isSameSelection(backup.manifest, partial[0]!.backup.manifest)))
+    throw new HutchError(
+      "usage",
+      `Cannot choose a backup: those in "${place.shown}" are of different buckets; name one of its folders`,
+    );
+  yield* partial;
+}
+
+/** The readable backups in these folders that have the given selection of buckets. */
+export async function* finishedIn(
+  place: Place,
+  names: readonly string[],
+  scope: BackupScope,
+): AsyncGenerator<Backup> {
+  for (const name of names) {
+    const backup = await readBackup(place.child(name)).catch(damageOf);
+    if (typeof backup === "object" && isSameSelection(backup.manifest, scope)) yield backup;
+  }
+}
+
+/** The previous chain goes on during the scan of a full backup, and beside plain ones, so it may have later writes. */
+async function laterChainOr(
+  newest: Backup,
+  older: AsyncIterable<Backup>,
+  atMs: number,
+): Promise<Backup> {
+  if ((await Chain.of(newest))?.lastBy(atMs) !== undefined) return newest;
+  for await (const backup of older) {
+    const chain =
+      backup.manifest.clusterId === newest.manifest.clusterId && (await Chain.of(backup));
+    if (!chain) continue;
+    return (chain.lastBy(atMs)?.startedMs ?? 0) > spanOf(newest.manifest).fromMs ? backup : newest;
+  }
+  return newest;
+}
+
+function noneBy(place: Place, atMs: number, earliest: Backup): HutchError {
+  return new HutchError(
+    "no-such-snapshot",
+    `Cannot find a backup as of ${rfc3339(atMs)}: the earliest in "${place.shown}" ended at ` +
+      `${earliest.manifest.at}; use that time or a later one`,
+  );
 }
 
 /** The schedule may have saved the nearly empty successor of a lost cluster, before it was restored. */
 async function expectNoSuccessor(
-  place: Place,
   newest: Backup,
-  older: readonly string[],
+  older: AsyncIterable<Backup>,
+  atMs: number,
 ): Promise<void> {
-  const keysOf = ({ manifest }: Backup): number =>
-    (manifest.contents ?? []).reduce((sum, { keys }) => sum + keys, 0);
-  const own = keysOf(newest);
-  for (const name of older) {
-    const backup = await readBackup(place.child(name)).catch(damageOf);
-    if (typeof backup !== "object" || backup.manifest.clusterId === newest.manifest.clusterId)
-      continue;
-    if (2 * own >= keysOf(backup)) return;
+  const keysOf = async (full: Backup): Promise<number> => {
+    const backup = await backupAt(full, atMs).catch(damageOf);
+    const { manifest, layers = [manifest] } = typeof backup === "string" ? full : backup;
+    // The layers of a chain may repeat their keys, so only the largest one is certain.
+    return Math.max(
+      ...layers.map(({ contents = [] }) => contents.reduce((sum, { keys }) => sum + keys, 0)),
+    );
+  };
+  for await (const backup of older) {
+    if (backup.manifest.clusterId === newest.manifest.clusterId) continue;
+    const [own, earlier] = [await keysOf(newest), await keysOf(backup)];
+    if (2 * own >= earlier) return;
     throw new HutchError(
       "usage",
       `Cannot choose a backup: the newest, "${newest.place.shown}", has ${counted(own, "key")}, and ` +
-        `"${backup.place.shown}" of an earlier cluster has ${countText(keysOf(backup))}; name one of them`,
+        `"${backup.place.shown}" of an earlier cluster has ${countText(earlier)}; name one of them`,
     );
   }
 }
@@ -117,14 +225,15 @@ export function noBackup(verb: string, place: Place): HutchError {
 
 /**
  * Keeps the newest `count` backups of the cluster, and removes its older and its unfinished ones. The
- * backups of other clusters stay: an empty replacement of a lost cluster must not rotate them away.
+ * backups of other clusters stay: an empty replacement of a lost cluster must not rotate them away. Each selection of
+ * buckets is counted by itself, and a chain goes with its full backup.
  *
  * @param newest the folder that was just finished; folders with later names are left alone
  */
 export async function removeOldBackups(
   place: Place,
   newest: string,
-  clusterId: string,
+  subject: BackupSubject,
   count: number,
 ): Promise<void> {
   let keptCount = 1;
@@ -136,8 +245,9 @@ export async function removeOldBackups(
       continue;
     }
     // A folder with neither file is left over from an interrupted removal.
-    const owner = backup?.manifest ?? (await checkpointIn(folder)) ?? { clusterId };
-    if (owner.clusterId !== clusterId)
+    const owner = backup?.manifest ?? (await checkpointIn(folder)) ?? subject;
+    if (!isSameSelection(owner, subject)) continue;
+    if (owner.clusterId !== subject.clusterId)
       note(`keeping ${name}, which is a backup of another cluster`);
     else if (backup !== undefined && keptCount < count) keptCount++;
     else {
@@ -145,9 +255,4 @@ export async function removeOldBackups(
       note(`removed ${backup === undefined ? "the unfinished backup" : "the old backup"} ${name}`);
     }
   }
-}
-
-export function damageOf(thrown: unknown): string {
-  if (thrown instanceof HutchError && thrown.code.startsWith("data-")) return thrown.message;
-  throw thrown;
 }

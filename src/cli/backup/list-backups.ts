@@ -4,11 +4,13 @@ import { equalBytes, utf8 } from "../../base/bytes.ts";
 import { rfc3339 } from "../../base/dates.ts";
 import { splitAddress } from "../console/connect.ts";
 import { shellWord } from "../console/shell-word.ts";
-import { type Column, countText, sizeText, tableLines } from "../console/table.ts";
+import { type Column, countText, counted, sizeText, tableLines } from "../console/table.ts";
 import { visible } from "../console/terminal.ts";
-import { type SeriesEntry, damageOf, seriesIn } from "./backup-series.ts";
+import { type SeriesEntry, seriesIn } from "./backup-series.ts";
+import { Chain } from "./chain.ts";
 import { type Backup, spanOf } from "./manifest.ts";
 import type { Place } from "./place.ts";
+import { isDamage } from "./saved-file.ts";
 import { SavedKeys } from "./saved-keys.ts";
 import { parseSavedLine } from "./saved-line.ts";
 
@@ -24,6 +26,12 @@ export interface BackupRow {
   /** The counts are `null` for a backup of the first two releases. */
   readonly keys: number | null;
   readonly bytes: number | null;
+  /** The buckets of a partial backup. */
+  readonly only?: readonly string[];
+  /** In a chain: the ends of its recovery points, the oldest first. */
+  readonly points?: readonly string[];
+  /** The reason why no recovery points lead up to this backup. */
+  readonly gap?: string;
   readonly key?: KeyInBackup;
 }
 
@@ -41,7 +49,7 @@ const FIRST_COLUMNS: readonly Column<BackupRow>[] = [
 ];
 
 const SIZE_COLUMNS: readonly Column<BackupRow>[] = [
-  { title: "state", cell: ({ state }) => state },
+  { title: "state", cell: ({ state, only }) => (only === undefined ? state : "partial") },
   { title: "cluster", cell: ({ cluster }) => visible(cluster ?? "") },
   { title: "buckets", align: "right", cell: ({ buckets }) => buckets ?? "" },
   { title: "keys", align: "right", cell: ({ keys }) => (keys === null ? "" : countText(keys)) },
@@ -62,21 +70,40 @@ export async function backupRows(place: Place, address?: string): Promise<readon
   const wanted = address === undefined ? undefined : splitAddress(address);
   const rows: BackupRow[] = [];
   for await (const entry of seriesIn(place)) {
-    const row = rowOf(entry);
+    const chain = entry.backup && (await Chain.of(entry.backup));
+    const row = rowOf(entry, chain);
     if (wanted === undefined || entry.backup === undefined) rows.push(row);
-    else {
-      const key = await findKey(entry.backup, wanted.bucket, utf8(wanted.key)).catch(damageOf);
-      rows.push({
-        ...row,
-        key: typeof key === "string" ? { state: "damaged", written: null } : key,
-      });
-    }
+    else
+      for await (const found of historyOf(entry.backup, chain, wanted.bucket, utf8(wanted.key)))
+        rows.push({ ...row, ...found });
   }
   return rows;
 }
 
-function rowOf({ name, place, state, backup }: SeriesEntry): BackupRow {
-  const { at = null, cluster = null, buckets, contents } = backup?.manifest ?? {};
+/** The changes of the key in a chain from the newest back to its last value, and then its state in the full backup. */
+async function* historyOf(
+  backup: Backup,
+  chain: Chain | undefined,
+  bucket: string,
+  key: Uint8Array,
+): AsyncGenerator<{ readonly created: string; readonly key: KeyInBackup }> {
+  const stateIn = (view: Promise<Backup>): Promise<KeyInBackup> =>
+    view
+      .then((one) => findKey(one, bucket, key))
+      .catch((error: unknown) => {
+        if (!isDamage(error)) throw error;
+        return { state: "damaged", written: null };
+      });
+  for (const entry of chain?.restorable.toReversed() ?? []) {
+    const found = await stateIn(chain!.changesAt(backup, entry));
+    if (found.state !== "absent") yield { created: rfc3339(entry.atMs), key: found };
+    if (found.state === "value") break;
+  }
+  yield { created: backup.manifest.at, key: await stateIn(Promise.resolve(backup)) };
+}
+
+function rowOf({ name, place, state, backup }: SeriesEntry, chain: Chain | undefined): BackupRow {
+  const { at = null, cluster = null, buckets, contents, only } = backup?.manifest ?? {};
   return {
     name,
     place: place.shown,
@@ -86,6 +113,9 @@ function rowOf({ name, place, state, backup }: SeriesEntry): BackupRow {
     buckets: buckets?.length ?? null,
     keys: contents?.reduce((sum, { keys }) => sum + keys, 0) ?? null,
     bytes: contents?.reduce((sum, one) => sum + one.file.bytes + one.largeBytes, 0) ?? null,
+    ...(only && { only }),
+    ...(chain && { points: chain.restorable.map(({ atMs }) => rfc3339(atMs)) }),
+    ...(chain?.start.gap !== undefined && { gap: chain.start.gap }),
   };
 }
 
@@ -102,7 +132,18 @@ async function findKey(backup: Backup, bucket: string, key: Uint8Array): Promise
 }
 
 export function backupLines(rows: readonly BackupRow[], width: number): readonly string[] {
-  return tableLines([...FIRST_COLUMNS, ...SIZE_COLUMNS], rows, width);
+  const table = tableLines([...FIRST_COLUMNS, ...SIZE_COLUMNS], rows, width);
+  const remarks = rows.flatMap(remarksOn);
+  return remarks.length === 0 ? table : [...table, "", ...remarks];
+}
+
+function remarksOn({ name, only, points = [], gap }: BackupRow): readonly string[] {
+  const remarks: string[] = [];
+  if (only !== undefined) remarks.push(`${name} has only ${only.join(", ")}`);
+  if (points.length > 0)
+    remarks.push(`${name} has ${counted(points.length, "recovery point")}, until ${points.at(-1)}`);
+  if (gap !== undefined) remarks.push(`${name} follows a gap: ${visible(gap)}`);
+  return remarks;
 }
 
 /** The table, and the command that restores the newest saved value. */
@@ -114,10 +155,11 @@ export function keyLines(
   const table = tableLines([...FIRST_COLUMNS, ...KEY_COLUMNS], rows, width);
   const newest = rows.find(({ key }) => key?.state === "value");
   if (newest === undefined) return table;
+  const at = newest.points === undefined ? "" : ` --at ${newest.created}`;
   return [
     ...table,
     "",
     "This command restores the newest saved value of a deleted key; --overwrite replaces a live one:",
-    `  hutch snapshot restore ${shellWord(newest.place)} --key ${shellWord(address)} --undelete`,
+    `  hutch snapshot restore ${shellWord(newest.place)}${at} --key ${shellWord(address)} --undelete`,
   ];
 }

@@ -3,7 +3,7 @@
  *
  *   users.ndjson  ->  users.ndjson.000000.gz  users.ndjson.000001.gz  ...
  *
- * `cat users.ndjson.*.gz | gunzip` gives the content back. One part is uploaded while the next one fills.
+ * `cat users.ndjson.*.gz | gunzip` gives the content back. Parts are uploaded while the next one fills.
  */
 
 import { promisify } from "node:util";
@@ -24,11 +24,12 @@ export class PackedSink implements FileSink {
   #parts: number;
   #filling = Buffer.allocUnsafe(0);
   #filledBytes = 0;
-  /** The buffer of the part that is being uploaded. */
-  #sent = Buffer.allocUnsafe(0);
-  #upload: Promise<void> = Promise.resolve();
+  readonly #partBytes: number;
+  /** The oldest first. Each resolves with its buffer, and together they have at most `PART_BYTES`. */
+  readonly #uploads: Promise<Buffer<ArrayBuffer>>[] = [];
 
-  constructor(place: Place, name: string, kept?: Extent) {
+  constructor(place: Place, name: string, kept?: Extent, partBytes = PackedSink.PART_BYTES) {
+    this.#partBytes = partBytes;
     this.#place = place;
     this.#name = name;
     this.#bytes = kept?.bytes ?? 0;
@@ -37,45 +38,50 @@ export class PackedSink implements FileSink {
 
   async write(bytes: Uint8Array): Promise<void> {
     for (let start = 0; start < bytes.length;) {
-      const piece = bytes.subarray(start, start + PackedSink.PART_BYTES - this.#filledBytes);
+      const piece = bytes.subarray(start, start + this.#partBytes - this.#filledBytes);
       this.#reserve(this.#filledBytes + piece.length);
       this.#filling.set(piece, this.#filledBytes);
       this.#filledBytes += piece.length;
       start += piece.length;
-      if (this.#filledBytes === PackedSink.PART_BYTES) await this.#sendPart();
+      if (this.#filledBytes === this.#partBytes) await this.#sendPart();
     }
   }
 
   async sync(): Promise<Extent> {
     if (this.#filledBytes > 0) await this.#sendPart();
-    await this.#upload;
+    await Promise.all(this.#uploads);
     return { bytes: this.#bytes, parts: this.#parts };
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([this.#upload]);
+    await Promise.allSettled(this.#uploads);
   }
 
   /** The buffer grows by doubling, so that thousands of short files do not take a whole part each. */
   #reserve(bytes: number): void {
     if (bytes <= this.#filling.length) return;
-    const larger = Buffer.allocUnsafe(Math.min(PackedSink.PART_BYTES, 2 * bytes));
+    const larger = Buffer.allocUnsafe(Math.min(this.#partBytes, 2 * bytes));
     larger.set(this.#filling.subarray(0, this.#filledBytes));
     this.#filling = larger;
   }
 
   async #sendPart(): Promise<void> {
-    await this.#upload;
-    const content = this.#filling.subarray(0, this.#filledBytes);
+    const isBusy = this.#uploads.length * this.#partBytes >= PackedSink.PART_BYTES;
+    // A failed upload stays in the list, so that no later `sync` succeeds.
+    const free = isBusy ? await this.#uploads[0]! : Buffer.allocUnsafe(0);
+    if (isBusy) void this.#uploads.shift();
+    const sent = this.#filling;
+    const content = sent.subarray(0, this.#filledBytes);
     const name = partName(this.#name, this.#parts++);
-    [this.#filling, this.#sent] = [this.#sent, this.#filling];
+    this.#filling = free;
     this.#filledBytes = 0;
     this.#bytes += content.length;
-    this.#upload = promisify(gzip)(content, { level: LEVEL }).then((packed) =>
-      this.#place.write(name, packed),
-    );
-    // The next part, or `sync`, reports a failure; until then it is not an unhandled rejection.
-    void Promise.allSettled([this.#upload]);
+    const upload = promisify(gzip)(content, { level: LEVEL })
+      .then((packed) => this.#place.write(name, packed))
+      .then(() => sent);
+    this.#uploads.push(upload);
+    // A later part, or `sync`, reports a failure; until then it is not an unhandled rejection.
+    void Promise.allSettled([upload]);
   }
 }
 

@@ -24,10 +24,11 @@ export interface Place {
    * Begins a file of any length (`saved-file.ts`).
    *
    * @param kept an earlier `FileSink.sync` returned it; the file continues there
+   * @param partBytes for a place that cuts files into parts, each of which a reader holds in memory
    */
-  create(name: string, kept?: Extent): Promise<FileSink>;
+  create(name: string, kept?: Extent, partBytes?: number): Promise<FileSink>;
   /** Streams a file. Rejects with `no-such-snapshot` where it does not exist. */
-  stream(name: string): AsyncIterable<Uint8Array>;
+  stream(name: string, chunkBytesMax?: number): AsyncIterable<Uint8Array>;
   /** The files and folders directly in this place, in any order; none where the place does not exist. */
   list(): AsyncIterable<Listed>;
   /** Removes a file; a missing file is no error. */

@@ -46,7 +46,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const selection = new Selection(options);
   checkSelection(selection, options);
   const place = openPlace(source);
-  const backup = await findBackup(place);
+  const backup = await findBackup(place, timeIfGiven(options, "at"));
   if (backup === undefined) throw await nothingToRestore(place);
   const restore = new Restore(backup, mode, selection, options);
   // A backup that was named by its own folder needs no listing.

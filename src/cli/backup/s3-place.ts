@@ -98,14 +98,14 @@ export class S3Place implements Place {
     return status === 404 ? undefined : bytes;
   }
 
-  create(name: string, kept?: Extent): Promise<FileSink> {
-    return Promise.resolve(new PackedSink(this, name, kept));
+  create(name: string, kept?: Extent, partBytes?: number): Promise<FileSink> {
+    return Promise.resolve(new PackedSink(this, name, kept, partBytes));
   }
 
   /** Reads in ranges, each of which can be retried: a backup that was copied here from a directory has long files. */
-  async *stream(name: string): AsyncGenerator<Uint8Array> {
+  async *stream(name: string, chunkBytes = PackedSink.PART_BYTES): AsyncGenerator<Uint8Array> {
     for (let start = 0, size = Infinity; start < size;) {
-      const range = { Range: `bytes=${start}-${start + PackedSink.PART_BYTES - 1}` };
+      const range = { Range: `bytes=${start}-${start + chunkBytes - 1}` };
       const { status, headers, bytes } = await this.#send(name, { action: "read", headers: range });
       if (status === 404)
         throw new HutchError(

@@ -8,7 +8,13 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { note } from "../console/terminal.ts";
 import type { BucketCheckpoint, BucketSaver, SaveObserver } from "./bucket-saver.ts";
-import { type BucketContents, isContents } from "./manifest.ts";
+import {
+  type BackupScope,
+  type BucketContents,
+  isContents,
+  isSameSelection,
+  isScope,
+} from "./manifest.ts";
 import { type Place, removeIfAllowed } from "./place.ts";
 
 const PROGRESS = "snapshot.hutch-progress";
@@ -18,8 +24,12 @@ const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
 /** The files of an unfinished backup that a new one would not overwrite. */
 const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
 
-export interface Checkpoint {
+/** A run continues only a backup of the same kind. */
+export interface BackupSubject extends BackupScope {
   readonly clusterId: string;
+}
+
+export interface Checkpoint extends BackupSubject {
   readonly run: string;
   readonly startedMs: number;
   readonly savedMs: number;
@@ -29,6 +39,8 @@ export interface Checkpoint {
 
 export class SaveProgress implements SaveObserver {
   readonly startedMs: number;
+  /** A continued backup keeps the marker from before its first key. */
+  readonly subject: BackupSubject;
   /** By bucket. */
   readonly done: Map<string, BucketContents>;
   /** The bucket in which the last run was interrupted. */
@@ -39,13 +51,13 @@ export class SaveProgress implements SaveObserver {
   writtenByMs = 0;
   readonly #run = crypto.randomUUID();
   readonly #place: Place;
-  readonly #clusterId: string;
   #savedMs: number;
 
   private constructor(place: Place, checkpoint: Omit<Checkpoint, "run">) {
     this.isResumed = checkpoint.savedMs > 0;
     this.#place = place;
-    this.#clusterId = checkpoint.clusterId;
+    const { clusterId, chain, only } = checkpoint;
+    this.subject = { clusterId, chain, only };
     this.#savedMs = Date.now();
     this.startedMs = checkpoint.startedMs;
     this.done = new Map(checkpoint.done.map((contents) => [contents.bucket, contents]));
@@ -53,14 +65,18 @@ export class SaveProgress implements SaveObserver {
   }
 
   /** Also finds out early whether the place takes files. */
-  static async open(place: Place, clusterId: string, startedMs: number): Promise<SaveProgress> {
+  static async open(
+    place: Place,
+    subject: BackupSubject,
+    startedMs: number,
+  ): Promise<SaveProgress> {
     const bytes = await place.read(PROGRESS);
     const found = bytes && parseCheckpoint(bytes);
-    const isResumed = found !== undefined && canResume(found, clusterId);
+    const isResumed = found !== undefined && canResume(found, subject);
     if (isResumed)
       note(`going on with the backup that began at ${new Date(found.startedMs).toISOString()}`);
     else if (bytes !== undefined) await removeLeftOvers(place);
-    const fresh = { clusterId, startedMs, savedMs: 0, done: [] };
+    const fresh = { ...subject, startedMs, savedMs: 0, done: [] };
     const progress = new SaveProgress(place, isResumed ? found : fresh);
     await progress.#save(progress.interrupted);
     return progress;
@@ -87,7 +103,7 @@ export class SaveProgress implements SaveObserver {
     const { startedMs } = this;
     const done = [...this.done.values()];
     const checkpoint = {
-      clusterId: this.#clusterId,
+      ...this.subject,
       run: this.#run,
       startedMs,
       savedMs: Date.now(),
@@ -104,9 +120,12 @@ export async function checkpointIn(place: Place): Promise<Checkpoint | undefined
   return bytes && parseCheckpoint(bytes);
 }
 
-export function canResume(checkpoint: Checkpoint, clusterId: string): boolean {
+export function canResume(checkpoint: Checkpoint, subject: BackupSubject): boolean {
   return (
-    checkpoint.clusterId === clusterId && Date.now() - checkpoint.startedMs < RESUMED_AGE_MS_MAX
+    checkpoint.clusterId === subject.clusterId &&
+    isSameSelection(checkpoint, subject) &&
+    (checkpoint.chain === undefined) === (subject.chain === undefined) &&
+    Date.now() - checkpoint.startedMs < RESUMED_AGE_MS_MAX
   );
 }
 
@@ -120,7 +139,8 @@ export function parseCheckpoint(bytes: Uint8Array): Checkpoint | undefined {
       typeof current.lastKey === "string" &&
       Array.isArray(current.waiting));
   const isTimed = Number.isSafeInteger(startedMs) && Number.isSafeInteger(savedMs);
-  return isTimed && isCurrent && Array.isArray(done) && done.every(isContents) ? json : undefined;
+  const isDone = Array.isArray(done) && done.every(isContents);
+  return isTimed && isCurrent && isDone && isScope(Object(json)) ? json : undefined;
 }
 
 async function removeLeftOvers(place: Place): Promise<void> {

@@ -13,13 +13,14 @@ import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { counted } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
-import { nextFolder, removeOldBackups } from "./backup-series.ts";
-import { allBuckets } from "./bucket-list.ts";
+import { datedFolders, nextFolder, removeOldBackups } from "./backup-series.ts";
 import { BucketSaver } from "./bucket-saver.ts";
 import { warnOfHints } from "./hint-warning.ts";
 import {
   type Backup,
+  type BackupScope,
   type BucketContents,
+  type ChainStart,
   MANIFEST,
   encodeManifest,
   largeFolderOf,
@@ -27,37 +28,71 @@ import {
 import { openPlace } from "./open-place.ts";
 import { type Place, shownIn } from "./place.ts";
 import { reportBackup } from "./report-backup.ts";
-import { SaveProgress } from "./save-progress.ts";
+import { type BackupSubject, SaveProgress } from "./save-progress.ts";
+import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { type SavedFile, isDamage, storedNamesOf } from "./saved-file.ts";
 import { SavedKeys, contentsText, largeKeysIn } from "./saved-keys.ts";
 
+export interface FullBackup extends BackupScope {
+  readonly cluster: ClusterSummary;
+  /** Starts work that accompanies the scan, and is disposed of before the manifest is written. */
+  readonly beside?: (place: Place, chain: ChainStart) => AsyncDisposable;
+}
+
 export async function saveSnapshot(target: string, options: Options): Promise<void> {
-  const series = openPlace(target);
   const keepCount = numberIfGiven(options, "keep");
-  if ((await series.read(MANIFEST)) !== undefined)
-    throw new HutchError(
-      "usage",
-      `Cannot save to "${series.shown}": it holds a finished snapshot; choose a new location, which ` +
-        "with --keep gets a dated folder for each backup",
-    );
+  const only = selectionIn(options);
+  const series = openPlace(target);
+  await expectNoBackupIn(series);
+  // A backup in the place itself would hide the dated ones.
+  const isDated =
+    keepCount !== undefined || (only !== undefined && (await datedFolders(series)).length > 0);
   const cluster = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster");
-  if (keepCount === undefined) return saveTo(series, cluster, options);
-  const folder = await nextFolder(series, cluster.id, new Date());
+  await expectBuckets(only, options);
+  if (!isDated) return saveTo(series, { cluster, only }, options);
+  const folder = await saveDated(series, { cluster, only }, options);
+  if (keepCount !== undefined)
+    await removeOldBackups(series, folder, { clusterId: cluster.id, only }, keepCount);
+}
+
+export async function expectNoBackupIn(series: Place): Promise<void> {
+  if ((await series.read(MANIFEST)) === undefined) return;
+  throw new HutchError(
+    "usage",
+    `Cannot save to "${series.shown}": it holds a finished snapshot; choose a new location, which ` +
+      "with --keep gets a dated folder for each backup",
+  );
+}
+
+/** Returns the name of the backup's folder. */
+export async function saveDated(
+  series: Place,
+  full: FullBackup,
+  options: Options,
+): Promise<string> {
+  const folder = await nextFolder(series, subjectOf(full), new Date());
   const place = series.child(folder);
   try {
-    await saveTo(place, cluster, options);
+    await saveTo(place, full, options);
+    return folder;
   } catch (error) {
     // The unfinished folder would keep the space from every later backup.
     if (error instanceof HutchError && error.code === "disk-full") await discard(place);
     throw error;
   }
-  await removeOldBackups(series, folder, cluster.id, keepCount);
 }
 
-async function saveTo(place: Place, summary: ClusterSummary, options: Options): Promise<void> {
-  const { name: cluster, id: clusterId } = summary;
-  const progress = await SaveProgress.open(place, clusterId, Date.now());
-  const buckets = await allBuckets(options);
+function subjectOf({ cluster, chain, only }: FullBackup): BackupSubject {
+  return { clusterId: cluster.id, chain, only };
+}
+
+async function saveTo(place: Place, full: FullBackup, options: Options): Promise<void> {
+  const { cluster: summary, only } = full;
+  const progress = await SaveProgress.open(place, subjectOf(full), Date.now());
+  const { chain } = progress.subject;
+  await using beside = new AsyncDisposableStack();
+  beside.use(chain && full.beside?.(place, chain));
+  const buckets = await selectedBuckets(only, options);
   await warnOfHints(connect(options, ANSWER_TIMEOUT_MS), summary, buckets);
   const client = connect(options);
   const contents: BucketContents[] = [];
@@ -70,18 +105,19 @@ async function saveTo(place: Place, summary: ClusterSummary, options: Options): 
     // A restore takes a tombstone that is later than the end of its backup for one of a later backup.
     at: new Date(Math.max(Date.now(), progress.writtenByMs)).toISOString(),
   };
-  const manifest = { ...times, cluster, clusterId, buckets, contents };
+  const manifest = { ...times, cluster: summary.name, ...progress.subject, buckets, contents };
   await progress.expectOwn();
   await expectStored({ place, manifest }, progress.isResumed).catch(async (error: unknown) => {
     if (!isDamage(error)) throw error;
     await progress.remove();
     throw new HutchError("io-error", `${error.message}; run the command again`, { cause: error });
   });
+  await beside.disposeAsync();
   await place.write(MANIFEST, encodeManifest(manifest));
   await progress.remove();
   note(`in all: ${contentsText(contents)}`);
   print(`saved ${counted(buckets.length, "bucket")} to ${place.shown}`);
-  await reportBackup("export", options);
+  if (only === undefined) await reportBackup("export", options);
 }
 
 async function discard(place: Place): Promise<void> {

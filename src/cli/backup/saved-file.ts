@@ -27,8 +27,9 @@ export class SavedFileWriter implements AsyncDisposable {
     this.#hasher = hasher;
   }
 
-  static async create(place: Place, name: string): Promise<SavedFileWriter> {
-    return new SavedFileWriter(name, await place.create(name), new Bun.CryptoHasher("sha256"));
+  static async create(place: Place, name: string, partBytes?: number): Promise<SavedFileWriter> {
+    const sink = await place.create(name, undefined, partBytes);
+    return new SavedFileWriter(name, sink, new Bun.CryptoHasher("sha256"));
   }
 
   /**
@@ -78,12 +79,16 @@ export async function writeSavedFile(
  * Streams the content. After the last chunk it rejects with `data-corrupt` where the length or the sum differs, so the
  * content counts only when the stream has ended. A missing file rejects with `no-such-snapshot`.
  */
-export async function* readSavedFile(place: Place, file: SavedFile): AsyncGenerator<Uint8Array> {
+export async function* readSavedFile(
+  place: Place,
+  file: SavedFile,
+  chunkBytesMax?: number,
+): AsyncGenerator<Uint8Array> {
   const { name, parts } = file;
   const hasher = new Bun.CryptoHasher("sha256");
   let bytes = 0;
   for await (const chunk of parts === undefined
-    ? place.stream(name)
+    ? place.stream(name, chunkBytesMax)
     : unpacked(place, name, parts)) {
     hasher.update(chunk);
     bytes += chunk.length;

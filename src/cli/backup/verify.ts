@@ -1,23 +1,60 @@
 /** `hutch snapshot verify`: reads a whole backup and compares it with its manifest. It needs no cluster. */
 
+import { rfc3339 } from "../../base/dates.ts";
 import { HutchError } from "../../base/errors.ts";
+import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
+import { Chain, lastGoodText } from "./chain.ts";
 import type { Backup } from "./manifest.ts";
 import { isDamage } from "./saved-file.ts";
-import { SavedKeys, contentsText } from "./saved-keys.ts";
+import { SavedKeys, contentsText, verifyLayer } from "./saved-keys.ts";
 
 /** Further damaged buckets are only counted. */
 const DAMAGED_SHOWN_MAX = 20;
 
+/** @param backup a full backup; all its recovery points are verified too */
 export async function verifyBackup(backup: Backup): Promise<void> {
   const { place, manifest } = backup;
   const count = await verifyBuckets(backup, SavedKeys.of(backup));
+  const chain = await Chain.of(backup);
+  if (chain !== undefined) await verifyPoints(backup, chain);
   const { buckets, contents, cluster, at } = manifest;
   const held = contents === undefined ? counted(count, "key") : contentsText(contents);
   const verdict = contents === undefined ? "is readable" : "is whole";
   print(
     `${place.shown} ${verdict}: ${counted(buckets.length, "bucket")} of ${visible(cluster)} as of ${at}, ${held}`,
+  );
+  const last = chain?.lastBy(Infinity);
+  if (chain !== undefined && last !== undefined)
+    print(
+      `it has ${counted(chain.restorable.length, "whole recovery point")}, until ${rfc3339(last.atMs)}`,
+    );
+}
+
+/** Names every damaged point, and then rejects with `data-corrupt`. */
+async function verifyPoints({ place, manifest }: Backup, chain: Chain): Promise<void> {
+  const progress = new Progress();
+  let lastGoodAt = manifest.at;
+  let damagedCount = 0;
+  for (const [index, entry] of chain.entries.entries()) {
+    progress.counted(index / chain.entries.length, index, "points");
+    try {
+      chain.expectNoneMissingBefore(entry);
+      const point = await chain.read(entry.name);
+      for (const contents of point.contents) await verifyLayer({ place: point.place, contents });
+      if (damagedCount === 0 && !entry.isEarly) lastGoodAt = point.at;
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      if (++damagedCount <= DAMAGED_SHOWN_MAX) note(visible(error.message));
+    }
+  }
+  progress.stop();
+  if (damagedCount === 0) return;
+  throw new HutchError(
+    "data-corrupt",
+    `Cannot rely on "${place.shown}": it is damaged in ${counted(damagedCount, "recovery point")}; ` +
+      lastGoodText(lastGoodAt),
   );
 }
 
@@ -32,18 +69,24 @@ export async function verifyBuckets(
     );
   let count = 0;
   const damaged: string[] = [];
+  /** "" stands for damage in the full backup, and sorts first. */
+  const goodTimes: string[] = [];
   for (const [name, keys] of buckets)
     try {
       count += await keys.verify();
     } catch (error) {
       if (!isDamage(error)) throw error;
+      goodTimes.push(String(error.data["lastGoodAt"] ?? ""));
       if (damaged.push(name) <= DAMAGED_SHOWN_MAX) note(visible(error.message));
     }
   if (damaged.length === 0) return count;
+  const [lastGoodAt] = goodTimes.sort();
   const names = damaged.slice(0, DAMAGED_SHOWN_MAX).join(", ");
   throw new HutchError(
     "data-corrupt",
     `Cannot rely on "${place.shown}": it is damaged in ${counted(damaged.length, "bucket")} (${names}); ` +
-      "use another backup, or restore its other buckets with --bucket",
+      (lastGoodAt
+        ? lastGoodText(lastGoodAt)
+        : "use another backup, or restore its other buckets with --bucket"),
   );
 }

@@ -1,6 +1,7 @@
 /** `hutch snapshot save`, `verify` and `restore`. */
 import { Option } from "commander";
 import type { HutchCommand } from "../console/hutch-command.ts";
+import type { Options } from "../console/option-values.ts";
 import { USUALLY, YES, clientCommand, jsonOption, oneMore } from "./command-parts.ts";
 
 const PLACE = "PLACE is a directory, or s3://BUCKET/PATH with the usual AWS_* variables.";
@@ -12,12 +13,17 @@ export function addBackups(snapshot: HutchCommand): void {
         "continues when the command is run again.",
     )
     .option("--keep <NUMBER>", "write to a dated folder, then keep only this many backups")
+    .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
+    .option("--incremental", "add a recovery point: only the keys that have changed")
+    .option("--every <TIME>", "add a recovery point this often, until stopped")
+    .option("--full-every <TIME>", "begin a new full backup at this age (with --every: 24h)")
     .examples(
       "hutch snapshot save backup-monday",
       "hutch snapshot save s3://backups/hutch --keep 14",
+      "hutch snapshot save s3://backups/hutch --every 1m --keep 14",
     )
     .streams()
-    .does(async () => (await import("../backup/save.ts")).saveSnapshot);
+    .does(async () => save);
   snapshot
     .command("verify <PLACE>")
     .summary("check a backup against its checksums")
@@ -35,6 +41,7 @@ export function addBackups(snapshot: HutchCommand): void {
         "older. Newer values, tombstones and changed properties stay, unless an option says otherwise.",
     )
     .option("--bucket <NAME>", "only this bucket; may be repeated", oneMore)
+    .option("--at <TIME>", "as of this time, such as 2026-12-29T14:05Z, or 90m ago")
     .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
     .addOption(
       new Option("--key <BUCKET/KEY>", "only this key; may be repeated")
@@ -64,11 +71,17 @@ export function addBackups(snapshot: HutchCommand): void {
     .does(async () => (await import("../backup/restore.ts")).restoreSnapshot);
 }
 
+async function save(target: string, options: Options): Promise<void> {
+  if (["incremental", "every", "fullEvery"].some((name) => options[name] !== undefined))
+    return (await import("../backup/save-points.ts")).savePoints(target, options);
+  return (await import("../backup/save.ts")).saveSnapshot(target, options);
+}
+
 /** A place may hold backups, node snapshots or both. */
 async function verify(text: string): Promise<void> {
   const place = (await import("../backup/open-place.ts")).openPlace(text);
-  const { findBackup, noBackup } = await import("../backup/backup-series.ts");
-  const backup = await findBackup(place);
+  const { findFullBackup, noBackup } = await import("../backup/backup-series.ts");
+  const backup = await findFullBackup(place);
   const { hasUploadedSnapshots, verifyUploadedSnapshots } = await import("../snapshots/verify.ts");
   const hasSnapshots = await hasUploadedSnapshots(place);
   if (backup === undefined && !hasSnapshots) throw noBackup("verify", place);

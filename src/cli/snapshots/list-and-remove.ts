@@ -3,13 +3,14 @@ import { rfc3339 } from "../../base/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
 import { datedFolders, removeBackup } from "../backup/backup-series.ts";
+import { pointEntriesIn } from "../backup/chain.ts";
 import { backupLines, backupRows, keyLines } from "../backup/list-backups.ts";
 import { openPlace } from "../backup/open-place.ts";
 import type { Place } from "../backup/place.ts";
 import { confirmAsIs } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
-import { type Column, sizeText, tableLines } from "../console/table.ts";
+import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
 import { print, visible } from "../console/terminal.ts";
 import { PENDING_SUFFIX, SnapshotArchive, bytesOf } from "./archive.ts";
 import { removeUploaded } from "./removal.ts";
@@ -81,9 +82,12 @@ async function removeDatedBackup(place: Place, name: string, options: Options): 
       "no-such-snapshot",
       `Cannot find snapshot "${name}": "${place.shown}" has none of that name`,
     );
-  if (!(await confirmAsIs(`Remove backup "${name}" from ${place.shown}?`, options))) return;
+  const { length } = await pointEntriesIn(place.child(name));
+  const points = length === 0 ? "" : ` with ${counted(length, "recovery point")}`;
+  if (!(await confirmAsIs(`Remove backup "${name}"${points} from ${place.shown}?`, options)))
+    return;
   await removeBackup(place.child(name));
-  print(`removed backup ${name} from ${place.shown}`);
+  print(`removed backup ${name}${points} from ${place.shown}`);
 }
 
 function placeIn(options: Options): Place {

@@ -68,6 +68,7 @@ export const REPLY_CODES = {
   clock: 157,
   horizon: 156,
   losses: 158,
+  point: 165,
   outage: 159,
   missed: 160,
   revoke: 161,

@@ -68,6 +68,7 @@ export const REQUEST_CODES = {
   clock: 31,
   horizon: 30,
   losses: 32,
+  point: 40,
   list: 33,
   outage: 34,
   missed: 35,

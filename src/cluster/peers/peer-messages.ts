@@ -161,6 +161,8 @@ export const TOPIC_KINDS = {
   horizon: BODY,
   /** Has the receiver gone back in time since a watcher's position (`watching/lost-history.ts`)? */
   losses: BODY,
+  /** A step of a recovery point (`points/point-messages.ts`). */
+  point: BODY,
   /** Which members does the receiver see down, and for how long (`layout/automatic-removal.ts`)? */
   outage: BODY,
   /** Since when has the sender missed writes, and which (`anti-entropy/missed-writes.ts`)? */

@@ -87,6 +87,8 @@ export const TOUCH_VERSION = 9;
 export const EXPIRY_EVENTS_VERSION = 9;
 /** The first protocol version that takes the context of an absent strong key. The batch format is unchanged. */
 export const ABSENT_CONTEXT_VERSION = 9;
+/** The first protocol version that takes part in recovery points. The batch format is unchanged. */
+export const POINT_VERSION = 10;
 /** The first protocol version that takes a forwarded touch of an ordinary bucket. The batch format is unchanged. */
 export const ROUTED_TOUCH_VERSION = 10;
 /** The first protocol version that takes pages of keys, and resumes scans. The batch format is unchanged. */

@@ -180,6 +180,7 @@ export const KEY_SCHEMAS = {
     deletesKnownFromMs: optional(about("Later deletes still have their tombstones.", INTEGER)),
     errors: LINE_ERRORS,
   }),
+  PointMarker: object({ marker: TEXT, lifetimeMs: INTEGER }),
   WatchLine: either(
     named("ListedKey"),
     object({

@@ -22,6 +22,7 @@ import type {
   WriteResult,
 } from "../../quorum/operation.ts";
 import type { PrefixDeletionApi } from "../../administration/prefix-deletion.ts";
+import type { RecoveryPointApi } from "../../administration/recovery-points.ts";
 import type { CommandStore } from "../../redis/bucket-commands.ts";
 import type { BackupApi } from "./backup-api.ts";
 
@@ -32,6 +33,7 @@ export interface KvApi extends CommandStore {
   readonly listings: CommandStore["listings"] & ListingApi;
   readonly buckets: CommandStore["buckets"] & BucketApi;
   readonly backups?: BackupApi;
+  readonly points?: RecoveryPointApi;
   readonly deletions?: PrefixDeletionApi;
 }
 

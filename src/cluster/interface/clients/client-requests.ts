@@ -19,6 +19,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { CacheKeys } from "../../keys/cache/cache-keys.ts";
 import { StrongKeys } from "../../keys/strong/strong-keys.ts";
 import { ChangeFeed } from "../../whole-buckets/watching/change-feed.ts";
+import { RecoveryPoints } from "../../whole-buckets/points/recovery-points.ts";
 import { Watching } from "../../whole-buckets/watching/watching.ts";
 import { ChunkSweep } from "../../keys/large/chunk-sweep.ts";
 import { ChunkWrites } from "../../keys/large/chunk-writes.ts";
@@ -40,6 +41,7 @@ export class ClientRequests implements Mechanism {
   readonly nodeId: string;
   readonly keys: KeyRequests;
   readonly feed: ChangeFeed;
+  readonly points: RecoveryPoints;
   readonly listings: ListingRequests;
   readonly buckets: BucketRequests;
   readonly backups: KeyRestore;
@@ -82,6 +84,7 @@ export class ClientRequests implements Mechanism {
     this.keptScans = listing.kept;
     const inventory = new BucketInventory(node, listing);
     const feed = (this.feed = new ChangeFeed(node));
+    this.points = new RecoveryPoints(node, gate, feed);
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
 
@@ -119,6 +122,7 @@ export class ClientRequests implements Mechanism {
       fence: (body) => this.voter.answer(body),
       inventory: (body) => inventory.answer(body),
       changes: (body, _from, budgetMs) => feed.answerPeer(body, budgetMs),
+      point: (body) => this.points.answer(body),
       losses: (body) => feed.losses.answer(body),
       floors: (body) => this.backups.floors.answer(body),
     };

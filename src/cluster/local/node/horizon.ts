@@ -52,6 +52,8 @@ export class Horizon {
   isDiskInDoubt = false;
   /** The highest GC floor that was not assumed by age, as a hybrid timestamp. It is behind the cluster's horizon. */
   provenFloor = 0;
+  /** Keeps dead records behind the horizon until a recovery point can have seen them (`tombstone-hold.ts`). */
+  hold: { keeps(sequence: number): boolean } | undefined = undefined;
   /** The earlier horizons of this process, each with the store's sequence number at its replacement. */
   readonly #past: { readonly writesMs: number; readonly untilSequence: number }[] = [];
   readonly #parts: Parts;

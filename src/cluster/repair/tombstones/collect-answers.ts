@@ -128,6 +128,8 @@ export class CollectAnswers {
     if (!equalBytes(stateDigest(stored.value), item.digest)) return "other";
     if (isAboutLinked && !this.quiet.isQuiet(stored.sequence)) return "later";
     if (wallMsOfHlc(item.newest) >= node.time.horizon.reachedMs) return "later";
+    const isHeld = node.time.horizon.hold?.keeps(stored.sequence) === true;
+    if (isHeld && !isChunkKey(item.internalKey)) return "later";
     return mayCollect(stored.value, node.nowMs() - node.config.gcDelayMs) ? "equal" : "later";
   }
 

@@ -34,6 +34,7 @@ import {
   CHANGES,
   CHANGES_QUESTION,
   exposedSinceMs,
+  positionAt,
 } from "./changes-message.ts";
 import { ChangeNotes } from "./change-notes.ts";
 import { ChangeScan } from "./change-scan.ts";
@@ -117,7 +118,7 @@ export class ChangeFeed implements RecordObserver {
     if (this.#isStopped)
       throw new HutchError("shutting-down", "Cannot report changes: the node is shutting down");
     this.#asked();
-    if (question.isFromNow) return { reached: await this.#here(), after: EMPTY_BYTES, keys: [] };
+    if (question.isFromNow) return { reached: await this.position(), after: EMPTY_BYTES, keys: [] };
     const endMs = clock.monoMs() + Math.min(question.waitMs, WAIT_MS_MAX);
     let position = question.since;
     let since = this.#sequenceOf(position);
@@ -138,6 +139,14 @@ export class ChangeFeed implements RecordObserver {
         next.wake();
       }
     }
+  }
+
+  /** For a recovery point, which reads the changes from the store. Throws `too-old` after a loss. */
+  async sequenceOf(bucket: string, since: FeedPosition): Promise<number> {
+    const byTime = positionAt(since.ms, 0);
+    if (!this.losses.follows(since) && !this.losses.follows(byTime)) return this.#sequenceOf(since);
+    await this.losses.expectHeldElsewhere(bucket, since.ms);
+    return this.#sequenceOf(byTime);
   }
 
   #expectNothingLost({ prefix, since }: ChangesQuestion): Promise<void> {
@@ -161,7 +170,7 @@ export class ChangeFeed implements RecordObserver {
   }
 
   /** Durable entries are never rolled back, so only their sequence numbers are stable. */
-  async #here(): Promise<FeedPosition> {
+  async position(): Promise<FeedPosition> {
     const { store, identity } = this.#node;
     const { generation } = identity;
     const here = { ms: this.clock.nowMs(), generation, sequence: store.lastSequence };
@@ -175,7 +184,7 @@ export class ChangeFeed implements RecordObserver {
   }
 
   async #look(question: ChangesQuestion, since: number): Promise<Changes> {
-    const here = await this.#here();
+    const here = await this.position();
     // Checked only now, because notes may be dropped during the wait for the disk.
     const isNoted = question.after.length === 0 && this.#notes.reachTo(since);
     return isNoted

@@ -18,7 +18,7 @@ import {
 /** More than the notes of a feed and one response from its store together. */
 const KEYS_MAX = 65_536;
 
-const position = struct({
+export const position = struct({
   /** By the node's own clock; 0 in a partial response, whose time is unknown. */
   ms: varint,
   /** The node's generation. After a restart, sequence numbers may refer to other entries, and only the time counts. */

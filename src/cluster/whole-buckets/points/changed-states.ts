@@ -1,0 +1,164 @@
+/**
+ * One page of the keys of a bucket that have changed since the previous recovery point, each with its current state.
+ *
+ *   1. Every replica sends the records that it has stored since its position, in key order.
+ *   2. The page ends where the first of these responses does.
+ *   3. For a key that fewer than a quorum have sent, the other replicas send their records too. A replica may just have
+ *      received an old version, which must not replace a later one in the backup.
+ *
+ * Invariant: each state is the join of a quorum's records. A key is left out only if a quorum had its state before.
+ */
+import { EMPTY_BYTES, compareBytes, equalBytes } from "../../../base/bytes.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { quorumOf } from "../../../quorum/parse-consistency.ts";
+import type { Bucket } from "../../local/buckets/bucket-properties.ts";
+import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { joinStates } from "../../local/replica/join-states.ts";
+import type { FeedPosition } from "../watching/changes-message.ts";
+import { PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
+import type { PointRound } from "./point-round.ts";
+
+/** The size of a page's records, and their number. Each replica of a key sends its record. */
+const PAGE_BYTES = 2 * 1024 * 1024;
+const PAGE_KEYS = PAGE_KEYS_MAX / 2;
+
+export interface ChangedState {
+  readonly key: Uint8Array;
+  record: Uint8Array;
+  readonly senders: NodeId[];
+  /** The records of the replicas at which the key has not changed. */
+  readonly unchanged: Uint8Array[];
+}
+
+export class ChangedStates {
+  /** The page is complete up to this key; empty for the last page. */
+  end: Uint8Array = EMPTY_BYTES;
+  readonly #round: PointRound;
+  readonly #bucket: Bucket;
+  readonly #partitions = new Map<NodeId, PartitionSet>();
+  readonly #copies: number;
+  #heard: ReadonlyMap<NodeId, Records> = new Map();
+
+  constructor(round: PointRound, bucket: Bucket) {
+    const { view } = round;
+    const { q } = view.layout;
+    this.#round = round;
+    this.#bucket = bucket;
+    this.#copies = view.effectiveN(view.copiesOf(bucket));
+    for (let partition = 0; partition < q; partition++)
+      for (const owner of view.owners(partition, view.copiesOf(bucket)))
+        this.#partitions.getOrInsertComputed(owner, () => PartitionSet.none(q)).add(partition);
+  }
+
+  /** After `read`: whether the node is a replica that has not sent its changes. */
+  lacks(node: NodeId): boolean {
+    return this.#partitions.has(node) && !this.#heard.has(node);
+  }
+
+  /** @param reliable the other nodes have failed in this point, and are asked only if a quorum needs them */
+  async read(
+    after: Uint8Array,
+    sinceOf: (node: NodeId) => FeedPosition,
+    reliable: ReadonlySet<NodeId>,
+  ): Promise<readonly ChangedState[]> {
+    await this.#askForChanges(after, sinceOf, reliable);
+    const states = this.#joinedChanges();
+    await this.#completeQuorums(states);
+    return states.filter((state) => this.#isInPage(state.key) && !this.#wasOnQuorum(state));
+  }
+
+  async #askForChanges(
+    after: Uint8Array,
+    sinceOf: (node: NodeId) => FeedPosition,
+    reliable: ReadonlySet<NodeId>,
+  ): Promise<void> {
+    const round = this.#round;
+    const keysMax = this.#shareOf(PAGE_KEYS);
+    const question = { ...this.#question, kind: "changed", after, keysMax } as const;
+    for (const isReliable of [true, false]) {
+      const heard = await round.ask(
+        this.#partitions.keys().filter((node) => reliable.has(node) === isReliable),
+        (node) => ({
+          ...question,
+          since: sinceOf(node),
+          partitions: this.#partitions.get(node)!.bytes,
+        }),
+        RECORDS.decode,
+      );
+      this.#heard = new Map([...this.#heard, ...heard]);
+      if (round.hasQuorums(this.#heard, round.view.copiesOf(this.#bucket))) return;
+    }
+    throw round.unavailable();
+  }
+
+  #joinedChanges(): ChangedState[] {
+    for (const { end } of this.#heard.values()) this.#endAt(end);
+    const sent = [...this.#heard]
+      .flatMap(([node, { entries }]) => entries.map(({ key, record }) => ({ node, key, record })))
+      .sort((a, b) => compareBytes(a.key, b.key));
+    const states: ChangedState[] = [];
+    for (const { node, key, record } of sent) {
+      const last = states.at(-1);
+      if (last !== undefined && equalBytes(last.key, key)) {
+        last.senders.push(node);
+        this.#join(last, record);
+      } else if (this.#isInPage(key)) {
+        const count = states.push({ key, record, senders: [node], unchanged: [] });
+        if (count === PAGE_KEYS_MAX) this.#endAt(key);
+      }
+    }
+    return states;
+  }
+
+  async #completeQuorums(states: readonly ChangedState[]): Promise<void> {
+    const round = this.#round;
+    const short = states.filter(({ senders }) => senders.length < quorumOf(this.#copies));
+    const wanted = new Map<NodeId, Uint8Array[]>();
+    for (const { key, senders } of short)
+      for (const owner of round.view.ownersOf(round.node.buckets.placeOf(this.#bucket, key)))
+        if (this.#heard.has(owner) && !senders.includes(owner))
+          wanted.getOrInsert(owner, []).push(key);
+    const held = await round.ask(
+      wanted.keys(),
+      (node) => ({ ...this.#question, kind: "held", keys: wanted.get(node)! }),
+      RECORDS.decode,
+    );
+    if (held.size < wanted.size) throw round.unavailable();
+    const byKey = new Map(short.map((state) => [state.key.toHex(), state]));
+    for (const { entries, end } of held.values()) {
+      this.#endAt(end);
+      for (const { key, record } of entries) {
+        const state = byKey.get(key.toHex())!; // a replica sends only the keys that it was asked for
+        state.unchanged.push(record);
+        this.#join(state, record);
+      }
+    }
+  }
+
+  /** A replica that has joined or caught up sends much that the backup already has. */
+  #wasOnQuorum({ record, unchanged }: ChangedState): boolean {
+    return unchanged.filter((other) => equalBytes(other, record)).length >= quorumOf(this.#copies);
+  }
+
+  #join(state: ChangedState, record: Uint8Array): void {
+    if (equalBytes(state.record, record)) return;
+    state.record = joinStates(this.#bucket.properties.conflicts, state.record, record);
+  }
+
+  get #question(): { bucket: string; layoutVersion: number; bytesMax: number } {
+    const layoutVersion = this.#round.view.readLayout.version;
+    return { bucket: this.#bucket.name, layoutVersion, bytesMax: this.#shareOf(PAGE_BYTES) };
+  }
+
+  #shareOf(total: number): number {
+    return Math.ceil((total * this.#copies) / this.#partitions.size);
+  }
+
+  #endAt(key: Uint8Array): void {
+    if (key.length > 0 && this.#isInPage(key)) this.end = key;
+  }
+
+  #isInPage(key: Uint8Array): boolean {
+    return this.end.length === 0 || compareBytes(key, this.end) <= 0;
+  }
+}

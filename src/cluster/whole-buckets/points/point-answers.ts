@@ -1,0 +1,144 @@
+/**
+ * A replica's part in a recovery point. It reads the positions and the stored changes of the watches' feed, but in key
+ * order, with their records, and without the feed's filters for age, ETags and moved records.
+ *
+ * Invariant: a replica sends records only if they are durable, and if it has been intact, serving and in the
+ * coordinator's read layout for the whole read.
+ */
+import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { bucketPrefix } from "../../../ring/partition.ts";
+import type { Store } from "../../../storage/store.ts";
+import { ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { BucketScan } from "../listing/bucket-scan.ts";
+import type { ChangeFeed } from "../watching/change-feed.ts";
+import {
+  type ChangedQuestion,
+  type HeldQuestion,
+  type PointQuestion,
+  type Records,
+  PAGE_KEYS_MAX,
+  POSITION,
+  RECORDS,
+} from "./point-messages.ts";
+import { TombstoneHold } from "./tombstone-hold.ts";
+
+/** The limit of a response, whatever the request says. */
+const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
+/** A read ends early after this time, so that its coordinator does not time out. */
+const READ_MS_MAX = 1000;
+const ZERO = new Uint8Array([0]);
+
+export class PointAnswers {
+  readonly #node: LocalNode;
+  readonly #feed: ChangeFeed;
+  readonly #hold: TombstoneHold;
+
+  constructor(node: LocalNode, feed: ChangeFeed) {
+    this.#node = node;
+    this.#feed = feed;
+    this.#hold = new TombstoneHold(node, feed.clock);
+  }
+
+  async answer(question: PointQuestion): Promise<Uint8Array> {
+    const { store, work } = this.#node;
+    if (question.kind === "drain") return work.writes.olderEnded().then(() => EMPTY_BYTES);
+    if (question.kind === "position") {
+      await this.#hold.renew();
+      return POSITION.encode(await this.#feed.position());
+    }
+    try {
+      this.#expectReplica(question.layoutVersion);
+      const records = await (question.kind === "held"
+        ? this.#held(question)
+        : this.#changed(question));
+      this.#expectReplica(question.layoutVersion);
+      return RECORDS.encode(records);
+    } catch (thrown) {
+      store.reportDamage(thrown);
+      throw thrown;
+    }
+  }
+
+  #expectReplica(layoutVersion: number): void {
+    const { view, id } = this.#node;
+    if (!view.isServing(id)) throw new HutchError("unavailable", "it is syncing");
+    if (view.readLayout.version !== layoutVersion)
+      throw new HutchError("unavailable", "it reads by another layout");
+  }
+
+  async #changed(question: ChangedQuestion): Promise<Records> {
+    const { clock } = this.#node;
+    const since = await this.#feed.sequenceOf(question.bucket, question.since);
+    using scan = this.#scan(question, since);
+    if (scan.gap !== undefined) throw scan.gap;
+    const page = new PageOfRecords(question.keysMax, question.bytesMax);
+    const turn = new ScanTurn();
+    await scan.settle();
+    const endMs = clock.monoMs() + READ_MS_MAX;
+    let end: Uint8Array = EMPTY_BYTES;
+    let sequenceMax = 0;
+    for (; end.length === 0; scan.next()) {
+      const hasEntry = scan.hasEntry();
+      if (hasEntry !== true && !(await hasEntry)) break;
+      const isChanged = scan.sequence > since;
+      if (isChanged) page.add(scan.key.slice(), scan.value.slice());
+      sequenceMax = Math.max(sequenceMax, scan.sequence);
+      const isTurnOver = turn.add(scan.valueLength);
+      if (page.isFull || (isTurnOver && clock.monoMs() >= endMs)) end = scan.key.slice();
+      if (isTurnOver) await clock.sleep(0);
+    }
+    await scan.whenDurable(sequenceMax);
+    return { entries: page.entries, end };
+  }
+
+  /** Skips the SSTables and blocks that have no later entry, so its cost follows the changes. */
+  #scan({ bucket, partitions, after }: ChangedQuestion, since: number): BucketScan {
+    const { store, clock, identity } = this.#node;
+    // The scan takes only a snapshot from its store.
+    const recent = { snapshot: () => store.snapshot().onlySince(since) } as Store;
+    const range = { lower: concatBytes(after, ZERO), upper: undefined };
+    const set = new PartitionSet(partitions);
+    return new BucketScan(recent, clock, bucketPrefix(bucket), identity.q, range, false, set);
+  }
+
+  async #held({ bucket: name, keys, bytesMax }: HeldQuestion): Promise<Records> {
+    const { buckets, data, clock } = this.#node;
+    const bucket = buckets.get(name);
+    const page = new PageOfRecords(PAGE_KEYS_MAX, bytesMax);
+    const turn = new ScanTurn();
+    const endMs = clock.monoMs() + READ_MS_MAX;
+    for (const key of keys) {
+      const place = buckets.placeOf(bucket, key);
+      await data.whenCached(place.internalKey, false);
+      const { value, durable } = data.readHere(place, false);
+      if (value !== undefined) page.add(key, value);
+      await durable;
+      if (page.isFull || clock.monoMs() >= endMs) return { entries: page.entries, end: key };
+      if (turn.add(value?.length ?? 0)) await clock.sleep(0);
+    }
+    return { entries: page.entries, end: EMPTY_BYTES };
+  }
+}
+
+class PageOfRecords {
+  readonly entries: Records["entries"][number][] = [];
+  readonly #keysMax: number;
+  #leftBytes: number;
+
+  constructor(keysMax: number, bytesMax: number) {
+    this.#keysMax = Math.min(keysMax, PAGE_KEYS_MAX);
+    this.#leftBytes = Math.min(bytesMax, RESPONSE_BYTES_MAX);
+  }
+
+  get isFull(): boolean {
+    return this.entries.length >= this.#keysMax || this.#leftBytes <= 0;
+  }
+
+  add(key: Uint8Array, record: Uint8Array): void {
+    this.entries.push({ key, record });
+    this.#leftBytes -= key.length + record.length;
+  }
+}

@@ -1,0 +1,170 @@
+/**
+ * Coordinates a recovery point (docs/decisions/recovery-points.md). The marker has all state, so any node can serve any
+ * request.
+ *
+ *   begin   note each node's position in its feed, then wait for the writes that are in flight
+ *   page    read the changes since the positions of the previous point (`changed-states.ts`)
+ *
+ * Invariant (complete point): a write that is acknowledged after `begin` is stored above the noted positions, so the
+ * next point finds it on any quorum. A node's position advances only if it has sent all its changes.
+ */
+import type {
+  ChangedPage,
+  PointMarker,
+  RecoveryPointApi,
+} from "../../../administration/recovery-points.ts";
+import { DecodeError } from "../../../base/byte-reader.ts";
+import { EMPTY_BYTES, base64url, equalBytes, fromBase64url } from "../../../base/bytes.ts";
+import { HutchError, attempt } from "../../../base/errors.ts";
+import { formatDurationMs } from "../../../base/spellings.ts";
+import { withoutExpired } from "../../../causality/expired.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { isManifest } from "../../../causality/large-value.ts";
+import { maxHlc } from "../../../causality/lww.ts";
+import { recordToJson } from "../../../causality/record-json.ts";
+import { isLive } from "../../../causality/restore-plan.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { DEFAULT_BUCKET_PROPERTIES, type ExportedKey } from "../../../quorum/operation.ts";
+import type { RequestGate } from "../../keys/request/request-gate.ts";
+import { ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { expectMembers } from "../../local/node/member-versions.ts";
+import { POINT_VERSION } from "../../peers/peer-protocol.ts";
+import type { ChangeFeed } from "../watching/change-feed.ts";
+import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
+import { type ChangedState, ChangedStates } from "./changed-states.ts";
+import { PointAnswers } from "./point-answers.ts";
+import { POINT_QUESTION, POSITION, POSITIONS, type Positions } from "./point-messages.ts";
+import { PointRound, tooOld } from "./point-round.ts";
+
+/** The clocks of two serving nodes differ by at most this many times `drift-max`. */
+const CLOCK_DRIFTS_MAX = 3;
+
+export class RecoveryPoints implements RecoveryPointApi {
+  readonly #node: LocalNode;
+  readonly #gate: RequestGate;
+  readonly #answers: PointAnswers;
+
+  constructor(node: LocalNode, gate: RequestGate, feed: ChangeFeed) {
+    this.#node = node;
+    this.#gate = gate;
+    this.#answers = new PointAnswers(node, feed);
+  }
+
+  /** For another node. Throws `DecodeError`. */
+  async answer(body: Uint8Array): Promise<Uint8Array> {
+    return this.#answers.answer(POINT_QUESTION.decode(body.slice()));
+  }
+
+  async begin(previous: string): Promise<PointMarker> {
+    this.#gate.admit();
+    await expectMembers(this.#node, POINT_VERSION, "save recovery points");
+    const before = previous === "" ? undefined : this.#positionsIn(previous);
+    const beganMs = Math.floor(this.#node.nowMs());
+    const sinceMs = before?.beganMs ?? beganMs;
+    this.#expectRecent(sinceMs);
+    const round = new PointRound(this.#node, this.#answers);
+    const members = [...round.view.planned.keys()];
+    const reached = await round.ask(members, () => ({ kind: "position" }), POSITION.decode);
+    if (!round.hasQuorums(reached, DEFAULT_BUCKET_PROPERTIES.n)) throw round.unavailable();
+    const drained = await round.ask(
+      reached.keys(),
+      () => ({ kind: "drain" }),
+      () => true,
+    );
+    const earlier = new Map(before?.nodes.map(({ node, since, until }) => [node, until ?? since]));
+    const nodes = members.map((node) => ({
+      node,
+      since: earlier.get(node) ?? this.#positionBefore(sinceMs),
+      until: drained.has(node) ? reached.get(node) : undefined,
+    }));
+    const { clusterId } = this.#node.identity;
+    return {
+      marker: markerOf({ clusterId, sinceMs, beganMs, nodes }),
+      lifetimeMs: this.#lifetimeMs,
+    };
+  }
+
+  async page(name: string, marker: string, after: Uint8Array): Promise<ChangedPage> {
+    const { buckets } = this.#node;
+    this.#gate.admit();
+    buckets.fences.expectReadable(name);
+    const bucket = buckets.served(name);
+    if (!bucket.kind.isDurable)
+      throw new HutchError("bad-request", `Cannot save the keys of "${name}": it is a cache`);
+    const positions = this.#positionsIn(marker);
+    const known = new Map(positions.nodes.map(({ node, since }) => [node, since]));
+    const sinceOf = (node: NodeId): FeedPosition =>
+      known.get(node) ?? this.#positionBefore(positions.sinceMs);
+    const reliable = new Set(positions.nodes.flatMap(({ node, until }) => (until ? node : [])));
+    const changes = new ChangedStates(new PointRound(this.#node, this.#answers), bucket);
+    const states = await changes.read(after, sinceOf, reliable);
+    // Checked after the read, because tombstones may have been collected until then.
+    this.#expectRecent(positions.sinceMs);
+    const nodes = positions.nodes.map((one) =>
+      changes.lacks(one.node) ? { ...one, until: undefined } : one,
+    );
+    return this.#exported(states, markerOf({ ...positions, nodes }), base64url(changes.end));
+  }
+
+  async #exported(
+    states: readonly ChangedState[],
+    marker: string,
+    next: string,
+  ): Promise<ChangedPage> {
+    const nowMs = this.#node.nowMs();
+    const large: string[] = [];
+    const head = { marker, next, keys: 0, tombstones: 0, large, writtenByMs: 0 };
+    const keys: ExportedKey[] = [];
+    const turn = new ScanTurn();
+    for (const { key, record: stored } of states) {
+      if (turn.add(stored.length)) await this.#node.clock.sleep(0);
+      const record = withoutExpired(decodeStored(stored), nowMs);
+      head.writtenByMs = Math.max(head.writtenByMs, wallMsOfHlc(maxHlc(record)) + 1);
+      if (record.some(({ values }) => values.some(({ payload }) => isManifest(payload))))
+        large.push(base64url(key));
+      else {
+        head[isLive(record, nowMs) ? "keys" : "tombstones"]++;
+        keys.push({ key, record: recordToJson(record) });
+      }
+    }
+    return { head, keys };
+  }
+
+  #positionsIn(marker: string): Positions {
+    const positions = attempt(DecodeError, () =>
+      POSITIONS.decode(fromBase64url(marker) ?? EMPTY_BYTES),
+    );
+    if (positions === undefined)
+      throw new HutchError("bad-request", "Cannot use the marker: want one of POST /v1/backup");
+    if (equalBytes(positions.clusterId, this.#node.identity.clusterId)) return positions;
+    throw tooOld("the previous one is of another cluster");
+  }
+
+  #expectRecent(sinceMs: number): void {
+    const ageMs = this.#node.nowMs() - sinceMs;
+    if (ageMs < -this.#skewMs) throw tooOld("the clocks have been set back since the previous one");
+    if (ageMs <= this.#lifetimeMs) return;
+    const delay = formatDurationMs(this.#node.config.gcDelayMs);
+    throw tooOld(`the previous one is too old, because tombstones are kept for ${delay}`);
+  }
+
+  /** For a node that has not told its position. */
+  #positionBefore(ms: number): FeedPosition {
+    return positionAt(Math.max(0, ms - this.#skewMs), 0);
+  }
+
+  get #skewMs(): number {
+    return CLOCK_DRIFTS_MAX * this.#node.config.driftMaxMs;
+  }
+
+  get #lifetimeMs(): number {
+    const { gcDelayMs } = this.#node.config;
+    return Math.floor(Math.max(gcDelayMs - this.#skewMs, gcDelayMs / 4));
+  }
+}
+
+function markerOf(positions: Positions): string {
+  return base64url(POSITIONS.encode(positions));
+}
