@@ -78,7 +78,7 @@ const GROUPS: readonly Group[] = [
     pattern: /^\/v1\/(buckets|caches)/,
     intro: "The bodies hold [bucket properties](bucket-properties.md).",
   },
-  { title: "Backups", pattern: /^\/v1\/(backup|restore)\// },
+  { title: "Backups", pattern: /^\/v1\/(backup|restore)(\/|$)/ },
   {
     title: "Upstash and unstorage",
     pattern: /^\/(redis|unstorage)/,

@@ -27,6 +27,7 @@ import { PAGE_BUGS } from "./page-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { RECOVERY } from "./recovery-bugs.ts";
 import { REMOVALS } from "./removal-bugs.ts";
+import { POINT_BUGS } from "./point-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SECOND_FAULTS } from "./second-fault-bugs.ts";
@@ -104,6 +105,7 @@ export const OWN_RUN_NAMES = [
   "layout spread",
   "automatic removal",
   "stop checks",
+  "recovery points",
   "restores",
   "expired exports",
   "rollbacks",
@@ -801,6 +803,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SPREAD,
   ...REMOVALS,
   ...STOP_CHECKS,
+  ...POINT_BUGS,
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...PAGE_BUGS,

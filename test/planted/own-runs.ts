@@ -47,6 +47,7 @@ import {
 } from "../support/scenarios/old-values-run.ts";
 import { runPages } from "../support/scenarios/pages-run.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
+import { runPoints } from "../support/scenarios/points-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
@@ -168,6 +169,7 @@ export const OWN_RUNS = {
   "stop checks": (seed) => runStopChecks(seed),
   "expired exports": (seed) => runExpiredExports(seed),
   rollbacks: (seed) => runRollbacks(seed),
+  "recovery points": (seed) => runPoints(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
   pages: (seed) => runPages(seed),

@@ -68,6 +68,7 @@ export class ChainKeeper {
       patientClient: connect(options),
       buckets: () => selectedBuckets(only, options),
       nowMs: Date.now,
+      newId: () => crypto.getRandomValues(new Uint8Array(6)).toHex(),
     });
   }
 

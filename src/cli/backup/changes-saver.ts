@@ -18,9 +18,10 @@ const NEWLINE = 0x0a;
 
 export interface ChangeSource {
   /** Its requests have a time limit. */
-  readonly client: Client;
+  readonly client: Pick<Client, "exchange" | "post">;
   /** Without one, for large values. */
-  readonly patientClient: Client;
+  readonly patientClient: Pick<Client, "exchange">;
+  nowMs(): number;
 }
 
 export class ChangesSaver implements AsyncDisposable {
@@ -100,7 +101,7 @@ export class ChangesSaver implements AsyncDisposable {
       .catch(undefinedIfAbsent);
     if (stream === undefined) return;
     await using reader = new LineReader(stream, LINE_BYTES_MAX);
-    const line = parseSavedLine((await reader.line()) ?? EMPTY_BYTES, Date.now());
+    const line = parseSavedLine((await reader.line()) ?? EMPTY_BYTES, this.#source.nowMs());
     this.writtenByMs = Math.max(this.writtenByMs, line.writtenByMs);
     const files: SavedFile[] = [];
     for (const size of line.largeSizes) {

@@ -26,7 +26,8 @@ const PROGRESS_EVERY_MS = 10_000;
 
 export interface PointSource extends ChangeSource {
   buckets(): Promise<readonly NamedBucket[]>;
-  nowMs(): number;
+  /** Twelve random hexadecimal digits. */
+  newId(): string;
 }
 
 interface Changes {
@@ -46,7 +47,7 @@ export class PointSaver {
 
   /** Call this before the full backup lists its buckets or reads a key. */
   async startChain(): Promise<ChainStart> {
-    return { id: newId(), ...(await this.#begin("")) };
+    return { id: this.#source.newId(), ...(await this.#begin("")) };
   }
 
   /**
@@ -66,7 +67,7 @@ export class PointSaver {
     } = await this.#begin((parent ?? chain.start).marker);
     // The list follows the marker, so the next point has all keys of a bucket that this one lacks.
     const buckets = await this.#source.buckets();
-    const id = newId();
+    const id = this.#source.newId();
     const place = chain.folderOf(id);
     const { marker, writtenByMs, contents } = await this.#saveChanges(place, buckets, begun);
     const atMs = Math.max(this.#source.nowMs(), writtenByMs, takenMs);
@@ -141,10 +142,6 @@ export class PointSaver {
     changes.marker = saver.marker;
     changes.writtenByMs = Math.max(changes.writtenByMs, saver.writtenByMs);
   }
-}
-
-function newId(): string {
-  return crypto.getRandomValues(new Uint8Array(6)).toHex();
 }
 
 function explainOlderNode(cause: unknown): never {

@@ -121,11 +121,15 @@ export async function checkpointIn(place: Place): Promise<Checkpoint | undefined
 }
 
 export function canResume(checkpoint: Checkpoint, subject: BackupSubject): boolean {
+  const { chain, startedMs, savedMs } = checkpoint;
+  // The points of a chain bring its first buckets up to date, so only its marker has to be valid.
+  const untilMs =
+    chain === undefined ? startedMs + RESUMED_AGE_MS_MAX : savedMs + chain.lifetimeMs / 2;
   return (
     checkpoint.clusterId === subject.clusterId &&
     isSameSelection(checkpoint, subject) &&
-    (checkpoint.chain === undefined) === (subject.chain === undefined) &&
-    Date.now() - checkpoint.startedMs < RESUMED_AGE_MS_MAX
+    (chain === undefined) === (subject.chain === undefined) &&
+    Date.now() < untilMs
   );
 }
 

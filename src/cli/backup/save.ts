@@ -11,6 +11,7 @@ import type { ClusterSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
+import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import { datedFolders, nextFolder, removeOldBackups } from "./backup-series.ts";
@@ -140,12 +141,27 @@ async function saveBucket(
       ? await BucketSaver.resume(client, place, interrupted).catch(undefinedIfDamaged)
       : undefined;
   await using saver = resumed ?? (await BucketSaver.create(client, place, bucket));
-  const contents = await saver.save(progress);
+  const bar = new Progress();
+  const before = saver.counts.keys;
+  const left = (await estimatedKeys(client, bucket)) - before;
+  const advanced = (): Promise<void> => {
+    const count = saver.counts.keys - before;
+    bar.counted(Math.min(1, count / left), count, `keys of ${bucket}`);
+    return progress.advanced(saver);
+  };
+  const contents = await saver.save({ advanced }).finally(() => bar.stop());
   note(`bucket ${bucket}: ${contentsText([contents])}`);
   progress.writtenByMs = Math.max(progress.writtenByMs, saver.writtenByMs);
   progress.done.set(bucket, contents);
   await progress.advanced();
   return contents;
+}
+
+/** For the progress bar, which only a terminal shows. Without an estimate the result is `NaN`, and there is no bar. */
+async function estimatedKeys(client: Client, bucket: string): Promise<number> {
+  if (process.stderr.isTTY !== true) return NaN;
+  const [answer] = await Promise.allSettled([client.json(`/v1/buckets/${bucket}`)]);
+  return answer.status === "fulfilled" ? Number(Object(answer.value).size?.keys) : NaN;
 }
 
 function undefinedIfDamaged(error: unknown): undefined {

@@ -96,9 +96,9 @@ export class SavedKeys {
   }
 
   /** Reads every file to its end. Returns the number of lines, tombstones included. */
-  async verify(): Promise<number> {
+  async verify(onKey?: () => void): Promise<number> {
     let count = 0;
-    for (const layer of this.#layers ?? []) count += await verifyLayer(layer);
+    for (const layer of this.#layers ?? []) count += await verifyLayer(layer, onKey);
     if (this.#layers !== undefined) return count;
     const name = shownIn(this.#backup.place, keysFileOf(this.#bucket));
     for await (const { line, large } of this) {
@@ -143,12 +143,13 @@ function totalOf(bucket: string, layers: readonly Layer[]): BucketContents {
 }
 
 /** Returns the number of its lines. The error of a damaged recovery point has `lastGoodAt` in its data. */
-export async function verifyLayer(layer: Layer): Promise<number> {
+export async function verifyLayer(layer: Layer, onKey?: () => void): Promise<number> {
   const { keys, tombstones, file } = layer.contents;
   let count = 0;
   try {
     for await (const { large } of keysIn(layer)) {
       count++;
+      onKey?.();
       for (const read of large) for await (const _ of read());
     }
     if (count === keys + tombstones) return count;

@@ -6,6 +6,7 @@
  * put together, because a long value may be in every file.
  */
 
+import { Buffer } from "node:buffer";
 import { bisect } from "../../base/bisect.ts";
 import { EMPTY_BYTES, compareBytes, joinBytes } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";

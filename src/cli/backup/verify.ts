@@ -12,6 +12,7 @@ import { SavedKeys, contentsText, verifyLayer } from "./saved-keys.ts";
 
 /** Further damaged buckets are only counted. */
 const DAMAGED_SHOWN_MAX = 20;
+const PROGRESS_KEYS = 256;
 
 /** @param backup a full backup; all its recovery points are verified too */
 export async function verifyBackup(backup: Backup): Promise<void> {
@@ -71,14 +72,23 @@ export async function verifyBuckets(
   const damaged: string[] = [];
   /** "" stands for damage in the full backup, and sorts first. */
   const goodTimes: string[] = [];
+  const progress = new Progress();
+  const total = buckets
+    .values()
+    .reduce((sum, { contents: one }) => sum + (one ? one.keys + one.tombstones : 0), 0);
+  let done = 0;
+  const onKey = (): void => {
+    if (++done % PROGRESS_KEYS === 0) progress.counted(done / total, done, "keys verified");
+  };
   for (const [name, keys] of buckets)
     try {
-      count += await keys.verify();
+      count += await keys.verify(onKey);
     } catch (error) {
       if (!isDamage(error)) throw error;
       goodTimes.push(String(error.data["lastGoodAt"] ?? ""));
       if (damaged.push(name) <= DAMAGED_SHOWN_MAX) note(visible(error.message));
     }
+  progress.stop();
   if (damaged.length === 0) return count;
   const [lastGoodAt] = goodTimes.sort();
   const names = damaged.slice(0, DAMAGED_SHOWN_MAX).join(", ");

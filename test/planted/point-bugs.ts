@@ -1,0 +1,113 @@
+/** Mistakes in recovery points and their chains. */
+import type { PlantedBug } from "./bugs.ts";
+
+const POINTS = "cluster/whole-buckets/points";
+const ANSWERS = `${POINTS}/point-answers.ts`;
+const STATES = `${POINTS}/changed-states.ts`;
+const HOLD = `${POINTS}/tombstone-hold.ts`;
+const KEYS = "cli/backup/saved-keys.ts";
+
+function bug(
+  name: string,
+  what: string,
+  firstSeed: number,
+  [file, find, replace]: readonly [string, string, string],
+): PlantedBug {
+  return { name, what, foundBy: "recovery points", firstSeed, edits: [{ file, find, replace }] };
+}
+
+const withoutVersions = (when: string) =>
+  [
+    `${POINTS}/recovery-points.ts`,
+    "this.#exported(states,",
+    `this.#exported(states.filter(({ record }) => {
+      const ageMs = positions.sinceMs - wallMsOfHlc(maxHlc(decodeStored(record)));
+      return !(${when});
+    }),`,
+  ] as const;
+
+export const POINT_BUGS: readonly PlantedBug[] = [
+  bug(
+    "point-hides-touches",
+    "A point leaves out a state whose version it has seen.",
+    3,
+    withoutVersions("ageMs > 1000 && ageMs < this.#lifetimeMs"),
+  ),
+  bug(
+    "point-hides-old-versions",
+    "A point has the watches' filter for age.",
+    3,
+    withoutVersions("ageMs > this.#lifetimeMs"),
+  ),
+  bug("point-without-quorum", "A point passes over unreachable replicas.", 3, [
+    STATES,
+    "round.hasQuorums(this.#heard, round.view.copiesOf(this.#bucket))",
+    "this.#heard.size > 0",
+  ]),
+  bug("point-over-lost-ranges", "A damaged replica counts for a point.", 1, [
+    ANSWERS,
+    "if (scan.gap !== undefined) throw scan.gap;",
+    "",
+  ]),
+  bug("point-ends-with-first-page", "A point is committed while keys are left.", 1, [
+    "cli/backup/changes-saver.ts",
+    'return head.next !== "";',
+    "return false;",
+  ]),
+  bug("point-trusts-one-replica", "A late old version replaces a newer line.", 3, [
+    STATES,
+    "await this.#completeQuorums(states);",
+    "",
+  ]),
+  bug("point-marker-after-scan", "The marker of a point is taken after its keys were read.", 3, [
+    "cli/backup/point-saver.ts",
+    "      marker,\n",
+    "      marker: (await this.#begin(marker)).marker,\n",
+  ]),
+  bug(
+    "point-misses-old-tombstone",
+    "An imported tombstone is collected before the next point.",
+    3,
+    [HOLD, "node.time.horizon.hold = this;", ""],
+  ),
+  bug("point-hold-not-stored", "A restart ends the hold on tombstones.", 3, [
+    HOLD,
+    "stored ?? Infinity",
+    "0",
+  ]),
+  bug("point-after-collection", "A marker outlives the tombstones.", 2, [
+    `${POINTS}/recovery-points.ts`,
+    "ageMs <= this.#lifetimeMs",
+    "true",
+  ]),
+  bug("point-after-rollback", "A chain goes on after a quorum has lost writes.", 2, [
+    "cluster/whole-buckets/watching/change-feed.ts",
+    "await this.losses.expectHeldElsewhere(bucket, since.ms);",
+    "",
+  ]),
+  bug("point-lines-merged", "A restore merges all lines of a key.", 2, [
+    "cli/backup/sorted-runs.ts",
+    "compareBytes(run.key, lastKey) > 0",
+    "true",
+  ]),
+  bug("point-keeps-large-value", "A line replaces only one of the same kind of file.", 1, [
+    KEYS,
+    "if (file === undefined) return [];",
+    "if (file === undefined || kind !== run) return [];",
+  ]),
+  bug("point-revives-dropped-bucket", "A bucket that is used again gets its earlier keys.", 1, [
+    KEYS,
+    "names?.has(name) === false",
+    "false",
+  ]),
+  bug("point-chosen-by-start", "A restore takes a point that had only begun.", 3, [
+    "cli/backup/chain.ts",
+    "entry.atMs <= atMs",
+    "entry.startedMs <= atMs",
+  ]),
+  bug("point-covers-too-little", "A point that covers others begins at the last marker.", 3, [
+    "cli/backup/point-saver.ts",
+    "(parent ?? chain.start).marker",
+    "((await chain.intactPath()).at(-1) ?? chain.start).marker",
+  ]),
+];
