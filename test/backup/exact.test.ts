@@ -1,6 +1,7 @@
 /** `restore --exact`, `--changed-since` and `--list`, repeated selections, and the reports of import and export. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { runInTerminal } from "../harness/node-process.ts";
 import { type Contents, counts, expectExit, LARGE, large, Site, type Store } from "./fixture.ts";
 
 const KINDS: readonly (readonly [name: string, properties: object, value: typeof large])[] = [
@@ -216,3 +217,8 @@ test.each(["users.ndjson", "users.csv.gz"])(
     expect(readFileSync(file)).toEqual(good);
   },
 );
+
+test("an export shows its progress on a terminal", async () => {
+  const args = ["export", "users", site.path("watched.ndjson"), "--url", store.url];
+  expect((await runInTerminal(args, 120)).output).toMatch(/% \| .* left.*exported/s);
+});

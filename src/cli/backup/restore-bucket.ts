@@ -162,7 +162,8 @@ export class BucketRestore implements Sink<RestoreLine> {
     return position.done;
   }
 
-  post(client: Client, lines: readonly RestoreLine[]): Promise<PageAnswer> {
+  async post(client: Client, lines: readonly RestoreLine[]): Promise<PageAnswer> {
+    await this.#run.preview?.drained();
     return this.#route.send(client, lines);
   }
 

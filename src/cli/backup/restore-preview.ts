@@ -2,7 +2,7 @@
 
 import type { RestoreOutcome } from "../../administration/restore.ts";
 import { countText } from "../console/table.ts";
-import { note, print, visible } from "../console/terminal.ts";
+import { note, visible } from "../console/terminal.ts";
 
 const KEYS_SHOWN_MAX = 10;
 
@@ -16,6 +16,7 @@ const ACTIONS: Partial<Record<RestoreOutcome, string>> = {
 export class Preview {
   readonly isWhole: boolean;
   #count = 0;
+  #written: Promise<unknown> = Promise.resolve();
 
   constructor(isWhole: boolean) {
     this.isWhole = isWhole;
@@ -24,8 +25,16 @@ export class Preview {
   add(address: string, outcome: RestoreOutcome): void {
     const action = ACTIONS[outcome];
     if (action === undefined) return;
-    if (this.isWhole) print(`${action}\t${visible(address)}`);
+    if (this.isWhole)
+      this.#written = new Promise((resolve) =>
+        process.stdout.write(`${action}\t${visible(address)}\n`, resolve),
+      );
     else if (++this.#count <= KEYS_SHOWN_MAX) note(`  ${action.padEnd(9)} ${visible(address)}`);
+  }
+
+  /** A slow reader of the list sets the pace, so that the list does not pile up in memory. */
+  drained(): Promise<unknown> {
+    return this.#written;
   }
 
   end(): void {

@@ -15,7 +15,8 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { checkBucket, connect } from "../console/connect.ts";
-import { ask } from "../console/answers.ts";
+import { type ListedBucket, ask } from "../console/answers.ts";
+import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { subjectIn } from "../transfer/bookmark.ts";
@@ -42,19 +43,31 @@ export async function exportFile(bucket: string, file: string, options: Options)
     : await subjectIn(client, { export: bucket, ...(isPacked && { packed: "gzip" }) });
   const table = new ExportTable(options["plainCells"] === true, separator);
   if (hasContent(file, isPacked, table.heading)) await expectKnown(client, bucket, file);
+  const isWatched = process.stderr.isTTY && !isStandardOutput(file);
+  const total = isWatched ? await estimatedKeys(client, bucket) : NaN;
+  const progress = new Progress();
+  const show = (keys: number): void => progress.counted(Math.min(1, keys / total), keys, "keys");
   const target = openTarget(file, subject, options["fresh"] === true);
   target.isPacked = isPacked;
   try {
     const { keys, tombstones } = isCsv
-      ? await exportTable(client, bucket, target, table)
-      : await exportLines(client, bucket, target);
+      ? await exportTable(client, bucket, target, table, show)
+      : await exportLines(client, bucket, target, show);
     target.finish();
     const dead = tombstones === 0 ? "" : ` and ${counted(tombstones, "tombstone")}`;
     note(`exported ${keys} ${keys === 1 ? "key" : "keys"}${dead}`);
   } catch (error) {
     target.breakOff();
     throw error;
+  } finally {
+    progress.stop();
   }
+}
+
+/** `NaN` where the node gives no size. The export itself reports a node that fails. */
+async function estimatedKeys(client: Client, bucket: string): Promise<number> {
+  const shown = await client.json(`/v1/buckets/${bucket}`).catch(() => ({}));
+  return (shown as Partial<ListedBucket>).size?.keys ?? NaN; // by the OpenAPI document
 }
 
 /** @param heading all that the table of an empty bucket has */
@@ -94,6 +107,7 @@ async function exportLines(
   client: Client,
   bucket: string,
   target: ExportTarget,
+  show: (keys: number) => void,
 ): Promise<Exported> {
   let [lineCount, tombstones, largeCount] = [0, 0, 0];
   for await (const { bytes, last, count } of exportedLines(client, bucket, target.lastKey)) {
@@ -102,6 +116,7 @@ async function exportLines(
     for (const line of marked) if (!LIVE.test(line)) tombstones++;
     largeCount += linesWith(bytes, LARGE).length;
     lineCount += count;
+    show(lineCount - tombstones);
   }
   tellLeftOut(largeCount);
   return { keys: lineCount - tombstones, tombstones };
@@ -130,6 +145,7 @@ async function exportTable(
   bucket: string,
   target: ExportTarget,
   table: ExportTable,
+  show: (keys: number) => void,
 ): Promise<Exported> {
   await target.write(utf8(table.heading));
   let count = 0;
@@ -145,6 +161,7 @@ async function exportTable(
     await target.write(utf8(whole.map((listed) => table.row(listed)).join("")));
     count += whole.length;
     largeCount += page.keys.length - whole.length;
+    show(count + largeCount);
     cursor = page.complete ? undefined : page.cursor;
   } while (cursor !== undefined);
   tellLeftOut(largeCount);
