@@ -2,7 +2,7 @@
 import { deepStrictEqual as same, ok } from "node:assert";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { PAGE_QUESTION } from "../../../src/cluster/keys/replicated/page-answers.ts";
+import { PAGE_QUESTION, PAGE_READ } from "../../../src/cluster/keys/replicated/page-answers.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { announceRelease } from "../announce-release.ts";
 import { type Fault, ScriptedCluster, type ScriptedNode, type Sent } from "../scripted-cluster.ts";
@@ -64,6 +64,20 @@ export const PAGE_SCENES: Record<
     same(cluster.countSent("read") + cluster.countSent("merge"), 0);
     ok(cluster.countSent("page") < 300 && cluster.countSent("floors") < 20);
   },
+  "pages are shorter while a node is busy with clients"(cluster, a) {
+    const longestPage = (): number => {
+      cluster.sent.length = 0;
+      load(a, keysOf(300));
+      const pages = cluster.sent.filter(({ request }) => request.kind === "page");
+      return Math.max(
+        ...pages.map(({ request }) => PAGE_QUESTION.decode(request.body).keys?.length ?? 0),
+      );
+    };
+    same(longestPage(), 128);
+    cluster.run(Promise.all(keysOf(300).map((key) => a.begin.get(key))));
+    cluster.pass(250);
+    same(longestPage(), 32);
+  },
   "an older replica gets no page"(cluster, a, b) {
     announceRelease(cluster.sim, b.index);
     same(load(a).counts.restored, 1);
@@ -75,10 +89,12 @@ export const PAGE_SCENES: Record<
     a.delete("k");
     same(load(b).counts.deleted, 1);
   },
-  "a syncing replica proves no absence"(cluster, a, b, c) {
-    load(a, ["first"]);
-    for (const node of [b, c]) node.beginSyncing();
-    same(load(a).counts.restored, 0);
+  "only a serving replica proves an absence"(cluster, a, b, c, outsider) {
+    const body = PAGE_QUESTION.encode({ kind: "read", keys: [cluster.address("k").internalKey] });
+    const bytesAt = (node: ScriptedNode) =>
+      PAGE_READ.decode(node.ask({ kind: "page", body }, a).body)[0]?.record.length;
+    c.beginSyncing();
+    same([b, c, outsider].map(bytesAt), [0, undefined, undefined]);
   },
   "the floor of one replica is enough"(cluster, a, b) {
     cluster.run(
