@@ -19,6 +19,7 @@ export class SimChain {
   attemptsMax = 30;
   /** Runs after the buckets are listed, and before their keys are read. */
   midway = async () => {};
+  beforeRequest = async (_path) => {};
   readonly #cluster;
   readonly #saver;
   readonly #epochMs;
@@ -72,6 +73,7 @@ export class SimChain {
 
   /** Retries happen here, in virtual time. The final failure is one that the command does not retry. */
   async #send({ method = "GET", path, query, body }) {
+    await this.beforeRequest(path);
     const url = `http://localhost${path}${query ? `?key=${query.key.toHex().replaceAll(/../g, "%$&")}` : ""}`;
     const init = { method, body, headers: { "Content-Type": "application/json" } };
     const read = async (response) => ({ response, bytes: await response.bytes() });

@@ -92,12 +92,14 @@ class PointsRun {
     this.#until(this.#chain.saveFull());
     const faults = [this.#crash, this.#partition, this.#layoutChanges];
     const traps = [
-      [this.#touches, this.#oldVersions, this.#staleReplica],
+      [this.#touches, this.#oldVersions, this.#staleReplica, this.#writeBehindScan],
       [this.#largeValues, this.#droppedBucket, this.#lostRanges],
-      [this.#collection, this.#rollback],
+      [this.#collection],
     ];
     const scenes = [...faults, ...traps[this.#seed % traps.length]];
     while (scenes.length > 0) scenes.splice(this.#prng.below(scenes.length), 1)[0].call(this);
+    // It comes last, because strong keys need all replicas after it.
+    if (this.#seed % traps.length === 2) this.#rollback();
     this.#check(this.#prng.pick(this.#points), "again");
   }
 
@@ -189,7 +191,12 @@ class PointsRun {
       if (!this.#note("old/k").includes(wanted)) throw new Violation(`the import is not ${wanted}`);
     };
     merge(old, { value: "ancient" }, "ancient");
-    this.#point("after an old value");
+    this.#settledPoint("after an old value");
+    const hasHorizon = (node) => this.#cluster.clusterOf(node).local.time.horizon.reachedMs > 0;
+    for (let count = 0; count < 6 && !this.#cluster.present.every(hasHorizon); count++) {
+      this.#cluster.world.run(GC_DELAY_MS / 2);
+      this.#settledPoint("the horizon advances");
+    }
     merge(old + 1, { deleted: true }, "absent");
     for (const node of this.#cluster.present) {
       this.#cluster.crash(node);
@@ -216,6 +223,22 @@ class PointsRun {
     this.#until(store.apply(new WriteBatch().put(internalKey, older)));
     this.#point("after a late version");
     this.#until(store.apply(new WriteBatch().put(internalKey, newer)));
+  }
+
+  #writeBehindScan() {
+    const [cluster, chain] = [this.#cluster, this.#chain];
+    const { beforeRequest } = chain;
+    for (const path of ["plain/behind-1", "plain/behind-2"]) {
+      chain.beforeRequest = async (asked) => {
+        if (asked !== "/v1/backup/strong") return;
+        await cluster.send(this.#reachable[0], `/v1/kv/${path}`, { method: "PUT", body: "v" });
+        await cluster.sleep(100);
+      };
+      this.#point("a key is written behind the scan");
+      chain.beforeRequest = beforeRequest;
+      this.#note(path);
+      this.#point("after a write behind the scan");
+    }
   }
 
   #largeValues() {
