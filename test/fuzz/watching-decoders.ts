@@ -34,6 +34,7 @@ const POINT_MESSAGES = {
       kind: fc.constant("changed"),
       ...read,
       since: position,
+      point: fc.constant("1/2"),
       partitions: bytes,
       after: bytes,
       keysMax: whole,

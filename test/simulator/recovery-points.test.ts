@@ -94,3 +94,15 @@ test("a point from the time of the full scan is restored only as part of a later
   expect(run(chain.addPoint()).contents).toEqual([]);
   expect(saved()).toContain("early");
 });
+
+test("a point has each key once where the pages of the replicas end at different keys", () => {
+  const { cluster, chain, run, put, saved } = chained(5);
+  for (let count = 0; count < 60; count++) put(`kv/b/${count}`, "v".repeat((count % 7) * 40_000));
+  let pageCount = 0;
+  chain.beforeRequest = async (path) => {
+    if (path === "/v1/backup/b" && ++pageCount === 3) cluster.crash(4);
+  };
+  run(chain.addPoint());
+  expect(pageCount).toBeGreaterThan(3);
+  expect(saved() === cluster.request(0, "/v1/export/b").text).toBe(true);
+});

@@ -84,7 +84,7 @@ export class ClientRequests implements Mechanism {
     this.keptScans = listing.kept;
     const inventory = new BucketInventory(node, listing);
     const feed = (this.feed = new ChangeFeed(node));
-    this.points = new RecoveryPoints(node, gate, feed);
+    this.points = new RecoveryPoints(node, gate, feed, listing.kept);
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
 

@@ -14,13 +14,14 @@ import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
-import type { FeedPosition } from "../watching/changes-message.ts";
-import { PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
+import { type ChangedQuestion, PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
 import type { PointRound } from "./point-round.ts";
 
 /** The size of a page's records, and their number. Each replica of a key sends its record. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const PAGE_KEYS = PAGE_KEYS_MAX / 2;
+
+export type NodeSpan = Pick<ChangedQuestion, "since" | "point">;
 
 export interface ChangedState {
   readonly key: Uint8Array;
@@ -58,10 +59,10 @@ export class ChangedStates {
   /** @param reliable the other nodes have failed in this point, and are asked only if a quorum needs them */
   async read(
     after: Uint8Array,
-    sinceOf: (node: NodeId) => FeedPosition,
+    spanOf: (node: NodeId) => NodeSpan,
     reliable: ReadonlySet<NodeId>,
   ): Promise<readonly ChangedState[]> {
-    await this.#askForChanges(after, sinceOf, reliable);
+    await this.#askForChanges(after, spanOf, reliable);
     const states = this.#joinedChanges();
     await this.#completeQuorums(states);
     return states.filter((state) => this.#isInPage(state.key) && !this.#wasOnQuorum(state));
@@ -69,7 +70,7 @@ export class ChangedStates {
 
   async #askForChanges(
     after: Uint8Array,
-    sinceOf: (node: NodeId) => FeedPosition,
+    spanOf: (node: NodeId) => NodeSpan,
     reliable: ReadonlySet<NodeId>,
   ): Promise<void> {
     const round = this.#round;
@@ -80,7 +81,7 @@ export class ChangedStates {
         this.#partitions.keys().filter((node) => reliable.has(node) === isReliable),
         (node) => ({
           ...question,
-          since: sinceOf(node),
+          ...spanOf(node),
           partitions: this.#partitions.get(node)!.bytes,
         }),
         RECORDS.decode,

@@ -5,7 +5,8 @@
  * Invariant: a replica sends records only if they are durable, and if it has been intact, serving and in the
  * coordinator's read layout for the whole read.
  */
-import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
+import { pooledCopy } from "../../../base/byte-pool.ts";
+import { EMPTY_BYTES, compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";
 import type { Store } from "../../../storage/store.ts";
@@ -13,6 +14,7 @@ import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { BucketScan } from "../listing/bucket-scan.ts";
+import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import {
   type ChangedQuestion,
@@ -31,12 +33,17 @@ const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
 const READ_MS_MAX = 1000;
 const ZERO = new Uint8Array([0]);
 
+type SentPage = Records & { readonly after: Uint8Array };
+
 export class PointAnswers {
   readonly #node: LocalNode;
   readonly #feed: ChangeFeed;
+  readonly #kept: KeptScans;
+  readonly #lastPages = new WeakMap<BucketScan, SentPage>();
   readonly #hold: TombstoneHold;
 
-  constructor(node: LocalNode, feed: ChangeFeed) {
+  constructor(node: LocalNode, feed: ChangeFeed, kept: KeptScans) {
+    this.#kept = kept;
     this.#node = node;
     this.#feed = feed;
     this.#hold = new TombstoneHold(node, feed.clock);
@@ -69,12 +76,40 @@ export class PointAnswers {
       throw new HutchError("unavailable", "it reads by another layout");
   }
 
+  /** The coordinator's page may end before this node's, so a kept scan comes with the records that it has passed. */
   async #changed(question: ChangedQuestion): Promise<Records> {
-    const { clock } = this.#node;
-    const since = await this.#feed.sequenceOf(question.bucket, question.since);
-    using scan = this.#scan(question, since);
+    const { bucket, after, layoutVersion, partitions, point } = question;
+    const since = await this.#feed.sequenceOf(bucket, question.since);
+    const reader = [point, bucket, since, layoutVersion, partitions.toHex()].join(" ");
+    const { scan, last } = this.#continued(reader, after) ?? { scan: this.#scan(question, since) };
+    using owned = new DisposableStack();
+    owned.use(scan);
     if (scan.gap !== undefined) throw scan.gap;
     const page = new PageOfRecords(question.keysMax, question.bytesMax);
+    for (const { key, record } of last?.entries ?? [])
+      if (compareBytes(key, after) > 0) page.add(key, record);
+    const end = last !== undefined && page.isFull ? last.end : await this.#fill(page, scan, since);
+    const records = { entries: page.entries, end };
+    if (after.length + end.length > 0 && this.#kept.keep(reader, EMPTY_BYTES, scan)) {
+      this.#lastPages.set(scan, { ...records, after });
+      owned.move();
+    }
+    return records;
+  }
+
+  #continued(reader: string, after: Uint8Array): { scan: BucketScan; last?: SentPage } | undefined {
+    const scan = this.#kept.take(reader, EMPTY_BYTES);
+    if (scan === undefined) return undefined;
+    const last = this.#lastPages.get(scan)!; // it is set with each `keep`
+    const isPassed = last.end.length === 0 || compareBytes(after, last.end) <= 0;
+    if (isPassed && compareBytes(after, last.after) >= 0) return { scan, last };
+    scan[Symbol.dispose]();
+    return undefined;
+  }
+
+  /** Returns the last key that the scan has passed, or no bytes at its end. */
+  async #fill(page: PageOfRecords, scan: BucketScan, since: number): Promise<Uint8Array> {
+    const { clock } = this.#node;
     const turn = new ScanTurn();
     await scan.settle();
     const endMs = clock.monoMs() + READ_MS_MAX;
@@ -84,14 +119,14 @@ export class PointAnswers {
       const hasEntry = scan.hasEntry();
       if (hasEntry !== true && !(await hasEntry)) break;
       const isChanged = scan.sequence > since;
-      if (isChanged) page.add(scan.key.slice(), scan.value.slice());
+      if (isChanged) page.add(pooledCopy(scan.key), pooledCopy(scan.value));
       sequenceMax = Math.max(sequenceMax, scan.sequence);
       const isTurnOver = turn.add(scan.valueLength);
       if (page.isFull || (isTurnOver && clock.monoMs() >= endMs)) end = scan.key.slice();
       if (isTurnOver) await clock.sleep(0);
     }
     await scan.whenDurable(sequenceMax);
-    return { entries: page.entries, end };
+    return end;
   }
 
   /** Skips the SSTables and blocks that have no later entry, so its cost follows the changes. */

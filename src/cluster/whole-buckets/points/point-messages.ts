@@ -16,7 +16,7 @@ import { position } from "../watching/changes-message.ts";
 
 export const PAGE_KEYS_MAX = 8192;
 const NODES_MAX = 65_536;
-const BUCKET_BYTES_MAX = 64;
+const TEXT_BYTES_MAX = 64;
 
 const marker = struct({
   clusterId: bytes,
@@ -30,7 +30,7 @@ export type Positions = ValueOf<typeof marker>;
 export const POSITIONS: Message<Positions> = message(marker, 1);
 
 const READ = {
-  bucket: text(BUCKET_BYTES_MAX),
+  bucket: text(TEXT_BYTES_MAX),
   /** The version of the read layout, which makes the receiver a replica of these keys. */
   layoutVersion: varint,
   /** A response ends with the record that reaches it. */
@@ -39,6 +39,8 @@ const READ = {
 const changed = struct({
   ...READ,
   since: position,
+  /** Requests with the same text may share a snapshot. */
+  point: text(TEXT_BYTES_MAX),
   partitions: bytes,
   after: bytes,
   keysMax: varint,

@@ -31,9 +31,10 @@ import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { POINT_VERSION } from "../../peers/peer-protocol.ts";
+import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
-import { type ChangedState, ChangedStates } from "./changed-states.ts";
+import { type ChangedState, ChangedStates, type NodeSpan } from "./changed-states.ts";
 import { PointAnswers } from "./point-answers.ts";
 import { POINT_QUESTION, POSITION, POSITIONS, type Positions } from "./point-messages.ts";
 import { PointRound, tooOld } from "./point-round.ts";
@@ -46,10 +47,10 @@ export class RecoveryPoints implements RecoveryPointApi {
   readonly #gate: RequestGate;
   readonly #answers: PointAnswers;
 
-  constructor(node: LocalNode, gate: RequestGate, feed: ChangeFeed) {
+  constructor(node: LocalNode, gate: RequestGate, feed: ChangeFeed, kept: KeptScans) {
     this.#node = node;
     this.#gate = gate;
-    this.#answers = new PointAnswers(node, feed);
+    this.#answers = new PointAnswers(node, feed, kept);
   }
 
   /** For another node. Throws `DecodeError`. */
@@ -94,12 +95,15 @@ export class RecoveryPoints implements RecoveryPointApi {
     if (!bucket.kind.isDurable)
       throw new HutchError("bad-request", `Cannot save the keys of "${name}": it is a cache`);
     const positions = this.#positionsIn(marker);
-    const known = new Map(positions.nodes.map(({ node, since }) => [node, since]));
-    const sinceOf = (node: NodeId): FeedPosition =>
-      known.get(node) ?? this.#positionBefore(positions.sinceMs);
+    const known = new Map(positions.nodes.map((one) => [one.node, one]));
+    const spanOf = (node: NodeId): NodeSpan => ({
+      since: known.get(node)?.since ?? this.#positionBefore(positions.sinceMs),
+      // A snapshot must not precede the position to which its node advances.
+      point: `${positions.beganMs}/${known.get(node)?.until?.sequence ?? ""}`,
+    });
     const reliable = new Set(positions.nodes.flatMap(({ node, until }) => (until ? node : [])));
     const changes = new ChangedStates(new PointRound(this.#node, this.#answers), bucket);
-    const states = await changes.read(after, sinceOf, reliable);
+    const states = await changes.read(after, spanOf, reliable);
     // Checked after the read, because tombstones may have been collected until then.
     this.#expectRecent(positions.sinceMs);
     const nodes = positions.nodes.map((one) =>
