@@ -36,6 +36,7 @@ const POINT_MESSAGES = {
       since: position,
       point: fc.constant("1/2"),
       partitions: bytes,
+      whole: bytes,
       after: bytes,
       keysMax: whole,
     }),

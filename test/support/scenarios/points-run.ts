@@ -337,7 +337,7 @@ class PointsRun {
     const id = ++this.#count;
     const change = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [`t${id}`] } }]);
     if (path.startsWith("crdt/")) this.#write("PATCH", path, JSON.stringify(change));
-    else this.#write("PUT", path, `${id}`, this.#prng.pick(["", "?ttl=1d"]));
+    else this.#write("PUT", path, `${id}`.padEnd(300 * (id % 2)), this.#prng.pick(["", "?ttl=1d"]));
   }
 
   #write(method, path, body?, query = "") {
@@ -362,7 +362,7 @@ class PointsRun {
       const id = writes.push(write) - 1;
       const init = path.startsWith("crdt/")
         ? { method: "PATCH", body: JSON.stringify({ add: { ids: [`${id}`] } }), headers: JSON_TYPE }
-        : { method: "PUT", body: `${id}` };
+        : { method: "PUT", body: `${id}`.padEnd(300) };
       const { status } = await this.#cluster.send(
         this.#prng.pick(this.#reachable),
         `/v1/kv/${path}`,

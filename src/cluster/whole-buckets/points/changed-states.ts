@@ -1,10 +1,10 @@
 /**
  * One page of the keys of a bucket that have changed since the previous recovery point, each with its current state.
  *
- *   1. Every replica sends the records that it has stored since its position, in key order.
+ *   1. Every replica sends the records that it has stored since its position, in key order. All but one send digests.
  *   2. The page ends where the first of these responses does.
- *   3. For a key that fewer than a quorum have sent, the other replicas send their records too. A replica may just have
- *      received an old version, which must not replace a later one in the backup.
+ *   3. A key that fewer than a quorum have sent, or whose digests differ, is read from its replicas. One of them may
+ *      just have received an old version, which must not replace a later one in the backup.
  *
  * Invariant: each state is the join of a quorum's records. A key is left out only if a quorum had its state before.
  */
@@ -14,10 +14,11 @@ import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
+import { digestOf, isDigest } from "../listing/record-digest.ts";
 import { type ChangedQuestion, PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
 import type { PointRound } from "./point-round.ts";
 
-/** The size of a page's records, and their number. Each replica of a key sends its record. */
+/** The size of a page's records, and their number. */
 const PAGE_BYTES = 2 * 1024 * 1024;
 const PAGE_KEYS = PAGE_KEYS_MAX / 2;
 
@@ -26,7 +27,9 @@ export type NodeSpan = Pick<ChangedQuestion, "since" | "point">;
 export interface ChangedState {
   readonly key: Uint8Array;
   record: Uint8Array;
-  readonly senders: NodeId[];
+  readonly senders: readonly NodeId[];
+  /** False if one of them has sent the digest of another record. */
+  isKnown: boolean;
   /** The records of the replicas at which the key has not changed. */
   readonly unchanged: Uint8Array[];
 }
@@ -65,7 +68,9 @@ export class ChangedStates {
     await this.#askForChanges(after, spanOf, reliable);
     const states = this.#joinedChanges();
     await this.#completeQuorums(states);
-    return states.filter((state) => this.#isInPage(state.key) && !this.#wasOnQuorum(state));
+    return states.filter(
+      (state) => state.record.length > 0 && this.#isInPage(state.key) && !this.#wasOnQuorum(state),
+    );
   }
 
   async #askForChanges(
@@ -74,6 +79,7 @@ export class ChangedStates {
     reliable: ReadonlySet<NodeId>,
   ): Promise<void> {
     const round = this.#round;
+    const whole = this.#wholeRecordsFrom(reliable);
     const keysMax = this.#shareOf(PAGE_KEYS);
     const question = { ...this.#question, kind: "changed", after, keysMax } as const;
     for (const isReliable of [true, false]) {
@@ -83,6 +89,7 @@ export class ChangedStates {
           ...question,
           ...spanOf(node),
           partitions: this.#partitions.get(node)!.bytes,
+          whole: whole.get(node)?.bytes ?? EMPTY_BYTES,
         }),
         RECORDS.decode,
       );
@@ -92,32 +99,56 @@ export class ChangedStates {
     throw round.unavailable();
   }
 
+  /** One replica of each partition sends its records, this node if it can. */
+  #wholeRecordsFrom(reliable: ReadonlySet<NodeId>): ReadonlyMap<NodeId, PartitionSet> {
+    const { view } = this.#round;
+    const { q } = view.layout;
+    const whole = new Map<NodeId, PartitionSet>();
+    for (let partition = 0; partition < q; partition++) {
+      const owners = view
+        .owners(partition, view.copiesOf(this.#bucket))
+        .filter((one) => reliable.has(one));
+      const chosen = owners.includes(view.self) ? view.self : owners[0];
+      if (chosen !== undefined)
+        whole.getOrInsertComputed(chosen, () => PartitionSet.none(q)).add(partition);
+    }
+    return whole;
+  }
+
   #joinedChanges(): ChangedState[] {
     for (const { end } of this.#heard.values()) this.#endAt(end);
-    const sent = [...this.#heard]
-      .flatMap(([node, { entries }]) => entries.map(({ key, record }) => ({ node, key, record })))
-      .sort((a, b) => compareBytes(a.key, b.key));
+    const runs = [...this.#heard].map(([node, { entries }]) => ({ node, entries, at: 0 }));
     const states: ChangedState[] = [];
-    for (const { node, key, record } of sent) {
-      const last = states.at(-1);
-      if (last !== undefined && equalBytes(last.key, key)) {
-        last.senders.push(node);
-        this.#join(last, record);
-      } else if (this.#isInPage(key)) {
-        const count = states.push({ key, record, senders: [node], unchanged: [] });
-        if (count === PAGE_KEYS_MAX) this.#endAt(key);
-      }
+    for (let next = leastOf(runs); next.length > 0; next = leastOf(runs)) {
+      const { key } = next[0]!.entries[next[0]!.at]!;
+      if (!this.#isInPage(key)) break;
+      const records = next.map((run) => run.entries[run.at++]!.record);
+      const senders = next.map(({ node }) => node);
+      const state: ChangedState = {
+        key,
+        record: EMPTY_BYTES,
+        senders,
+        isKnown: true,
+        unchanged: [],
+      };
+      for (const record of records) if (!isDigest(record)) this.#join(state, record);
+      let digest: Uint8Array | undefined;
+      for (const record of records)
+        if (isDigest(record))
+          state.isKnown &&= equalBytes(record, (digest ??= digestOf(state.record)));
+      if (states.push(state) === PAGE_KEYS_MAX) this.#endAt(key);
     }
     return states;
   }
 
   async #completeQuorums(states: readonly ChangedState[]): Promise<void> {
     const round = this.#round;
-    const short = states.filter(({ senders }) => senders.length < quorumOf(this.#copies));
+    const quorum = quorumOf(this.#copies);
+    const short = states.filter(({ senders, isKnown }) => !isKnown || senders.length < quorum);
     const wanted = new Map<NodeId, Uint8Array[]>();
-    for (const { key, senders } of short)
+    for (const { key, senders, isKnown } of short)
       for (const owner of round.view.ownersOf(round.node.buckets.placeOf(this.#bucket, key)))
-        if (this.#heard.has(owner) && !senders.includes(owner))
+        if (this.#heard.has(owner) && !(isKnown && senders.includes(owner)))
           wanted.getOrInsert(owner, []).push(key);
     const held = await round.ask(
       wanted.keys(),
@@ -126,11 +157,11 @@ export class ChangedStates {
     );
     if (held.size < wanted.size) throw round.unavailable();
     const byKey = new Map(short.map((state) => [state.key.toHex(), state]));
-    for (const { entries, end } of held.values()) {
+    for (const [node, { entries, end }] of held) {
       this.#endAt(end);
       for (const { key, record } of entries) {
         const state = byKey.get(key.toHex())!; // a replica sends only the keys that it was asked for
-        state.unchanged.push(record);
+        if (!state.senders.includes(node)) state.unchanged.push(record);
         this.#join(state, record);
       }
     }
@@ -142,8 +173,9 @@ export class ChangedStates {
   }
 
   #join(state: ChangedState, record: Uint8Array): void {
-    if (equalBytes(state.record, record)) return;
-    state.record = joinStates(this.#bucket.properties.conflicts, state.record, record);
+    if (state.record.length === 0) state.record = record;
+    else if (!equalBytes(state.record, record))
+      state.record = joinStates(this.#bucket.properties.conflicts, state.record, record);
   }
 
   get #question(): { bucket: string; layoutVersion: number; bytesMax: number } {
@@ -162,4 +194,24 @@ export class ChangedStates {
   #isInPage(key: Uint8Array): boolean {
     return this.end.length === 0 || compareBytes(key, this.end) <= 0;
   }
+}
+
+interface Run {
+  readonly node: NodeId;
+  readonly entries: Records["entries"];
+  at: number;
+}
+
+/** The runs whose next key is the smallest. */
+function leastOf(runs: readonly Run[]): readonly Run[] {
+  let least: Run[] = [];
+  let leastKey: Uint8Array = EMPTY_BYTES;
+  for (const run of runs) {
+    const key = run.entries[run.at]?.key;
+    if (key === undefined) continue;
+    const order = least.length === 0 ? -1 : compareBytes(key, leastKey);
+    if (order < 0) [least, leastKey] = [[run], key];
+    else if (order === 0) least.push(run);
+  }
+  return least;
 }

@@ -10,11 +10,13 @@ import { EMPTY_BYTES, compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";
 import type { Store } from "../../../storage/store.ts";
+import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
 import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { BucketScan } from "../listing/bucket-scan.ts";
 import type { KeptScans } from "../listing/kept-scans.ts";
+import { digestOf } from "../listing/record-digest.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import {
   type ChangedQuestion,
@@ -33,7 +35,14 @@ const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
 const READ_MS_MAX = 1000;
 const ZERO = new Uint8Array([0]);
 
-type SentPage = Records & { readonly after: Uint8Array };
+/** `bytes` is the length of the stored record, so that the pages of all replicas end at about the same key. */
+type SentEntry = Records["entries"][number] & { readonly bytes: number };
+
+interface SentPage {
+  readonly after: Uint8Array;
+  readonly entries: readonly SentEntry[];
+  readonly end: Uint8Array;
+}
 
 export class PointAnswers {
   readonly #node: LocalNode;
@@ -78,17 +87,22 @@ export class PointAnswers {
 
   /** The coordinator's page may end before this node's, so a kept scan comes with the records that it has passed. */
   async #changed(question: ChangedQuestion): Promise<Records> {
-    const { bucket, after, layoutVersion, partitions, point } = question;
+    const { bucket, after, layoutVersion, partitions, whole, point } = question;
     const since = await this.#feed.sequenceOf(bucket, question.since);
-    const reader = [point, bucket, since, layoutVersion, partitions.toHex()].join(" ");
+    const reader = [point, bucket, since, layoutVersion, partitions.toHex(), whole.toHex()].join(
+      " ",
+    );
     const { scan, last } = this.#continued(reader, after) ?? { scan: this.#scan(question, since) };
     using owned = new DisposableStack();
     owned.use(scan);
     if (scan.gap !== undefined) throw scan.gap;
     const page = new PageOfRecords(question.keysMax, question.bytesMax);
-    for (const { key, record } of last?.entries ?? [])
-      if (compareBytes(key, after) > 0) page.add(key, record);
-    const end = last !== undefined && page.isFull ? last.end : await this.#fill(page, scan, since);
+    for (const { key, record, bytes } of last?.entries ?? [])
+      if (compareBytes(key, after) > 0) page.add(key, record, bytes);
+    const end =
+      last !== undefined && page.isFull
+        ? last.end
+        : await this.#fill(page, scan, since, new PartitionSet(whole));
     const records = { entries: page.entries, end };
     if (after.length + end.length > 0 && this.#kept.keep(reader, EMPTY_BYTES, scan)) {
       this.#lastPages.set(scan, { ...records, after });
@@ -108,7 +122,12 @@ export class PointAnswers {
   }
 
   /** Returns the last key that the scan has passed, or no bytes at its end. */
-  async #fill(page: PageOfRecords, scan: BucketScan, since: number): Promise<Uint8Array> {
+  async #fill(
+    page: PageOfRecords,
+    scan: BucketScan,
+    since: number,
+    whole: PartitionSet,
+  ): Promise<Uint8Array> {
     const { clock } = this.#node;
     const turn = new ScanTurn();
     await scan.settle();
@@ -118,8 +137,11 @@ export class PointAnswers {
     for (; end.length === 0; scan.next()) {
       const hasEntry = scan.hasEntry();
       if (hasEntry !== true && !(await hasEntry)) break;
-      const isChanged = scan.sequence > since;
-      if (isChanged) page.add(pooledCopy(scan.key), pooledCopy(scan.value));
+      if (scan.sequence > since) {
+        const { value } = scan;
+        const isWhole = value.length < DIGESTED_BYTES_MIN || whole.has(scan.partition);
+        page.add(pooledCopy(scan.key), isWhole ? pooledCopy(value) : digestOf(value), value.length);
+      }
       sequenceMax = Math.max(sequenceMax, scan.sequence);
       const isTurnOver = turn.add(scan.valueLength);
       if (page.isFull || (isTurnOver && clock.monoMs() >= endMs)) end = scan.key.slice();
@@ -159,7 +181,7 @@ export class PointAnswers {
 }
 
 class PageOfRecords {
-  readonly entries: Records["entries"][number][] = [];
+  readonly entries: SentEntry[] = [];
   readonly #keysMax: number;
   #leftBytes: number;
 
@@ -172,8 +194,8 @@ class PageOfRecords {
     return this.entries.length >= this.#keysMax || this.#leftBytes <= 0;
   }
 
-  add(key: Uint8Array, record: Uint8Array): void {
-    this.entries.push({ key, record });
-    this.#leftBytes -= key.length + record.length;
+  add(key: Uint8Array, record: Uint8Array, bytes = record.length): void {
+    this.entries.push({ key, record, bytes });
+    this.#leftBytes -= key.length + bytes;
   }
 }

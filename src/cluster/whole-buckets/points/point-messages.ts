@@ -42,6 +42,8 @@ const changed = struct({
   /** Requests with the same text may share a snapshot. */
   point: text(TEXT_BYTES_MAX),
   partitions: bytes,
+  /** The partitions whose records are wanted. Of the others, digests will do (`record-digest.ts`). */
+  whole: bytes,
   after: bytes,
   keysMax: varint,
 });
