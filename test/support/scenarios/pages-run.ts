@@ -64,20 +64,6 @@ export const PAGE_SCENES: Record<
     same(cluster.countSent("read") + cluster.countSent("merge"), 0);
     ok(cluster.countSent("page") < 300 && cluster.countSent("floors") < 20);
   },
-  "pages are shorter while a node is busy with clients"(cluster, a) {
-    const longestPage = (): number => {
-      cluster.sent.length = 0;
-      load(a, keysOf(300));
-      const pages = cluster.sent.filter(({ request }) => request.kind === "page");
-      return Math.max(
-        ...pages.map(({ request }) => PAGE_QUESTION.decode(request.body).keys?.length ?? 0),
-      );
-    };
-    same(longestPage(), 128);
-    cluster.run(Promise.all(keysOf(300).map((key) => a.begin.get(key))));
-    cluster.pass(250);
-    same(longestPage(), 32);
-  },
   "an older replica gets no page"(cluster, a, b) {
     announceRelease(cluster.sim, b.index);
     same(load(a).counts.restored, 1);

@@ -89,7 +89,6 @@ export class KeyRequests {
   ): ReadResult | Promise<ReadResult> {
     this.#gate.admit();
     this.#node.work.foreground.operations++;
-    this.#node.work.foreground.keyRequests++;
     this.#node.buckets.fences.expectReadable(bucketName);
     const bucket = this.#node.buckets.served(bucketName);
     const place = this.#node.buckets.placeOf(bucket, key);

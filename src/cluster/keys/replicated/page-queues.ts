@@ -9,8 +9,7 @@ import type { Stage } from "../../../base/stages.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { isExpected } from "../../peers/topics.ts";
-import { PAGED_BYTES_MAX } from "./page-answers.ts";
-import { PagePace } from "./page-pace.ts";
+import { PAGED_BYTES_MAX, PAGED_KEYS_MAX } from "./page-answers.ts";
 
 type NodeParts = NodeWith<"clock" | "time" | "work">;
 
@@ -41,13 +40,11 @@ export class PageQueues<Item, Answer> {
   /** A replica has an entry for as long as its `#drain` is listed or runs. */
   readonly #queues = new Map<NodeId, Asked<Item, Answer>[]>();
   readonly #avoidedUntilMs = new Map<NodeId, number>();
-  readonly #pace: PagePace;
   readonly #starting: Stage<NodeId>;
 
   constructor(node: NodeParts, send: SendPage<Item, Answer>) {
     this.#node = node;
     this.#send = send;
-    this.#pace = new PagePace(node);
     this.#starting = node.work.stages.define("route", (replicas) => {
       for (const replica of replicas) void this.#drain(replica);
     });
@@ -91,8 +88,7 @@ export class PageQueues<Item, Answer> {
   /** Never rejects. It sends one page, and lists itself again if more items wait. */
   async #drain(replica: NodeId): Promise<void> {
     const queue = this.#queues.get(replica)!; // set before it was listed
-    const { keysMax, restMs } = this.#pace.next();
-    const page = queue.splice(0, pageLengthOf(queue, keysMax));
+    const page = queue.splice(0, pageLengthOf(queue));
     try {
       const answers = await this.#answersTo(replica, page);
       page.forEach((asked, index) => {
@@ -102,7 +98,6 @@ export class PageQueues<Item, Answer> {
     } catch (thrown) {
       for (const { result } of page) result.reject(thrown);
     }
-    if (restMs > 0) await this.#node.clock.sleep(restMs);
     if (queue.length > 0) this.#starting.add(replica);
     else this.#queues.delete(replica);
   }
@@ -126,8 +121,8 @@ export class PageQueues<Item, Answer> {
   }
 }
 
-function pageLengthOf(queue: readonly { readonly bytes: number }[], keysMax: number): number {
-  const lengthMax = Math.min(queue.length, keysMax);
+function pageLengthOf(queue: readonly { readonly bytes: number }[]): number {
+  const lengthMax = Math.min(queue.length, PAGED_KEYS_MAX);
   let length = 0;
   for (let bytes = 0; length < lengthMax && bytes < PAGED_BYTES_MAX; length++)
     bytes += queue[length]!.bytes;

@@ -105,7 +105,6 @@ export class RequestGate {
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
     // A strong write needs a majority of the replicas in any case, and a cache may lose its entries.
     if (bucket.kind.name === "replicated") this.#lease?.expectWritable();
-    node.work.foreground.keyRequests++;
     return pendingWrite(node.clock, node.buckets.placeOf(bucket, key), key, request, mintWithinMs);
   }
 }

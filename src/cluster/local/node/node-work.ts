@@ -47,8 +47,6 @@ export class NodeWork {
   readonly foreground = {
     inFlight: 0,
     operations: 0,
-    /** The reads and writes of clients that this node has routed or coordinated. Pages do not count. */
-    keyRequests: 0,
     awaitsQuorum: () => awaitsQuorum(this.#views.view),
     syncs: () => this.#store.times.sync,
   };
