@@ -59,6 +59,8 @@ export interface FindingsReport {
   readonly findings: readonly Finding[];
   /** The nodes that were checked, by version; the most common version is first. */
   readonly versions: readonly { readonly version: string; readonly nodes: readonly string[] }[];
+  /** The age of the newest recovery point, if a checked node has recorded one. */
+  readonly pointAgeMs?: number;
 }
 
 /**
@@ -134,6 +136,7 @@ export interface SelfFacts {
   readonly certificates: { readonly setting: string; readonly expiresAtMs: number }[];
   readonly openFiles: { readonly count: number; readonly limit: number } | null;
   readonly lastBackupMs: number;
+  readonly lastPointMs?: number;
   readonly writeRefusal: string;
   readonly memoryRise?: MemoryRise;
   readonly skewedClocks?: SkewedClock[];

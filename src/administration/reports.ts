@@ -27,8 +27,11 @@ export interface PassedHeader {
   readonly value: string;
 }
 
-/** An `export` has the keys of all buckets (`hutch snapshot save`); a `snapshot` has the files of the nodes. */
-export const BACKUP_KINDS = ["export", "snapshot"] as const;
+/**
+ * An `export` has the keys of all buckets (`hutch snapshot save`), a `snapshot` has the files of the nodes, and a
+ * `point` is a recovery point.
+ */
+export const BACKUP_KINDS = ["export", "snapshot", "point"] as const;
 export type BackupKind = (typeof BACKUP_KINDS)[number];
 
 export interface SnapshotSummary {

@@ -33,6 +33,7 @@ export function selfOf(
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
       ...riseOf(trend),
+      ...admin.backups.facts(),
       ...admin.clockFacts(),
       ...admin.collectionFacts(),
       ...admin.fenceFacts(),

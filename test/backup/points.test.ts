@@ -249,3 +249,12 @@ test("points go on during the scan of a full backup, whose chain gets the writes
   expect(readdirSync(place)).not.toContain(old);
   expect(await restored(target, place, "a")).toEqual({ key: "during" });
 });
+
+test("`status` and the metric show the newest point, once there is one", async () => {
+  const from = await site.node();
+  await from.save(site.path("plain"));
+  expect((await from.run("status")).stdout).not.toContain("recovery point");
+  await from.save(site.path("aged"), "--incremental");
+  expect((await from.run("status")).stdout).toMatch(/recovery point is \d+ s old/);
+  expect(await (await from.ask("GET /metrics")).text()).toMatch(/\{kind="point"\} [1-9]/);
+});

@@ -20,6 +20,7 @@ import {
   shareBar,
 } from "../console/table.ts";
 import { type Style, styled, visible } from "../console/terminal.ts";
+import { spanText } from "../console/progress.ts";
 import { showView } from "../console/view.ts";
 import type { Options } from "../console/option-values.ts";
 import { askFindings, briefFindingLines } from "./finding-lines.ts";
@@ -136,6 +137,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
   ];
   return [
     ...headLines(answer),
+    ...pointLines(answer),
     ...transferLines(answer, LABEL_PLACES),
     ...strainLines(nodes, isAll),
     ...briefFindingLines({ findings, versions }, width),
@@ -171,6 +173,11 @@ function headLines({ cluster, node }: StatusAnswer): string[] {
           `writes      ${styled("red", `refused by ${visible(node)}`)}: ${visible(closedToWrites)}`,
         ]),
   ];
+}
+
+function pointLines({ pointAgeMs }: StatusAnswer): string[] {
+  if (pointAgeMs === undefined) return [];
+  return [`backup      the newest recovery point is ${spanText(pointAgeMs / 1000)} old`];
 }
 
 /** A line for each node that is slow, and for each that refuses requests. */

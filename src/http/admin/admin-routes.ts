@@ -140,7 +140,7 @@ const OF_A_NODE: readonly Route[] = [
     path: "/v1/admin/backups/{kind}",
     role: "admin",
     summary:
-      "Record on this node that a backup of the kind `export` or `snapshot` has just succeeded",
+      "Record on this node that a backup of the kind `export`, `snapshot` or `point` has just succeeded",
     answers: { 204: "the time is stored, and the node's metrics show it" },
     problems: ["bad-request", "disk-full", "write-indeterminate"],
     handle: recordBackup,

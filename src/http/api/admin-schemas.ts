@@ -220,6 +220,7 @@ export const ADMIN_SCHEMAS = {
   Findings: objectOf<FindingsReport>({
     findings: list(named("Finding")),
     versions: list(object({ version: TEXT, nodes: TEXTS })),
+    pointAgeMs: optional(about("The age of the newest recovery point.", NUMBER)),
   }),
   Settings: object({ settings: dictionary(TEXT) }),
   Link: objectOf<LinkSummary>({

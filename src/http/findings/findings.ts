@@ -67,7 +67,8 @@ export function findingsOf(
     version,
     nodes: namesOf(nodes),
   }));
-  return { findings, versions };
+  const pointMs = Math.max(0, ...checked.map(({ lastPointMs = 0 }) => lastPointMs));
+  return { findings, versions, ...(pointMs > 0 && { pointAgeMs: Math.max(0, nowMs - pointMs) }) };
 }
 
 type Named = { readonly name: string };

@@ -43,6 +43,7 @@ export const NODE_FACTS = z.object({
     .describe("recently written collections near the limit for a value"),
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
   lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
+  lastPointMs: z.number().optional().describe("Unix time of the last recorded recovery point"),
   writeRefusal: z.string().describe("empty while the node accepts writes"),
   collectionHeldUp: z
     .object({ forMs: z.number(), by: z.string() })

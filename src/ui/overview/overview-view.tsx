@@ -10,7 +10,7 @@ import { type Looked, look } from "../conflicts/look.ts";
 import { Card } from "../parts/card.tsx";
 import { Chart, type Line } from "../parts/chart.tsx";
 import { Fact } from "../parts/fact.tsx";
-import { formatBytes, formatCount, formatMs, formatRate } from "../parts/format.ts";
+import { formatBytes, formatCount, formatMs, formatRate, sinceText } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
 import { roundOf } from "../repair/verified.ts";
 import { Caches, Links, useLinks } from "./buckets.tsx";
@@ -34,7 +34,7 @@ export function OverviewView() {
         <h1>{title}</h1>
         <p>{detail}</p>
       </div>
-      <Facts sample={sample} />
+      <Facts sample={sample} pointAgeMs={findings.value?.pointAgeMs} />
       <Transfer />
       <Findings loaded={findings} />
       <Charts state={state} />
@@ -61,7 +61,12 @@ export function Waiting() {
   );
 }
 
-function Facts({ sample }: { readonly sample: LiveSample }) {
+interface FactsProps {
+  readonly sample: LiveSample;
+  readonly pointAgeMs: number | undefined;
+}
+
+function Facts({ sample, pointAgeMs }: FactsProps) {
   const { cluster, nodes, disk, hints, repair } = sample;
   const present = nodes.filter(({ state }) => state !== "left");
   const copies = Math.min(cluster.n, present.length);
@@ -80,6 +85,7 @@ function Facts({ sample }: { readonly sample: LiveSample }) {
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
       <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
       <Fact name="Repair" href="#/repair" {...roundOf(repair.progress, cluster.nodes.down)} />
+      {pointAgeMs !== undefined && <Fact name="Recovery point" value={sinceText(pointAgeMs)} />}
     </dl>
   );
 }

@@ -9,6 +9,7 @@
 import { utf8Text } from "../../../base/bytes.ts";
 import { type Message, message, u64 } from "../../../base/message-table.ts";
 import type { Metrics } from "../../../base/metrics.ts";
+import type { SelfFacts } from "../../../administration/findings.ts";
 import { BACKUP_KINDS, type BackupKind } from "../../../administration/reports.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
@@ -47,6 +48,11 @@ export class BackupTimes {
   /** Unix ms of the last good backup of any kind, or 0. */
   get latestMs(): number {
     return Math.max(0, ...this.#lastSuccessMs.values());
+  }
+
+  facts(): Pick<SelfFacts, "lastPointMs"> {
+    const lastPointMs = this.#lastSuccessMs.get("point");
+    return lastPointMs === undefined ? {} : { lastPointMs };
   }
 
   defineMetrics(metrics: Metrics): void {
