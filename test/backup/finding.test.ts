@@ -231,3 +231,26 @@ test("`buckets delete` leads to the command that empties the bucket", async () =
   expectExit(await store.run(.../`hutch (.*)`/.exec(stderr)![1]!.split(" "), "--yes"), 0);
   expectExit(await store.run("buckets", "delete", "doomed", "--yes"), 0);
 });
+
+test.each([
+  ["ordinary", {}],
+  ["lww", { conflicts: "lww" }],
+  ["strong", { strong: true }],
+  ["cache", { cache: { bytesMax: "1MiB" } }],
+])("one command drops a bucket with its keys: %s", async (kind, properties) => {
+  const bucket = `dropped-${kind}`;
+  await store.setBucket(bucket, { ttl: 3600, ...properties });
+  await store.put(`${bucket}/key`, "1");
+  expectExit(await store.run("buckets", "delete", bucket, "--with-keys", "--yes"), 0);
+  expect(await store.bucketNames()).not.toContain(bucket);
+  expect((await fetch(`${store.url}/v1/kv/${bucket}/key`)).status).toBe(404);
+});
+
+test("a read-only bucket without links says so to writers and in the list, and is not dropped", async () => {
+  await store.put("frozen/key", "1");
+  expectExit(await store.run("buckets", "set", "frozen", "--read-only", "true"), 0);
+  for (const words of ["put frozen/key 2", "buckets delete frozen --with-keys --yes"])
+    expectFailure(await store.run(...words.split(" ")), "has made the bucket read-only");
+  expect((await store.run("buckets")).stdout).toContain("bucket frozen is read-only\n");
+  expect(await store.bodies("frozen")).toEqual({ key: "1" });
+});

@@ -85,7 +85,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   readOnly: [
     "--read-only",
     SWITCH,
-    `Only linked clusters write to the bucket. A client's write is ${problem("read-only")}.`,
+    `Only linked clusters write to the bucket, or restores if it has no links. A client's write is ${problem("read-only")}.`,
   ],
   impliedLinks: [
     "hutch link",

@@ -170,11 +170,11 @@ export const KEY_COMMANDS: Commands = {
       .examples("hutch buckets show demo")
       .does(async () => (await import("../keys/buckets.ts")).showBucket);
     addSet(buckets);
-    clientCommand(buckets, "delete <BUCKET>", "delete an empty bucket, or a cache")
+    clientCommand(buckets, "delete <BUCKET>", "delete a bucket")
       .description(
-        "Deletes the properties of an empty bucket, or deletes a cache with all its keys. " +
-          "`hutch delete BUCKET --all` empties a bucket.",
+        "Deletes the properties of an empty bucket, or deletes a cache with all its keys.",
       )
+      .option("--with-keys", "first delete all keys of the bucket")
       .option(...YES)
       .examples("hutch buckets delete demo --yes")
       .does(async () => (await import("../keys/buckets.ts")).deleteBucket);
@@ -237,7 +237,7 @@ function addSet(buckets: HutchCommand): void {
     .option("--cache-policy <POLICY>", "lru, lfu, fifo, volatile-ttl or no-eviction")
     .option("--ttl <TIME>", "default TTL: 7d, or 0 for none")
     .option("--expiry-events <true|false>", "watches report each key that expires")
-    .option("--read-only <true|false>", "only linked clusters write to it")
+    .option("--read-only <true|false>", "refuse the writes of clients")
     .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")
     .option("--quota-bytes <SIZE>", "refuse writes above this size: 10GiB, or none")

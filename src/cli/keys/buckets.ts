@@ -18,6 +18,7 @@ import { checkBucket, connect } from "../console/connect.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
 import { type Column, sizeText, tableLines } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
+import { deletePrefix } from "./delete-prefix.ts";
 
 const ANSWER_TIMEOUT_MS = 10_000;
 const BUCKETS = "/v1/buckets";
@@ -59,7 +60,13 @@ export function bucketsLines(
   const uncounted = [...new Set(buckets.flatMap(({ size }) => size?.uncounted ?? []))];
   if (uncounted.length > 0)
     problems.push(`sizes are estimated without ${visible(uncounted.join(", "))}: no count yet`);
-  return [...tableLines(COLUMNS, buckets.filter(isServed), width), ...problems];
+  const served = buckets.filter(isServed);
+  return [...tableLines(COLUMNS, served, width), ...served.flatMap(readOnlyLine), ...problems];
+}
+
+function readOnlyLine({ name, readOnly, links }: ListedBucket): string[] {
+  if (!readOnly) return [];
+  return [`bucket ${name} is read-only${links.length > 0 ? ", and follows another cluster" : ""}`];
 }
 
 function usageText({ size, quotaBytes }: ListedBucket): string {
@@ -131,15 +138,31 @@ export async function setBucket(bucket: string, options: Options): Promise<void>
 }
 
 export async function deleteBucket(bucket: string, options: Options): Promise<void> {
-  if (!(await confirm(`Delete the properties of bucket ${bucket}?`, options))) return;
-  await connect(options, ANSWER_TIMEOUT_MS)
-    .ask("DELETE", pathOf(bucket))
-    .catch((thrown: unknown) => {
-      if (!(thrown instanceof HutchError) || thrown.code !== "bucket-not-empty") throw thrown;
-      const message = `${thrown.message} with \`hutch delete ${bucket} --all\``;
-      throw new HutchError(thrown.code, message, { cause: thrown });
-    });
-  note(`bucket ${bucket} has the default properties again`);
+  const withKeys = options["withKeys"] === true;
+  const what = withKeys ? "all keys and the properties" : "the properties";
+  if (!(await confirm(`Delete ${what} of bucket ${bucket}?`, options))) return;
+  // This attempt comes first, so a linked bucket or a weak token is refused before any key is deleted.
+  let refusal = await deleteIfEmpty(bucket, options);
+  if (refusal !== undefined && withKeys) {
+    await deletePrefix(bucket, { ...options, all: true, yes: true });
+    refusal = await deleteIfEmpty(bucket, options);
+  }
+  if (refusal === undefined) return note(`bucket ${bucket} has the default properties again`);
+  const message = withKeys
+    ? `Cannot delete bucket "${bucket}": keys were written meanwhile; stop its writers, and repeat the command`
+    : `${refusal.message}, or run \`hutch buckets delete ${bucket} --with-keys\``;
+  throw new HutchError(refusal.code, message, { cause: refusal });
+}
+
+/** Returns the node's refusal if the bucket holds keys. */
+async function deleteIfEmpty(bucket: string, options: Options): Promise<HutchError | undefined> {
+  try {
+    await connect(options, ANSWER_TIMEOUT_MS).ask("DELETE", pathOf(bucket));
+    return undefined;
+  } catch (thrown) {
+    if (thrown instanceof HutchError && thrown.code === "bucket-not-empty") return thrown;
+    throw thrown;
+  }
 }
 
 function pathOf(bucket: string): string {

@@ -77,7 +77,7 @@ export const BUCKET_BODY = z.strictObject({
     .optional()
     .describe("the notes of hutch link on the links that it has added by itself"),
   expiryEvents: spelledSwitch().optional().describe("watches report each key that expires"),
-  readOnly: spelledSwitch().optional().describe("only linked clusters write to it"),
+  readOnly: spelledSwitch().optional().describe("clients cannot write to it"),
   quotaBytes: spelledSize(z.number().int().min(0))
     .optional()
     .describe("writes are refused while the estimated size is above it; 0 for none"),

@@ -13,7 +13,7 @@ import type { Place } from "./site.ts";
 
 /** A Redis error has a message and no code. These are the codes that REST gives for the same reasons. */
 const REDIS_ERRORS = {
-  "read-only": /follows another cluster/,
+  "read-only": /set its readOnly to false/,
   "value-too-large": /use a GET or a PUT of the key itself/,
   "bad-request": /it is a cache/,
   "wrong-type": /^WRONGTYPE|PATCH changes|drop the siblings/,

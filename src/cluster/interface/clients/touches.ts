@@ -19,7 +19,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { TOUCH_VERSION } from "../../peers/peer-protocol.ts";
 import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
-import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
 
 interface Keys {
@@ -85,7 +85,7 @@ export class Touches {
     const bucket = node.buckets.served(bucketName);
     // A refusal must not depend on the time that is left, or it would first appear minutes after a successful trial.
     if (bucket.properties.links.length > 0) {
-      if (bucket.properties.readOnly) throw isReadOnly();
+      expectWritable(bucket.properties);
       this.#replicated.linked?.expectTouches(bucket);
     }
     if (!node.cluster.versions.allSpeak(TOUCH_VERSION))

@@ -24,7 +24,7 @@ export function refuseImpossibleWrite(
       "value-too-large",
       "Cannot store the large value: its bucket is a cache or linked by now; use another bucket",
     );
-  if (properties.readOnly) throw isReadOnly();
+  expectWritable(properties);
   if (kind.name === "strong" && consistency.level !== "STRONG")
     throw new HutchError(
       "bad-consistency",
@@ -47,10 +47,13 @@ export function refuseImpossibleWrite(
     );
 }
 
-export function isReadOnly(): HutchError {
-  return new HutchError(
+export function expectWritable({ readOnly, links }: BucketProperties): void {
+  if (!readOnly) return;
+  throw new HutchError(
     "read-only",
-    "Cannot write: the bucket follows another cluster; write there, or set its readOnly to false",
+    links.length > 0
+      ? "Cannot write: the bucket follows another cluster; write there, or set its readOnly to false"
+      : "Cannot write: an operator has made the bucket read-only; wait, or set its readOnly to false",
   );
 }
 

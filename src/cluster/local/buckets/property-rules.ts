@@ -77,13 +77,15 @@ function checkLinks(properties: BucketProperties): void {
     throw badProperty("links", `at most ${LINKS_MAX} clusters, each as http://HOST:PORT or https`);
   if (JSON.stringify(properties.impliedLinks ?? {}).length > IMPLIED_CHARACTERS_MAX)
     throw badProperty("impliedLinks", `at most ${IMPLIED_CHARACTERS_MAX} characters as JSON`);
-  if (strong && (links.length > 0 || readOnly))
+  if (strong && links.length > 0)
     throw badProperty("links", "none: the keys of a strong bucket have one order, in one cluster");
-  if (cache !== null && (links.length > 0 || readOnly))
+  if (cache !== null && links.length > 0)
     throw badProperty(
       "links",
       "none: a linked cluster would bring back the keys that a cache evicts",
     );
+  if (readOnly && (strong || cache !== null))
+    throw badProperty("readOnly", "false in a strong bucket or a cache");
   // Larger values are stored in chunks, which are not replicated to other clusters.
   if (valueBytesMax > WHOLE_VALUE_BYTES_MAX && (links.length > 0 || readOnly))
     throw badProperty("valueBytesMax", "at most 16MiB where the bucket is linked or read-only");

@@ -17,7 +17,7 @@ import { commonTimestamp } from "../../local/clocks/common-timestamp.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
-import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { DeletionRun, type RunParts } from "./deletion-run.ts";
 import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";
@@ -125,7 +125,7 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   /** Throws for a bucket whose keys cannot be deleted this way. */
   #planFor(bucketName: string, prefix: Uint8Array): "flush" | "delete" {
     const { kind, properties } = this.#parts.node.buckets.served(bucketName);
-    if (properties.readOnly) throw isReadOnly();
+    expectWritable(properties);
     if (kind.isListable) return "delete";
     if (prefix.length === 0) return "flush";
     throw new HutchError(

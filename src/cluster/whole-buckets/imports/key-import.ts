@@ -17,7 +17,7 @@ import type { RestoreCounts, RestoreMode } from "../../../administration/restore
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
-import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
 import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
 import { importedWrite } from "../../keys/request/imported-write.ts";
@@ -65,7 +65,7 @@ export class KeyImport {
     const exported = readSent(() => recordFromJson(json));
     await this.#expectQuota(bucket, exported);
     const { kind, properties } = this.#node.buckets.served(bucket);
-    if (properties.readOnly) throw isReadOnly();
+    expectWritable(properties);
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge", counts);
     // The wait is not counted as a write in flight, so it delays neither a layout change nor a shutdown.
     await untilReached(this.#node, exported);
@@ -108,7 +108,7 @@ export class KeyImport {
     counts?: RestoreCounts,
   ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    if (this.#node.buckets.served(bucket).properties.readOnly) throw isReadOnly();
+    expectWritable(this.#node.buckets.served(bucket).properties);
     await this.#expectQuota(bucket, exported);
     return this.#write(bucket, key, exported, "overwrite", counts);
   }

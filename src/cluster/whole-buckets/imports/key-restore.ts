@@ -49,7 +49,7 @@ import type { ChunkWrites } from "../../keys/large/chunk-writes.ts";
 import { gatherState } from "../../keys/replicated/coordinate-get.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
 import { untilReached } from "../../keys/replicated/import-state.ts";
-import { isReadOnly } from "../../keys/request/impossible-write.ts";
+import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
 import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
@@ -334,11 +334,10 @@ export function isOlderNode(thrown: unknown): boolean {
 }
 
 function refuseUnfit({ kind, properties }: Bucket, saved: Record): void {
-  const { links, readOnly } = properties;
   if (!kind.isDurable)
     throw new HutchError("bad-request", "Cannot restore keys into a cache; use another bucket");
-  if (links.length === 0) return;
-  if (readOnly) throw isReadOnly();
+  if (properties.links.length === 0) return;
+  expectWritable(properties);
   if (largeValuesOf(saved).length > 0)
     throw new HutchError(
       "value-too-large",
