@@ -109,31 +109,44 @@ async function neededObjects(archive: SnapshotArchive): Promise<ReadonlySet<stri
   return needed;
 }
 
+/**
+ * Invariant: `renew` resolves only if the announcement has been fresh ever since its first write. A timer renews it
+ * during the listings, which can take any time.
+ */
 class Announcement implements AsyncDisposable {
   readonly #archive: SnapshotArchive;
   readonly #name = crypto.randomUUID();
+  readonly #timer = setInterval(() => void Promise.allSettled([this.renew()]), RENEW_MS);
   #writtenMs: number | undefined;
+  /** The renewals run in turn, so one failure rejects all later ones. */
+  #renewed: Promise<void> = Promise.resolve();
 
   constructor(archive: SnapshotArchive) {
     this.#archive = archive;
   }
 
-  /** Rejects if this process was paused for so long that an upload may have stopped waiting for it. */
-  async renew(): Promise<void> {
-    const ageMs = Date.now() - (this.#writtenMs ?? Date.now());
-    if (ageMs > ANNOUNCEMENT_MS_MAX / 2)
+  /** Rejects if this process or the storage was paused for so long that an upload may have stopped waiting. */
+  renew(): Promise<void> {
+    return (this.#renewed = this.#renewed.then(() => this.#writeIfDue()));
+  }
+
+  async #writeIfDue(): Promise<void> {
+    const beganMs = Date.now();
+    if (this.#writtenMs !== undefined && beganMs - this.#writtenMs < RENEW_MS) return;
+    // An empty file needs no data block, so snapshots can be removed from a file system that is full.
+    await this.#archive.removals.write(this.#name, EMPTY_BYTES);
+    if (Date.now() - (this.#writtenMs ?? beganMs) > ANNOUNCEMENT_MS_MAX / 2)
       throw new HutchError(
         "unavailable",
         `Cannot remove unused files from "${this.#archive.shown}": the command made no progress ` +
           "for minutes; the next removal frees them",
       );
-    if (this.#writtenMs !== undefined && ageMs < RENEW_MS) return;
-    this.#writtenMs = Date.now();
-    // An empty file needs no data block, so snapshots can be removed from a file system that is full.
-    await this.#archive.removals.write(this.#name, EMPTY_BYTES);
+    this.#writtenMs = beganMs;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.allSettled([this.#renewed]);
     await this.#archive.removals.remove(this.#name);
   }
 }
