@@ -23,13 +23,16 @@ cd -- "$(dirname -- "$0")"
 wait_seconds=${WAIT_SECONDS:-600}
 files="hutch.toml key.pem cert.pem ca.pem cluster.keys tokens.json"
 [ ! -e backup.env ] || files="$files backup.env"
+every=
+if [ -e backup.env ] && [ -e points.env ]; then every=$(sed -n 's/^POINTS_EVERY=//p' points.env); fi
+[ -z "$every" ] || files="$files points.env"
 
 # All checks come first, so a refusal changes nothing.
 [ -n "$root" ] || [ "$(id -u)" = 0 ] || fail "Cannot install as $(id -un); run it as root, or with sudo" 77
 command -v systemctl >/dev/null || fail "Cannot find systemctl; use a machine with systemd" 69
 case $wait_seconds in *[!0-9]*) fail "Cannot use WAIT_SECONDS=$wait_seconds; give a number of seconds" 64 ;; esac
 [ -f "$program" ] || fail "Cannot find $program; pass the executable of hutch as the argument" 64
-for file in $files hutch.service hutch-backup.service hutch-backup.timer; do
+for file in $files hutch.service hutch-backup.service hutch-backup.timer ${every:+hutch-points.service}; do
   [ -f "$file" ] || fail "Cannot find $file in $PWD; copy the whole folder that hutch init wrote" 78
 done
 settings=$("$program" config print --config hutch.toml) ||
@@ -123,7 +126,8 @@ if [ -e backup.env ]; then
   (umask 022 && mkdir -p "$root/var/backups")
   install -d -m 700 -o "${service%:*}" -g "${service#*:}" "$root/var/backups/hutch"
   put backup.env "$etc/backup.env" 600 "$admin" reload
-  for file in hutch-backup.service hutch-backup.timer; do
+  [ -z "$every" ] || put points.env "$etc/points.env" 600 "$admin" reload
+  for file in hutch-backup.service hutch-backup.timer ${every:+hutch-points.service}; do
     put "$file" "$units/$file" 644 "$admin" reload
   done
 fi
@@ -134,7 +138,16 @@ action=reload
 [ ! -e "$etc/needs-restart" ] || action=restart
 systemctl is-active --quiet hutch || action=start
 systemctl enable --quiet hutch
-[ ! -e backup.env ] || systemctl enable --quiet --now hutch-backup.timer
+if [ -n "$every" ]; then
+  # The service makes the full backups too. Its restart reads the new settings, and resumes unfinished work.
+  systemctl enable --quiet hutch-points
+  systemctl restart hutch-points
+  systemctl disable --quiet --now hutch-backup.timer
+elif [ -e backup.env ]; then
+  systemctl enable --quiet --now hutch-backup.timer
+  [ ! -e "$etc/points.env" ] || systemctl disable --quiet --now hutch-points
+  rm -f "$etc/points.env"
+fi
 # A node that has failed too often in a row would be refused another start.
 [ "$action" != start ] || systemctl reset-failed hutch 2>/dev/null || :
 began=$(date +%s.%6N)
@@ -151,4 +164,6 @@ case $outcome in
 ready) echo "The node is ready." ;;
 founding) echo "The node waits for the other machines. The cluster forms once all of them have started." ;;
 esac
-[ ! -e backup.env ] || echo "This machine makes the nightly backup, to $(sed -n 's/^BACKUP_PLACE=//p' backup.env)."
+saved="the nightly backup"
+[ -z "$every" ] || saved="a recovery point every $every"
+[ ! -e backup.env ] || echo "This machine makes $saved, to $(sed -n 's/^BACKUP_PLACE=//p' backup.env)."

@@ -2,7 +2,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-const NAMES = ["hutch.service", "hutch-backup.service", "hutch-backup.timer", "install.sh"];
+const NAMES = [
+  "hutch.service",
+  "hutch-backup.service",
+  "hutch-backup.timer",
+  "hutch-points.service",
+  "install.sh",
+];
 
 export function systemdModule(): string {
   const entries = NAMES.map((name) => {

@@ -18,6 +18,7 @@ import { deployCommands } from "../harness/drills/deploy-page.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
 import { testUnless } from "../harness/skips.ts";
+import { until } from "../harness/until.ts";
 
 const WAIT_MS = 45_000;
 const install = deployCommands("Install");
@@ -79,8 +80,9 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const index of addresses.keys())
-    if (existsSync(on(index, "pid")))
-      orNothing(Error, () => process.kill(Number(read(index, "pid")), "SIGKILL"));
+    for (const file of ["pid", "points-pid"])
+      if (existsSync(on(index, file)))
+        orNothing(Error, () => process.kill(Number(read(index, file)), "SIGKILL"));
   await removeRun(name);
 });
 
@@ -130,6 +132,25 @@ test.skipIf(Bun.which("systemd-analyze") === null)(
     expect(await tryScript(script)).toEqual({ isOk: true, stdout: "3\n", stderr: "" });
   },
 );
+
+test("recovery points replace the nightly backup, and give way to it again", async () => {
+  const every = (time: string) =>
+    run(`./hutch init deploy --points-every ${time}
+      scp -r deploy/a root@10.0.0.1:; ssh root@10.0.0.1 sh a/install.sh`);
+  const printed = (words: string) =>
+    until(words, async () => read(0, "points-journal").includes(words), Boolean);
+  await run("echo '# An edited file is kept.' >> deploy/a/backup.env");
+  expect(await every("1s")).toMatch(/reloaded[^]*makes a recovery point every 1s/);
+  expect(read(0, "calls")).toContain("disable --quiet --now hutch-backup.timer");
+  await printed("saved a recovery point");
+  expect(await every("0")).toContain("makes the nightly backup");
+  await printed("stopped");
+  expect(
+    read(0, "calls")
+      .match(/^\w+(?= .*timer$)/gm)!
+      .at(-1),
+  ).toBe("enable");
+});
 
 test("an added machine joins", async () => {
   expect(await run(add)).toContain("The node is ready.");

@@ -135,6 +135,16 @@ describe("the CronJob of backups", () => {
     expect(job.template.metadata.labels).not.toMatchObject(one("Service").spec.selector);
   });
 
+  test("has the same pod as the Deployment of recovery points, but for its period", () => {
+    const points: Manifest = read("../points/points.yaml");
+    const { restartPolicy: _, ...pod } = job.template.spec;
+    const args = backup.args.toSpliced(-1, 0, "--every=1m");
+    expect(typeErrors([points])).toBe("");
+    expect(points.spec.template.spec).toEqual({ ...pod, containers: [{ ...backup, args }] });
+    expect(points.spec.template.metadata.labels).toEqual(points.spec.selector.matchLabels);
+    expect(read("../points/kustomization.yaml").images).toEqual(kustomization.images);
+  });
+
   test("runs one job at a time, and even a late job ends before the next day's", () => {
     expect(cronJob.spec.schedule).toMatch(/^\d+ \d+ \* \* \*$/);
     expect(cronJob.spec.concurrencyPolicy).toBe("Forbid");

@@ -6,7 +6,7 @@ import { withDirectory } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
 
 const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
-const UNITS = ["hutch-backup.service", "hutch-backup.timer"];
+const UNITS = ["hutch-backup.service", "hutch-points.service", "hutch-backup.timer"];
 
 const values = (unit: string, key: string): string[] =>
   [...read(unit).matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].flatMap(([, text]) =>
@@ -40,7 +40,7 @@ test.skipIf(Bun.which("systemd-analyze") === null)(
         writeFileSync(join(directory, name), read(name).replace("/usr/local/bin/hutch", "/bin/sh"));
       const verify = Bun.spawnSync(["systemd-analyze", "verify", "--man=no", ...files]);
       expect([verify.exitCode, verify.stderr.toString()]).toEqual([0, ""]);
-      const security = ["security", "--offline=true", "--threshold=20", files[0]!];
+      const security = ["security", "--offline=true", "--threshold=20", ...files.slice(0, 2)];
       expect(Bun.spawnSync(["systemd-analyze", ...security]).exitCode).toBe(0);
     }),
 );

@@ -21,7 +21,7 @@ const STOP_MS_MAX = 5000;
 const SETUP_EXITS: readonly number[] = [EXIT.usage, EXIT.permission, EXIT.refused];
 
 export async function savePoints(target: string, options: Options): Promise<void> {
-  const everyMs = durationIfGiven(options, "every", EVERY_MS_MIN, DAY_MS);
+  const everyMs = periodIfGiven(options, "every");
   const fullEveryMs = durationIfGiven(options, "fullEvery", 0, 365 * DAY_MS);
   if (everyMs === undefined && options["incremental"] !== true)
     throw new HutchError("usage", "Cannot use --full-every alone: add --every or --incremental");
@@ -30,6 +30,11 @@ export async function savePoints(target: string, options: Options): Promise<void
   if (everyMs !== undefined) return new PointService(keeper, everyMs).run();
   const due = await keeper.addPoint();
   if (due !== undefined) await keeper.saveFull(due);
+}
+
+/** Reads the time between two points, in ms. */
+export function periodIfGiven(options: Options, name: string): number | undefined {
+  return durationIfGiven(options, name, EVERY_MS_MIN, DAY_MS);
 }
 
 class PointService {

@@ -3,7 +3,7 @@
  *
  *   version 1   has no field `version`; `machines` is one text, as `--machines` takes it
  *   version 2   `machines` is a list; adds `redisPort`, `hostNames`, `removed` and `replaces`;
- *               `certifiedNames` is optional
+ *               `certifiedNames` and `pointsEveryMs` are optional
  */
 import { HutchError } from "../../base/errors.ts";
 import { parseSecretFile, writeSecretFile } from "../console/key-file.ts";
@@ -24,6 +24,8 @@ export interface Deployment {
   /** 0 for none. */
   readonly redisPort: number;
   readonly partitions: number;
+  /** The time between two recovery points; 0 for nightly backups. */
+  readonly pointsEveryMs: number;
   /** The names and addresses under which clients reach any of the machines. */
   readonly hostNames: readonly string[];
   /**
@@ -52,6 +54,7 @@ const FIELD_CHECKS: Readonly<Record<keyof Deployment, (value: unknown) => boolea
   peerPort: isCount,
   redisPort: (value) => value === 0 || isCount(value),
   partitions: isCount,
+  pointsEveryMs: (value) => value === 0 || isCount(value),
   hostNames: isTexts,
   certifiedNames: isTexts,
   removed: (value) => Array.isArray(value) && value.every(isMachineName),
@@ -63,7 +66,12 @@ const DEFAULTS_OF_VERSION_1 = { redisPort: 0, hostNames: [], removed: [], replac
 /** @throws HutchError `bad-config` */
 export function readDeployment(path: string): Deployment {
   return parseSecretFile(path, (text) => {
-    const stored = { ...DEFAULTS_OF_VERSION_1, certifiedNames: [], ...JSON.parse(text) };
+    const stored = {
+      ...DEFAULTS_OF_VERSION_1,
+      certifiedNames: [],
+      pointsEveryMs: 0,
+      ...JSON.parse(text),
+    };
     if (stored.version > VERSION)
       throw new HutchError("bad-config", "a later version of hutch wrote it; use that version");
     for (const [field, isValid] of Object.entries(FIELD_CHECKS))
@@ -77,11 +85,11 @@ export function readDeployment(path: string): Deployment {
 }
 
 export function writeDeployment(path: string, deployment: Deployment): void {
-  const { machines, founders, port, peerPort, redisPort, partitions } = deployment;
+  const { machines, founders, port, peerPort, redisPort, partitions, pointsEveryMs } = deployment;
   const { hostNames, certifiedNames, removed, replaces, written } = deployment;
   const stored = {
     ...{ version: VERSION, machines: machines.map(showMachine), founders },
-    ...{ port, peerPort, redisPort, partitions },
+    ...{ port, peerPort, redisPort, partitions, pointsEveryMs },
     ...{ hostNames, certifiedNames, removed, replaces, written },
   };
   writeSecretFile(path, `${JSON.stringify(stored, undefined, 2)}\n`);

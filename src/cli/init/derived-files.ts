@@ -1,5 +1,6 @@
 /** The texts of the files that follow from the deployment and its secrets. This file does no I/O. */
 import { isIPv6 } from "node:net";
+import { formatDurationMs } from "../../base/spellings.ts";
 import { isLoopback } from "../../base/this-machine.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { shellWord } from "../console/shell-word.ts";
@@ -33,6 +34,7 @@ export function derivedFiles(
   }
   const backupUrls = urlsOf(machines.slice(0, founders), port);
   files.set(`${machines[0]!.name}/${BACKUP_FILE}`, backupVariables(backupUrls, tokens.backup));
+  files.set(`${machines[0]!.name}/points.env`, pointVariables(deployment));
   for (const user of ["operator", "app", "metrics"] as const) {
     const variables = {
       HUTCH_URL: urlsOf(machines, port),
@@ -102,5 +104,12 @@ BACKUP_PLACE=${BACKUP_DIRECTORY}
 HUTCH_URL=${urls}
 HUTCH_TOKEN=${token}
 HUTCH_CA=/etc/hutch/ca.pem
+`;
+}
+
+/** `backup.env` is usually edited, and then no longer written, so this setting has a file of its own. */
+function pointVariables({ pointsEveryMs }: Deployment): string {
+  return `# \`hutch init --points-every\` sets this. Without a time, the backups are nightly.
+POINTS_EVERY=${pointsEveryMs === 0 ? "" : formatDurationMs(pointsEveryMs)}
 `;
 }

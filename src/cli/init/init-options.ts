@@ -3,6 +3,7 @@ import { HutchError } from "../../base/errors.ts";
 import { isEverywhere } from "../../base/this-machine.ts";
 import { HOST_NAMES_MAX, SETTINGS } from "../../config.ts";
 import { LAYOUT_MEMBERS_MAX } from "../../ring/layout.ts";
+import { periodIfGiven } from "../backup/save-points.ts";
 import { PORT_MAX } from "../cluster/cluster-plan.ts";
 import { flagOf, numberIfGiven, type Options, refusedOption } from "../console/option-values.ts";
 import type { Deployment } from "./deployment.ts";
@@ -30,6 +31,7 @@ export function newDeployment(options: Options): Deployment {
     peerPort: portIn(options, "peerPort") ?? SETTINGS.peer.default.port,
     redisPort: redisPortIn(options) ?? 0,
     partitions: partitionsFor(expected),
+    pointsEveryMs: pointsEveryIn(options) ?? 0,
     hostNames: hostNamesIn(options) ?? [],
     certifiedNames: [],
     removed: [],
@@ -54,6 +56,7 @@ export function changedDeployment(stored: Deployment, options: Options): Deploym
     machines,
     founders: leaving.length === 0 ? stored.founders : machines.length,
     redisPort: redisPortIn(options) ?? stored.redisPort,
+    pointsEveryMs: pointsEveryIn(options) ?? stored.pointsEveryMs,
     hostNames: hostNamesIn(options) ?? stored.hostNames,
     certifiedNames: [...new Set([...stored.certifiedNames, ...stored.hostNames])],
     removed: [...stored.removed, ...leaving],
@@ -124,6 +127,10 @@ function portIn(options: Options, name: string): number | undefined {
 
 function redisPortIn(options: Options): number | undefined {
   return options["redisPort"] === "0" ? 0 : portIn(options, "redisPort");
+}
+
+function pointsEveryIn(options: Options): number | undefined {
+  return options["pointsEvery"] === "0" ? 0 : periodIfGiven(options, "pointsEvery");
 }
 
 function hostNamesIn(options: Options): readonly string[] | undefined {

@@ -1,6 +1,7 @@
 /** What `hutch init` prints: the state of the deployment, and the commands to run next. */
 import { isIPv6 } from "node:net";
 import { basename, join } from "node:path";
+import { formatDurationMs } from "../../base/spellings.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { DAY_MS, NODE_DAYS } from "../cluster/certificates.ts";
 import { shellWord } from "../console/shell-word.ts";
@@ -54,10 +55,18 @@ function printSummary({ directory, before, after, issuer, expiresAtMs }: InitOut
   print(`certificates  valid until ${dayOf(expiresAtMs)}; --renew renews them`);
   print(`authority     valid until ${dayOf(issuer.expiresAtMs)}`);
   if (before === undefined)
-    print(`backups       nightly, to ${BACKUP_DIRECTORY} on ${backupMachine}`);
+    print(`backups       ${scheduleText(after)}, to ${BACKUP_DIRECTORY} on ${backupMachine}`);
   else if (before.machines[0]!.name !== backupMachine)
     print(`backups       moved to ${backupMachine}, once its folder is installed`);
+  else if (before.pointsEveryMs !== after.pointsEveryMs)
+    print(`backups       ${scheduleText(after)}, once the folder of ${backupMachine} is installed`);
   print(`secrets       ${join(directory, OPERATOR)}; keep it private, and keep a copy`);
+}
+
+function scheduleText({ pointsEveryMs }: Deployment): string {
+  return pointsEveryMs === 0
+    ? "nightly"
+    : `a recovery point every ${formatDurationMs(pointsEveryMs)}`;
 }
 
 function printWarnings({ directory, after, issuer, hasNewAuthority, nowMs }: InitOutcome): void {
@@ -104,8 +113,9 @@ function printRemovals({ before, after }: InitOutcome): void {
       `If ${name} is still a member, take it out (with "remove" instead of "leave" if it is lost):`,
     );
     print(`  ${program()} leave ${name}`);
-    const timer = name === before?.machines[0]?.name ? " hutch-backup.timer" : "";
-    print(`  ssh root@${host} systemctl disable --now hutch${timer}`);
+    const unit = before?.pointsEveryMs ? "hutch-points" : "hutch-backup.timer";
+    const backup = name === before?.machines[0]?.name ? ` ${unit}` : "";
+    print(`  ssh root@${host} systemctl disable --now hutch${backup}`);
   }
 }
 

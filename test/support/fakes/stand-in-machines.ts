@@ -28,10 +28,19 @@ for unit; do :; done
 file=$DESTDIR/etc/systemd/system/$unit.service
 field() { sed -n "s/^$1=//p" "$file" | ${BELOW_ROOT}; }
 mark() { cat "$DESTDIR/journal" 2>/dev/null | wc -l > "$DESTDIR/mark"; }
+if [ "$unit" = hutch-points ] && [ "$1" != enable ]; then
+  [ ! -e "$DESTDIR/points-pid" ] || kill "$(cat "$DESTDIR/points-pid")"
+  rm -f "$DESTDIR/points-pid"
+  [ "$1" = restart ] || exit 0
+  export $(field Environment) $(grep -hv '^#' $(sed -n 's/^EnvironmentFile=-*//p' "$file" | ${BELOW_ROOT}) | ${BELOW_ROOT})
+  eval "exec $(field ExecStart)" >> "$DESTDIR/points-journal" 2>&1 < /dev/null &
+  echo $! > "$DESTDIR/points-pid"
+  exit 0
+fi
 case $1 in
 daemon-reload | reset-failed) ;;
 show) cat "$DESTDIR/pid" ;;
-enable) [ -e "$file" ] || [ -e "$DESTDIR/etc/systemd/system/$unit" ] ;;
+enable | disable) [ -e "$file" ] || [ -e "$DESTDIR/etc/systemd/system/$unit" ] ;;
 is-active) [ -e "$DESTDIR/pid" ] && grep -qs '^State:.[^Z]' "/proc/$(cat "$DESTDIR/pid")/status" ;;
 reload) mark; MAINPID=$(cat "$DESTDIR/pid"); eval "$(field ExecReload | sed 's#^/bin/##')" ;;
 restart)
