@@ -41,11 +41,13 @@ describe.each(releases)("release $name", ({ release }) => {
     await withRestoredBackup(release, async (node, run, directory) => {
       writeFileSync(join(directory, "values.csv"), withoutExpiredRows(textOf("backup/values.csv")));
       await run("import", "table", "values.csv");
+      await run("import", "exported", "backup/values.ndjson");
       const found = await contentsOf(async (path) => (await fetch(node.url + path)).text());
       const saved = contents.filter(({ bucket }) => early.includes(bucket));
       expect(lossesIn(found, saved.map(asRestored))).toEqual([]);
       const expired = expiredKeysIn(saved.find(({ bucket }) => bucket === "values")!);
-      expect(valuesIn(found, "table", expired)).toEqual(valuesIn(found, "values", expired));
+      for (const bucket of ["table", "exported"])
+        expect(valuesIn(found, bucket, expired)).toEqual(valuesIn(found, "values", expired));
     });
   });
 });

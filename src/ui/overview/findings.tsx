@@ -8,7 +8,10 @@ import type { Finding } from "./health.ts";
 /** Each request makes the node query all other nodes. */
 const EVERY_MS = 60_000;
 
-type LoadedFindings = Loaded<{ readonly findings: readonly Finding[]; readonly pointAgeMs?: number }>;
+type LoadedFindings = Loaded<{
+  readonly findings: readonly Finding[];
+  readonly pointAgeMs?: number;
+}>;
 
 /** @param version a change triggers a reload, so that the findings do not contradict the live data */
 export function useFindings(version: string): LoadedFindings {
