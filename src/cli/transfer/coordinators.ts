@@ -16,6 +16,8 @@ import type { Options } from "../console/option-values.ts";
 const PAGES_MIN = 3;
 /** One command cannot keep more coordinators busy. */
 const NODES_MAX = 8;
+/** One coordinator keeps three replicas busy. Further ones would only lengthen the queues that clients wait in. */
+const MEMBERS_PER_COORDINATOR = 3;
 /** A shorter transfer is not worth the search. Its first pages also set the bucket's baseline through one node. */
 const OWN_PAGES = 3;
 const PROBE_MS_MAX = 2000;
@@ -65,9 +67,10 @@ export class Coordinators {
       .filter(({ state, address }) => state === "up" && address !== "")
       .flatMap(({ address }) => nodeUrl(`${protocol}//${address}`) ?? [])
       .filter((url) => travelsReadable(given) || !travelsReadable(url));
+    const count = Math.min(NODES_MAX, Math.floor(urls.length / MEMBERS_PER_COORDINATOR));
     // Another port is a proxy or a tunnel, behind which the addresses may mean other machines.
-    if (urls.length < 2 || !urls.some((url) => new URL(url).port === port)) return [];
-    const probes = urls.slice(0, NODES_MAX).map(async (url) => {
+    if (count < 2 || !urls.some((url) => new URL(url).port === port)) return [];
+    const probes = urls.slice(0, count).map(async (url) => {
       const cluster = await ask(this.#clientOf([url], PROBE_MS_MAX), "/v1/cluster");
       return cluster.id === id ? [this.#clientOf([url], PAGE_MS_MAX)] : [];
     });

@@ -23,8 +23,10 @@ async function transfer(
   items: readonly Item[],
   answer: (lines: readonly Item[], port: string) => PageAnswer | Promise<PageAnswer>,
   given = "http://127.0.0.1:1",
+  memberCount = 15,
 ) {
-  const addresses = [...[1, 2, 3, 4, 5].map((port) => `127.0.0.1:${port}`), "far.invalid:6"];
+  const near = Array.from({ length: memberCount }, (_, at) => `127.0.0.1:${at + 1}`);
+  const addresses = ["far.invalid:98", ...near];
   const asked = new Set<string>();
   const nodes = new Coordinators([given], async (url) => {
     const { port } = new URL(url);
@@ -96,8 +98,9 @@ test("Pipeline spreads pages over its own cluster, and the given address takes o
   expect(applied.sort((a, b) => a - b)).toEqual(itemsOf(60).map(({ at }) => at));
 });
 
-test("Pipeline asks no other address behind a proxy, or for new writes", async () => {
-  expect((await transfer(itemsOf(30), () => ({}), "http://127.0.0.1:9")).asked).toBe("9");
+test("Pipeline asks no other address behind a proxy, in a small cluster, or for new writes", async () => {
+  expect((await transfer(itemsOf(30), () => ({}), "http://127.0.0.1:99")).asked).toBe("99");
+  expect((await transfer(itemsOf(30), () => ({}), undefined, 5)).asked).toBe("1");
   expect(
     (
       await transfer(
