@@ -74,6 +74,15 @@ async function entryOf(name: string, place: Place): Promise<SeriesEntry> {
   return { name, place, state: backup === undefined ? "unfinished" : "damaged" };
 }
 
+/** Whether `--incremental` has begun or finished one of the dated backups. */
+export async function hasChain(place: Place): Promise<boolean> {
+  for (const name of await datedFolders(place)) {
+    const { backup, place: folder } = await entryOf(name, place.child(name));
+    if ((backup?.manifest ?? (await checkpointIn(folder)))?.chain !== undefined) return true;
+  }
+  return false;
+}
+
 /** The manifest goes first, so an interruption leaves no backup that looks whole. */
 export async function removeBackup(folder: Place): Promise<void> {
   await folder.remove(MANIFEST);
@@ -102,10 +111,9 @@ export async function findBackup(place: Place, atMs = Infinity): Promise<Backup 
 /** As `findBackup`, but a chain is returned without its points. */
 export async function findFullBackup(place: Place, atMs = Infinity): Promise<Backup | undefined> {
   const own = await readBackup(place);
-  if (own !== undefined && spanOf(own.manifest).untilMs > atMs) throw noneBy(place, atMs, own);
-  if (own !== undefined) return own;
+  if (own !== undefined && spanOf(own.manifest).untilMs <= atMs) return own;
   const names = await datedFolders(place);
-  let later: Backup | undefined;
+  let later = own;
   for await (const { backup, older } of candidatesIn(place, names, atMs)) {
     if (spanOf(backup.manifest).untilMs > atMs) {
       later = backup;
@@ -207,7 +215,13 @@ async function expectNoSuccessor(
   for await (const backup of older) {
     if (backup.manifest.clusterId === newest.manifest.clusterId) continue;
     const [own, earlier] = [await keysOf(newest), await keysOf(backup)];
-    if (2 * own >= earlier) return;
+    if (own >= earlier) return;
+    // The schedule may also have saved a restore that was interrupted in its second half.
+    if (2 * own >= earlier)
+      return note(
+        `hutch: warning: the newest backup has ${counted(own, "key")}, and ${visible(backup.place.shown)} ` +
+          `of an earlier cluster has ${countText(earlier)}; name that one to finish an interrupted restore`,
+      );
     throw new HutchError(
       "usage",
       `Cannot choose a backup: the newest, "${newest.place.shown}", has ${counted(own, "key")}, and ` +

@@ -3,6 +3,7 @@
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
+import { ask } from "../console/answers.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withRetries } from "../console/with-retries.ts";
 import { isUsed } from "../keys/export-lines.ts";
@@ -29,6 +30,11 @@ export async function restoreProperties(
     note(
       `bucket ${target} was linked to ${visible(links.join(", "))}; \`hutch link\` links it again`,
     );
+  if (saved.readOnly && here.readOnly && here.links.length === 0)
+    note(
+      `bucket ${target} is read-only, as in the backup; ` +
+        `\`hutch buckets set ${target} --read-only false\` admits writers`,
+    );
   const differences = (Object.keys(properties) as (keyof BucketProperties)[])
     .map((name) => ({ name, now: JSON.stringify(here[name]), then: JSON.stringify(saved[name]) }))
     .filter(({ now, then }) => now !== then)
@@ -49,9 +55,17 @@ export async function expectSameKind(
   if (kindOf(here) === kindOf(bucket)) return here;
   // A bucket has another kind than the ordinary one only where it was set so.
   const isSet = Boolean(here.cache) || here.strong;
-  if (isSet || (await withRetries(() => isUsed(client, target))))
+  if (isSet || (await withRetries(() => isTaken(client, target))))
     throw otherKind(target, here, bucket);
   return here;
+}
+
+/** A deleted bucket is no longer listed, and takes the saved kind although its tombstones remain. */
+async function isTaken(client: Client, bucket: string): Promise<boolean> {
+  const { buckets } = await ask(client, "/v1/buckets");
+  if (buckets.some(({ name }) => name === bucket)) return isUsed(client, bucket);
+  // A node also lists no bucket of which only other nodes have keys.
+  return (await client.list(bucket, { limit: 1 })).keys.length > 0;
 }
 
 function otherKind(target: string, here: BucketProperties, saved: BucketProperties): HutchError {

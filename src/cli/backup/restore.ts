@@ -8,31 +8,34 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { type RestoreCounts, type RestoreMode, noCounts } from "../../administration/restore.ts";
+import { ask } from "../console/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { counted } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
-import { timeIfGiven } from "../console/time-option.ts";
+import { withRetries } from "../console/with-retries.ts";
 import { subjectIn } from "../transfer/bookmark.ts";
 import { Coordinators } from "../transfer/coordinators.ts";
 import { addCounts, adviceOn, countsText, writtenCount } from "../transfer/report.ts";
 import { type KeyRange, Selection, hasAllKeys, matches } from "../transfer/selection.ts";
-import { datedFolders, findBackup, noBackup } from "./backup-series.ts";
+import { datedFolders } from "./backup-series.ts";
 import type { NamedBucket } from "./bucket-list.ts";
 import { type Backup, type Manifest, spanOf } from "./manifest.ts";
 import { openPlace } from "./open-place.ts";
-import { NODE_SNAPSHOTS, type Place } from "./place.ts";
+import type { Place } from "./place.ts";
 import { BucketRestore, type BucketResult, type BucketRun, isRefusal } from "./restore-bucket.ts";
 import { expectSameKind, restoreProperties } from "./restore-properties.ts";
 import { Preview } from "./restore-preview.ts";
+import { type RestoreSource, chooseSource } from "./restore-source.ts";
 import { SavedKeys } from "./saved-keys.ts";
 import { parseSavedLine } from "./saved-line.ts";
 import { verifyBuckets } from "./verify.ts";
 
 /** The maximum number of buckets that a message lists. */
 const NAMES_SHOWN_MAX = 20;
+const EARLIER_POINT = "--at TIME selects an earlier recovery point";
 
 interface Result {
   readonly buckets: (BucketResult & { readonly name: string })[];
@@ -46,35 +49,33 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const selection = new Selection(options);
   checkSelection(selection, options);
   const place = openPlace(source);
-  const backup = await findBackup(place, timeIfGiven(options, "at"));
-  if (backup === undefined) throw await nothingToRestore(place);
-  const restore = new Restore(backup, mode, selection, options);
-  // A backup that was named by its own folder needs no listing.
-  let search = backup.place === place ? undefined : await searchAdvice(place, selection);
+  const chosen = await chooseSource(place, options);
+  const { backup } = chosen;
+  const restore = new Restore(chosen, mode, selection, options);
+  let search = await searchAdvice(place, chosen, selection);
   const isDryRun = options["dryRun"] === true || options["list"] === true;
   const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await restore.verify();
+  if (mode === "exact" && selection.buckets.length === 0) await noteUnsavedBuckets(backup, options);
+  if (mode !== "merge" && chosen.isNewestPoint)
+    note(`the newest point may already have a mistake; ${EARLIER_POINT}`);
   const planned = mode !== "merge" && !isDryRun ? await restore.run(true) : undefined;
-  const [written, removed] = planned
-    ? [writtenCount(planned.counts), planned.counts.removed]
-    : [0, 0];
   // Named keys that would not change leave nothing to confirm, and nothing to do.
-  const isDone = planned !== undefined && selection.addresses.length > 0 && written + removed === 0;
+  const isDone =
+    planned !== undefined && selection.addresses.length > 0 && changedCount(planned.counts) === 0;
   if (planned !== undefined && !isDone) {
     reportNoMatch(unmatched(planned, selection, backup), backup, search);
     // A user who is offered no key declines, and would miss the advice at the end.
-    if (written === 0 && search !== undefined && mode !== "exact") {
+    if (writtenCount(planned.counts) === 0 && search !== undefined && mode !== "exact") {
       note(search);
       search = undefined;
     }
-    const keys =
-      counted(written, "key") + (removed > 0 ? ` and delete ${counted(removed, "key")}` : "");
-    if (!(await confirm(`Write ${keys} as of ${backup.manifest.at}?`, options))) return;
+    if (!(await confirm(planQuestion(planned, backup.manifest), options))) return;
   }
   const result = isDone ? planned : await restore.run(isDryRun);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
-  else (options["list"] === true ? note : print)(countsText(result.counts, isDryRun));
+  else (options["list"] === true ? note : print)(countsText(result.counts, isDryRun, mode));
   const missing = unmatched(result, selection, backup);
   if (planned === undefined || isDone) reportNoMatch(missing, backup, search);
   if (mode !== "exact") {
@@ -86,19 +87,36 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   if (!isDryRun) expectWhole(result, mode);
 }
 
-async function nothingToRestore(place: Place): Promise<HutchError> {
-  const entries = await Array.fromAsync(place.list());
-  if (!entries.some(({ name }) => name === NODE_SNAPSHOTS)) return noBackup("restore", place);
-  return new HutchError(
-    "usage",
-    `Cannot restore "${place.shown}": it has only node snapshots of \`take --to\`; ` +
-      "`hutch snapshot fetch` downloads each into the data directory of its node",
-  );
+/** The cluster's other buckets stay, so it does not become equal to the backup. */
+async function noteUnsavedBuckets({ manifest }: Backup, options: Options): Promise<void> {
+  const client = connect(options, ANSWER_TIMEOUT_MS);
+  const { buckets } = await withRetries(() => ask(client, "/v1/buckets"));
+  const saved = new Set(manifest.buckets.map(({ name }) => name));
+  const others = buckets.map(({ name }) => name).filter((name) => !saved.has(name));
+  if (others.length > 0)
+    note(`buckets that the backup lacks stay as they are: ${visible(listed(others))}`);
 }
 
-/** Returns `undefined` unless the place has several backups. */
-async function searchAdvice(place: Place, { addresses }: Selection): Promise<string | undefined> {
-  if ((await datedFolders(place)).length < 2) return undefined;
+function planQuestion({ buckets, counts }: Result, { at }: Manifest): string {
+  const deletes = counts.removed > 0 ? ` and delete ${counted(counts.removed, "key")}` : "";
+  const names = buckets.filter((one) => changedCount(one.counts) > 0).map(({ name }) => name);
+  const where = names.length === 0 ? "" : ` in ${listed(names)}`;
+  return `Write ${counted(writtenCount(counts), "key")}${deletes}${where} as of ${at}?`;
+}
+
+function changedCount(counts: RestoreCounts): number {
+  return writtenCount(counts) + counts.removed;
+}
+
+/** Returns `undefined` unless the place has several backups, or earlier points of this one. */
+async function searchAdvice(
+  place: Place,
+  { backup, isNewestPoint }: RestoreSource,
+  { addresses }: Selection,
+): Promise<string | undefined> {
+  // A backup that was named by its own folder needs no listing.
+  const isAlone = backup.place === place || (await datedFolders(place)).length < 2;
+  if (isAlone && !isNewestPoint) return undefined;
   const key = addresses.map((address) => shellWord(address)).join(" --key ") || "BUCKET/KEY";
   const command = `hutch snapshot ls --from ${shellWord(place.shown)} --key ${key}`;
   return `older backups may have values that this one lacks; \`${command}\` finds them`;
@@ -141,7 +159,13 @@ function textOf(ranges: readonly KeyRange[]): string {
   return listed(ranges.map(({ text }) => text));
 }
 
-function checkSelection({ buckets }: Selection, options: Options): void {
+function checkSelection({ buckets, ranges }: Selection, options: Options): void {
+  // An unset variable of a script must not widen a deletion to the whole bucket.
+  if (options["exact"] === true && options["prefix"] !== undefined && hasAllKeys(ranges))
+    throw new HutchError(
+      "usage",
+      "Cannot use --exact with an empty --prefix; leave --prefix out to select all keys",
+    );
   const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
   if (needy !== undefined && buckets.length === 0)
     throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);
@@ -168,13 +192,18 @@ class Restore {
   readonly #changedSinceMs: number | undefined;
   readonly #keys: ReadonlyMap<string, SavedKeys>;
 
-  constructor(backup: Backup, mode: RestoreMode, selection: Selection, options: Options) {
+  constructor(
+    { backup, changedSinceMs }: RestoreSource,
+    mode: RestoreMode,
+    selection: Selection,
+    options: Options,
+  ) {
     this.#backup = backup;
     this.#mode = mode;
     this.#selection = selection;
     this.#options = options;
     this.#nodes = Coordinators.of(options);
-    this.#changedSinceMs = timeIfGiven(options, "changedSince");
+    this.#changedSinceMs = changedSinceMs;
     this.buckets = selected(backup, selection.buckets);
     this.#keys = SavedKeys.of({
       ...backup,
@@ -247,7 +276,7 @@ class Restore {
     }
     const result = await new BucketRestore(this.#nodes, keys, run).run();
     run.preview?.end();
-    const summary = `bucket ${target}: ${countsText(result.counts, isDryRun)}`;
+    const summary = `bucket ${target}: ${countsText(result.counts, isDryRun, run.mode)}`;
     if (result.refusal !== undefined) {
       note(`${summary}, and was then refused: ${visible(result.refusal)}`);
       return result;
@@ -272,13 +301,17 @@ async function countWithSiblings(keys: SavedKeys, ranges: readonly KeyRange[]): 
   return count;
 }
 
-function selected({ place, manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {
+function selected(
+  { place, manifest, layers }: Backup,
+  names: readonly string[],
+): readonly NamedBucket[] {
   const all = manifest.buckets.map(({ name }) => name);
   const unknown = names.find((name) => !all.includes(name));
   if (unknown !== undefined)
     throw new HutchError(
       "usage",
-      `Cannot find bucket "${unknown}" in "${place.shown}": it has ${listed(all) || "none"}`,
+      `Cannot find bucket "${unknown}" in "${place.shown}": it has ${listed(all) || "none"}` +
+        (layers === undefined ? "" : `; if the bucket was deleted, ${EARLIER_POINT}`),
     );
   return manifest.buckets.filter(({ name }) => names.length === 0 || names.includes(name));
 }

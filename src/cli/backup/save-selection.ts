@@ -2,7 +2,7 @@
 
 import { HutchError } from "../../base/errors.ts";
 import { checkBucket } from "../console/connect.ts";
-import type { Options } from "../console/option-values.ts";
+import { type Options, allValues } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";
 import { type NamedBucket, allBuckets } from "./bucket-list.ts";
 import type { BackupScope } from "./manifest.ts";
@@ -10,8 +10,8 @@ import type { BackupScope } from "./manifest.ts";
 type Only = BackupScope["only"];
 
 export function selectionIn(options: Options): Only {
-  const names = options["bucket"];
-  return Array.isArray(names) ? [...new Set(names.map(checkBucket))].sort() : undefined;
+  const names = allValues(options, "bucket").flatMap((typed) => typed.split(","));
+  return names.length > 0 ? [...new Set(names.map(checkBucket))].sort() : undefined;
 }
 
 /** A misspelt name must not give an empty backup, which `--keep` would count. */

@@ -14,7 +14,7 @@ import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
-import { datedFolders, nextFolder, removeOldBackups } from "./backup-series.ts";
+import { datedFolders, hasChain, nextFolder, removeOldBackups } from "./backup-series.ts";
 import { BucketSaver } from "./bucket-saver.ts";
 import { warnOfHints } from "./hint-warning.ts";
 import {
@@ -45,9 +45,10 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
   const only = selectionIn(options);
   const series = openPlace(target);
   await expectNoBackupIn(series);
-  // A backup in the place itself would hide the dated ones.
+  // A backup in the place itself would hide the dated ones, and end their recovery points.
   const isDated =
-    keepCount !== undefined || (only !== undefined && (await datedFolders(series)).length > 0);
+    keepCount !== undefined ||
+    (only === undefined ? await hasChain(series) : (await datedFolders(series)).length > 0);
   const cluster = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster");
   await expectBuckets(only, options);
   if (!isDated) return saveTo(series, { cluster, only }, options);

@@ -144,7 +144,15 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
   // This attempt comes first, so a linked bucket or a weak token is refused before any key is deleted.
   let refusal = await deleteIfEmpty(bucket, options);
   if (refusal !== undefined && withKeys) {
-    await deletePrefix(bucket, { ...options, all: true, yes: true });
+    await deletePrefix(bucket, { ...options, all: true, yes: true }).catch((cause: unknown) => {
+      if (!(cause instanceof HutchError) || cause.code !== "read-only") throw cause;
+      throw new HutchError(
+        cause.code,
+        `Cannot delete bucket "${bucket}": an operator has made the bucket read-only; ` +
+          `run \`hutch buckets set ${bucket} --read-only false\` first`,
+        { cause },
+      );
+    });
     refusal = await deleteIfEmpty(bucket, options);
   }
   if (refusal === undefined) return note(`bucket ${bucket} has the default properties again`);

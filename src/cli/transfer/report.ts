@@ -1,6 +1,11 @@
 /** Describes the result of an import, a restore or a dry run. */
 
-import { type RestoreCounts, type RestoreOutcome, noCounts } from "../../administration/restore.ts";
+import {
+  type RestoreCounts,
+  type RestoreMode,
+  type RestoreOutcome,
+  noCounts,
+} from "../../administration/restore.ts";
 import { countText, counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 
@@ -39,14 +44,15 @@ export function writtenCount({ restored, siblings, overwritten }: RestoreCounts)
 }
 
 /** `restored 1,200 keys (3 over a live value), left 5 (4 unchanged, 1 newer in the cluster)` */
-export function countsText(counts: RestoreCounts, isDryRun: boolean): string {
+export function countsText(counts: RestoreCounts, isDryRun: boolean, mode?: RestoreMode): string {
+  const why = mode === "exact" ? "that the backup lacks" : "as the backup has";
   const [restore, remove, leave] = isDryRun
     ? ["would restore", "delete", "leave"]
     : ["restored", "deleted", "left"];
   const leftCount = outcomesIn(REASONS).reduce((sum, outcome) => sum + counts[outcome], 0);
   return [
     `${restore} ${counted(writtenCount(counts), "key")}${details(counts, CHANGES)}`,
-    ...(counts.removed > 0 ? [`${remove} ${countText(counts.removed)} as the backup has`] : []),
+    ...(counts.removed > 0 ? [`${remove} ${countText(counts.removed)} ${why}`] : []),
     ...(leftCount > 0 ? [`${leave} ${countText(leftCount)}${details(counts, REASONS)}`] : []),
   ].join(", ");
 }
