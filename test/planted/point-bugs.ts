@@ -75,6 +75,11 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "stored ?? Infinity",
     "0",
   ]),
+  bug("point-trusts-new-nodes", "A new node sends only the changes after its first point.", 8, [
+    `${POINTS}/recovery-points.ts`,
+    "earlier.get(node) ??",
+    "earlier.get(node) ?? reached.get(node) ??",
+  ]),
   bug("point-after-collection", "A marker outlives the tombstones.", 2, [
     `${POINTS}/recovery-points.ts`,
     "ageMs <= this.#lifetimeMs",

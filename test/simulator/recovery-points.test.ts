@@ -8,7 +8,7 @@ import { SimChain, savedAt } from "../support/sim-chain.ts";
 
 const SEED = freshSeed();
 
-test.each([SEED, SEED + 1, SEED + 2])(
+test.each([SEED, SEED + 1, SEED + 2, SEED + 3])(
   "recovery points: each has the writes before it, and none after it (seed %d)",
   (seed) => expect(runPoints(seed)).toBe(""),
   120_000,

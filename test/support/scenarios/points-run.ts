@@ -32,6 +32,13 @@ const BUCKETS = {
   crdt: { strict: true },
   large: { valueBytesMax: 32 * 1024 * 1024, strict: true },
 };
+/** Every fourth seed also takes these, and values in chunks, through all faults. */
+const MORE_BUCKETS = {
+  sloppy: {},
+  resized: { n: 5, strict: true },
+  "large-strong": { valueBytesMax: 32 * 1024 * 1024, strong: true },
+};
+const CHUNKED_BYTES = 1_100_000;
 const KEYS = ["a", "b", "c", encodeURIComponent('é\n,"record":')];
 const POINTS_PER_LEVEL = 3;
 const ATTEMPTS_MAX = 40;
@@ -53,7 +60,8 @@ export function runPoints(seed: number): string {
 }
 
 class PointsRun {
-  readonly #seed;
+  readonly #variant;
+  readonly #buckets;
   readonly #prng;
   readonly #cluster;
   readonly #target;
@@ -68,7 +76,8 @@ class PointsRun {
   #isSaving = false;
 
   constructor(seed) {
-    this.#seed = seed;
+    this.#variant = seed % 4;
+    this.#buckets = this.#variant === 0 ? { ...BUCKETS, ...MORE_BUCKETS } : BUCKETS;
     this.#prng = new Prng(`points/${seed}`);
     const clocks = Array.from({ length: 8 }, () => ({}));
     this.#cluster = new SimCluster(`points/${seed}`, { nodes: 3, flags: FLAGS, clocks }).form();
@@ -84,7 +93,7 @@ class PointsRun {
   }
 
   run() {
-    for (const [bucket, properties] of Object.entries(BUCKETS))
+    for (const [bucket, properties] of Object.entries(this.#buckets))
       this.#ask("PUT", `/v1/buckets/${bucket}`, JSON.stringify(properties));
     for (const bucket of ["plain", "lww", "strong", "crdt"])
       void this.#keepWriting(`${bucket}/busy`);
@@ -92,14 +101,15 @@ class PointsRun {
     this.#until(this.#chain.saveFull());
     const faults = [this.#crash, this.#partition, this.#layoutChanges];
     const traps = [
-      [this.#touches, this.#oldVersions, this.#staleReplica, this.#writeBehindScan],
+      [this.#newReplicas, this.#newProperties, this.#expiry, this.#collection],
       [this.#largeValues, this.#droppedBucket, this.#lostRanges],
-      [this.#collection],
+      [this.#collectionAndOldMarker],
+      [this.#touches, this.#oldVersions, this.#staleReplica, this.#writeBehindScan],
     ];
-    const scenes = [...faults, ...traps[this.#seed % traps.length]];
+    const scenes = [...faults, ...traps[this.#variant]];
     while (scenes.length > 0) scenes.splice(this.#prng.below(scenes.length), 1)[0].call(this);
     // It comes last, because strong keys need all replicas after it.
-    if (this.#seed % traps.length === 2) this.#rollback();
+    if (this.#variant === 2) this.#rollback();
     this.#check(this.#prng.pick(this.#points), "again");
   }
 
@@ -162,6 +172,44 @@ class PointsRun {
     }
   }
 
+  /** No node of the previous point is a replica at the next one. */
+  #newReplicas() {
+    const cluster = this.#cluster;
+    const operator = new SimOperator(cluster);
+    const leavers = cluster.present;
+    this.#settledPoint("before all nodes are replaced");
+    this.#change();
+    for (const _ of leavers) cluster.add();
+    this.#untilSettled(6);
+    this.#change();
+    for (const leaver of leavers) this.#until(operator.leave(leaver));
+    this.#untilSettled(3);
+    this.#point("all nodes are replaced");
+  }
+
+  #untilSettled(nodeCount) {
+    const cluster = this.#cluster;
+    const isSettled = () => cluster.present.length === nodeCount && cluster.isSettled();
+    cluster.waitFor("the layout settles", isSettled, LIMIT_MS);
+  }
+
+  #newProperties() {
+    const set = (bucket, json) => this.#ask("PUT", `/v1/buckets/${bucket}`, JSON.stringify(json));
+    for (const n of [1, 3]) {
+      this.#change();
+      set("resized", { n, strict: true });
+      this.#point("the replication factor changes");
+      this.#change();
+      this.#untilSettled(3);
+    }
+    this.#put("kind/deleted");
+    this.#settledPoint("before a bucket is a cache");
+    this.#write("DELETE", "kind/deleted");
+    for (const kind of [{ cache: {} }, {}]) set("kind", kind);
+    this.#put("kind/new");
+    this.#point("a bucket has been a cache");
+  }
+
   // Changes that a watch would not show, or that a merge would get wrong.
 
   #touches() {
@@ -174,6 +222,17 @@ class PointsRun {
       this.#note(path);
     }
     this.#point("after touches");
+  }
+
+  /** A lasting value is replaced by one that no point sees alive. */
+  #expiry() {
+    const paths = ["plain", "lww", "strong"].map((bucket) => `${bucket}/brief`);
+    for (const path of paths) this.#write("PUT", path, "lasting");
+    this.#settledPoint("before values expire");
+    for (const path of paths) this.#write("PUT", path, "brief", "?ttl=1s");
+    this.#cluster.world.run(3000);
+    for (const path of paths) this.#note(path);
+    this.#point("values have expired");
   }
 
   #oldVersions() {
@@ -243,8 +302,8 @@ class PointsRun {
 
   #largeValues() {
     for (const sizes of [
-      [1, 1_100_000],
-      [1_100_000, 1],
+      [1, CHUNKED_BYTES],
+      [CHUNKED_BYTES, 1],
       [1, 1],
     ]) {
       for (const [at, size] of sizes.entries())
@@ -287,7 +346,7 @@ class PointsRun {
   }
 
   #collection() {
-    const paths = ["siblings/again", "strong/again", "crdt/again"];
+    const paths = Object.keys(this.#buckets).map((bucket) => `${bucket}/again`);
     for (const path of paths) this.#put(path);
     this.#point("before deletes");
     for (const path of paths) this.#write("DELETE", path);
@@ -303,6 +362,10 @@ class PointsRun {
     }
     for (const path of paths) this.#put(path);
     this.#point("collected keys are written again");
+  }
+
+  #collectionAndOldMarker() {
+    this.#collection();
     this.#cluster.world.run(GC_DELAY_MS);
     this.#expectRefusal("an old marker", /too old/);
     this.#until(this.#chain.saveFull());
@@ -326,7 +389,7 @@ class PointsRun {
   // Clients.
 
   #change() {
-    for (const bucket of Object.keys(BUCKETS)) {
+    for (const bucket of Object.keys(this.#buckets)) {
       const path = `${bucket}/${this.#prng.pick(KEYS)}`;
       if (this.#prng.chance(0.3)) this.#write("DELETE", path);
       else this.#put(path);
@@ -337,7 +400,13 @@ class PointsRun {
     const id = ++this.#count;
     const change = this.#prng.pick([{ increment: { n: id } }, { add: { tags: [`t${id}`] } }]);
     if (path.startsWith("crdt/")) this.#write("PATCH", path, JSON.stringify(change));
+    else if (this.#isChunked(path)) this.#write("PUT", path, `${id}`.padEnd(CHUNKED_BYTES));
     else this.#write("PUT", path, `${id}`.padEnd(300 * (id % 2)), this.#prng.pick(["", "?ttl=1d"]));
+  }
+
+  /** Each point restores them all, so they are few. The simulated full backup cannot have any. */
+  #isChunked(path) {
+    return this.#variant === 0 && this.#points.length > 0 && /^large.*\/(a|again)$/.test(path);
   }
 
   #write(method, path, body?, query = "") {
