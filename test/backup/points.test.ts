@@ -258,3 +258,15 @@ test("`status` and the metric show the newest point, once there is one", async (
   expect((await from.run("status")).stdout).toMatch(/recovery point is \d+ s old/);
   expect(await (await from.ask("GET /metrics")).text()).toMatch(/\{kind="point"\} [1-9]/);
 });
+
+test("the first point has a write behind the scan of its full backup", async () => {
+  const [place, from] = [site.path("behind"), await site.node()];
+  for (const bucket of ["a", "z"]) await from.put(`${bucket}/key`, "before");
+  const writing = proxied(from, async (path) => {
+    if (path === "/v1/export/z") await from.put("a/key", "behind");
+  });
+  await writing.save(place, "--incremental");
+  expect(await restored(target, place, "a")).toEqual({ key: "before" });
+  await point(from, place);
+  expect(await restored(target, place, "a")).toEqual({ key: "behind" });
+});
