@@ -12,10 +12,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ByteWriter } from "../src/base/byte-writer.ts";
+import { ByteWriter } from "../src/base/encoding/byte-writer.ts";
 import { hex, utf8 } from "../src/base/bytes.ts";
 import { Prng } from "../src/base/prng.ts";
-import { settle } from "../src/base/waiter.ts";
+import { settle } from "../src/base/concurrency/waiter.ts";
 import { BunClock } from "../src/bun/clock/clock.ts";
 import { BunDisk } from "../src/bun/disk/disk.ts";
 import "../src/bun/native-kernels.ts";

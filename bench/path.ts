@@ -10,7 +10,7 @@
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { Stage } from "../src/base/stages.ts";
+import { Stage } from "../src/base/concurrency/stages.ts";
 import { MerkleIndex } from "../src/cluster/repair/anti-entropy/merkle-index.ts";
 import { KeyRequests } from "../src/cluster/interface/clients/key-requests.ts";
 import { PeerLink } from "../src/cluster/peers/peer-link.ts";

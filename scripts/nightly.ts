@@ -11,7 +11,7 @@ import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { parseDurationMs } from "../src/base/spellings.ts";
+import { parseDurationMs } from "../src/base/text/spellings.ts";
 import { inParallel } from "./in-parallel.ts";
 
 const ROOT = join(import.meta.dir, "..");

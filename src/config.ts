@@ -4,12 +4,12 @@
  * This one table defines all four ways to set a setting, and their validation (`config/load-config.ts`). The setting
  * `memtableAgeMs` is the flag `--memtable-age`, the variable `HUTCH_MEMTABLE_AGE` and the line `memtable-age = "1h"` of
  * the file. The order of precedence is flag, variable, file, preset, and the default written here. Durations and sizes
- * are written as in `base/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between settings:
+ * are written as in `base/text/spellings.ts`: `500ms 5min 1h30m`, `4096 64MiB 1gb`. Relations between settings:
  * `config/relations.ts`.
  */
 
 import { bucketNameMistake } from "./base/bucket-name.ts";
-import { isEverywhere } from "./base/this-machine.ts";
+import { isEverywhere } from "./base/machine/this-machine.ts";
 import {
   Complaint,
   type Kind,
@@ -25,7 +25,7 @@ import {
   text,
   toggle,
 } from "./config/setting-kinds.ts";
-import { parseDurationMs, parseSizeBytes } from "./base/spellings.ts";
+import { parseDurationMs, parseSizeBytes } from "./base/text/spellings.ts";
 
 /** The headings under which help and `config print` show the settings. */
 export type SettingGroup =

@@ -11,8 +11,8 @@
  */
 import { hex } from "./base/bytes.ts";
 import { CorruptionError, HutchError } from "./base/errors.ts";
-import { Metrics } from "./base/metrics.ts";
-import { Stages } from "./base/stages.ts";
+import { Metrics } from "./base/telemetry/metrics.ts";
+import { Stages } from "./base/concurrency/stages.ts";
 import { forgetForests } from "./cluster/repair/anti-entropy/merkle-store.ts";
 import { Admin } from "./cluster/interface/admin/admin.ts";
 import { ClusterBootstrap } from "./node/cluster-bootstrap.ts";
@@ -39,7 +39,7 @@ import { type App, appOn } from "./http/app.ts";
 import { DiskError, type DiskErrorKind } from "./ports/disk.ts";
 import type { Logger } from "./ports/logger.ts";
 import type { MemoryPressure } from "./ports/memory.ts";
-import { hostOfAddress } from "./base/this-machine.ts";
+import { hostOfAddress } from "./base/machine/this-machine.ts";
 import { clientAddressOf, nodeConfigOf } from "./node/node-config.ts";
 import type { RespNode } from "./redis/connection/resp-connection.ts";
 import type { LayoutState } from "./ring/layout-state.ts";

@@ -1,7 +1,7 @@
 /** The rows of `bench backup` that move all keys. Each command goes through them in order. */
 import { existsSync, linkSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { LineReader } from "../../src/base/line-reader.ts";
+import { LineReader } from "../../src/base/encoding/line-reader.ts";
 import { recordFromJson } from "../../src/causality/record-json.ts";
 import { onlyPayloadOf } from "../../src/causality/record.ts";
 import { Load } from "../../src/load/load-generator.ts";

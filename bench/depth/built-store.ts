@@ -8,7 +8,7 @@
 import { linkSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deserialize, serialize } from "node:v8";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
 import { BunRandom } from "../../src/bun/random.ts";

@@ -10,7 +10,7 @@
  * refuse links.
  */
 import { HutchError } from "../../src/base/errors.ts";
-import { Stages } from "../../src/base/stages.ts";
+import { Stages } from "../../src/base/concurrency/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport/transport.ts";
 import { ROOTS, rootVerdicts } from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";

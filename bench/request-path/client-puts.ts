@@ -5,7 +5,7 @@
  * a sample of keys must name two nodes, before the measurement.
  */
 import { join } from "node:path";
-import { ByteReader } from "../../src/base/byte-reader.ts";
+import { ByteReader } from "../../src/base/encoding/byte-reader.ts";
 import { KEY_BYTES, KEY_TEXT, type Protocol } from "../../src/load/protocol.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
 import { type Cluster, complaintAboutAcks, urlOf } from "../support/clusters.ts";

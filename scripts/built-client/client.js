@@ -967,7 +967,7 @@ function sleep(platform, ms, signal) {
   return unlessAborted(rung, signal).finally(cancel);
 }
 
-// src/base/this-machine.ts
+// src/base/machine/this-machine.ts
 function isLoopback(host) {
   return /^(?:(?:.+\.)?localhost|::1|\[::1\]|127\.\d{1,3}\.\d{1,3}\.\d{1,3})$/i.test(host);
 }
@@ -981,7 +981,7 @@ function pastProxy(url) {
 var HERE = { proxy: false };
 var ELSEWHERE = {};
 
-// src/base/recent-reads.ts
+// src/base/collections/recent-reads.ts
 var RECENT_BYTES_MAX = 16 * 1024 * 1024;
 var RECENT_RESULT_BYTES_MAX = 1024 * 1024;
 var REFRESH_SHARE = 0.75;
@@ -1630,7 +1630,7 @@ function finalError({ isUncertain, request }, error) {
   });
 }
 
-// src/base/batch-groups.ts
+// src/base/encoding/batch-groups.ts
 var BATCH_TYPE = "application/vnd.hutch.batch";
 var BATCH_HEADER = "X-Batch";
 var BATCH_VERSION = "1";
@@ -1847,7 +1847,7 @@ class KeyWrites {
   }
 }
 
-// src/base/spellings.ts
+// src/base/text/spellings.ts
 var SECOND_MS = 1000;
 var MINUTE_MS = 60 * SECOND_MS;
 var HOUR_MS = 60 * MINUTE_MS;
@@ -2642,7 +2642,7 @@ async function changedOf(line, codecOf) {
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry, ...expired && { expired } };
 }
-// src/base/home.ts
+// src/base/machine/home.ts
 function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
 }

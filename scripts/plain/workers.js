@@ -9,7 +9,7 @@ function utf8(text) {
   return utf8Encoder.encode(text);
 }
 
-// src/base/dates.ts
+// src/base/text/dates.ts
 var LAST_MS = 8640000000000000;
 var MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 var CACHE_LENGTH = 64;

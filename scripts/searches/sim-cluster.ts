@@ -6,7 +6,7 @@
  *   bun run sim:long --for 8h --keep-going --shrink
  */
 import { parseArgs } from "node:util";
-import { parseDurationMs } from "../../src/base/spellings.ts";
+import { parseDurationMs } from "../../src/base/text/spellings.ts";
 import { OWN_RUN_NAMES } from "../../test/planted/bugs.ts";
 import { hunt } from "../../test/planted/hunt.ts";
 import { inParallel } from "../in-parallel.ts";

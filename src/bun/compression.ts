@@ -6,7 +6,7 @@
  * the headers are read first: a frame that announces another size than the caller expects, or that
  * is not the only one, is refused before anything is unpacked.
  */
-import { readU32 } from "../base/byte-reader.ts";
+import { readU32 } from "../base/encoding/byte-reader.ts";
 import { concatBytes } from "../base/bytes.ts";
 import type { Compression } from "../storage/table/compression.ts";
 

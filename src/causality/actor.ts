@@ -8,9 +8,9 @@
  * The text order of actors equals their byte order, which the LWW order and every sorted list of entries use.
  */
 import { assert } from "../base/assert.ts";
-import { DecodeError, readU32 } from "../base/byte-reader.ts";
-import type { ByteReader } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import type { ByteReader } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { hex } from "../base/bytes.ts";
 
 declare const actorBrand: unique symbol;

@@ -10,8 +10,8 @@
  * seen the versions that it names (docs/decisions/sealed-contexts.md). With at most 128 entries
  * (`bound-entries.ts`), it stays below 8 KiB: 128 x (8 + 1 + 5 + 8) bytes x 4/3 = 3.8 KB.
  */
-import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { base64url, fromBase64url, EMPTY_BYTES } from "../base/bytes.ts";
 import { attempt, HutchError } from "../base/errors.ts";
 import { kernelWriter } from "../kernels/kernels.ts";

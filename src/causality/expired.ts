@@ -4,7 +4,7 @@
  *
  * Invariant: the tombstone depends only on the value, so replicas that trim independently have equal bytes.
  */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { wallMsOfHlc } from "./hlc.ts";
 import { isManifest } from "./large-value.ts";

@@ -10,9 +10,9 @@
  * Two uploads of the same bytes have the same value, whatever their upload ids. They count as one sibling, and the
  * second counts as a retry of the first.
  */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { base64url, fromBase64url, hex } from "../base/bytes.ts";
-import { between, message, raw, struct, varint } from "../base/message-table.ts";
+import { between, message, raw, struct, varint } from "../base/encoding/message-table.ts";
 import { NO_METADATA, type Payload, type PayloadMetadata } from "./payload.ts";
 import type { Siblings } from "./siblings.ts";
 

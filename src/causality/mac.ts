@@ -2,8 +2,8 @@
  * The signature of tokens that clients send back: eight trailing bytes of SipHash-2-4 (Aumasson and Bernstein, 2012)
  * under the cluster's secret. A token that fails the check was not issued by this cluster, or was modified.
  */
-import { readU32 } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { readU32 } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { assert } from "../base/assert.ts";
 import { sipHash24 } from "../kernels/kernels.ts";
 

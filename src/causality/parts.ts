@@ -16,8 +16,8 @@
  * - A memo records the totals that a removal has seen. If a node has missed the removal and continues from its old
  *   total, the recorded amount is subtracted.
  */
-import { ByteReader, DecodeError } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { compareBytes, isAscii, utf8, utf8Text } from "../base/bytes.ts";
 import { type Actor, readActor, writeActor } from "./actor.ts";
 

@@ -13,10 +13,10 @@
  *
  * Strings are a varint length and UTF-8. A payload has exactly one encoding.
  */
-import { type ByteReader, DecodeError } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, utf8 } from "../base/bytes.ts";
-import { readCount, readText, writeText } from "../base/message-fields.ts";
+import { readCount, readText, writeText } from "../base/encoding/message-fields.ts";
 
 export type PayloadMetadata = readonly (readonly [name: string, value: string])[];
 

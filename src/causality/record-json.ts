@@ -21,7 +21,7 @@
  * no client could have written are rejected too: they are returned as headers, and an invalid header would make the key
  * unreadable.
  */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../base/bytes.ts";
 import { parseActor } from "./actor.ts";
 import { type LargeValue, largeValueIn, manifestOf, shownMetadata } from "./large-value.ts";

@@ -13,8 +13,8 @@
  *
  * Decoded values are views on the record.
  */
-import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import {
   type Actor,

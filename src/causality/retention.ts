@@ -9,7 +9,7 @@
  *
  * An entry that cannot be decoded stays, so that a reader detects the damage. `retainEntries` runs in workers.
  */
-import { DecodeError, readU32 } from "../base/byte-reader.ts";
+import { DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { wallMsOfHlc } from "./hlc.ts";
 import type { Payload } from "./payload.ts";

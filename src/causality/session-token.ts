@@ -15,8 +15,8 @@
  * Beyond 64 keys, the oldest key is dropped and the floor is raised to its newest dot. Reads of unlisted keys then need
  * a quorum of primary replicas.
  */
-import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { base64url, fromBase64url } from "../base/bytes.ts";
 import { attempt, HutchError } from "../base/errors.ts";
 import { type Actor, readActor, writeActor } from "./actor.ts";

@@ -14,9 +14,9 @@
  *   ":" -> base64url of  u8 1 | edition varint, 0 for the counter itself | retries, each:
  *                        digest of the Idempotency-Key 8 | digest of the body u32 | edition varint | response, a string
  */
-import { DecodeError } from "../base/byte-reader.ts";
-import { ByteReader } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteReader } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { base64url, fromBase64url, hex, utf8, utf8Text } from "../base/bytes.ts";
 import { stateDigest } from "../kernels/kernels.ts";
 import { NODE_ID_BYTES } from "./actor.ts";

@@ -7,7 +7,7 @@
  *
  * A causal context is opaque to clients, but checkers decode it. Its format is in `src/causality/context-token.ts`.
  */
-import { ByteReader } from "../base/byte-reader.ts";
+import { ByteReader } from "../base/encoding/byte-reader.ts";
 import { fromBase64url } from "../base/bytes.ts";
 import { dotText, joinActor, readActor, readIncarnation, readNode } from "../causality/actor.ts";
 

@@ -14,7 +14,7 @@
 import { assert } from "../base/assert.ts";
 import type { ErrorCode } from "../base/errors.ts";
 import { HutchError } from "../base/errors.ts";
-import type { SiblingJson } from "../base/sibling-json.ts";
+import type { SiblingJson } from "../base/encoding/sibling-json.ts";
 import { takeBody, takeBytes } from "./values/arguments.ts";
 import { Calls, type WatchedLines } from "./operations/calls.ts";
 import { Incoming } from "./operations/download.ts";

@@ -10,7 +10,7 @@
  * that browsers, Workers, Deno, Node 20 and Bun have in common.
  */
 
-import { RECENT_BYTES_MAX, REFRESH_SHARE } from "../base/recent-reads.ts";
+import { RECENT_BYTES_MAX, REFRESH_SHARE } from "../base/collections/recent-reads.ts";
 import { RecentMap } from "./values/recent-map.ts";
 import { probeHealth } from "./transport/probe.ts";
 import { badCa, trustingSend } from "./platform/trust.ts";

@@ -1,6 +1,6 @@
 /** A node of a cluster: constructs its mechanisms in dependency order, and routes peer requests to them. */
-import type { Metrics } from "../base/metrics.ts";
-import type { Waiter } from "../base/waiter.ts";
+import type { Metrics } from "../base/telemetry/metrics.ts";
+import type { Waiter } from "../base/concurrency/waiter.ts";
 import type { Datagrams } from "../ports/transport.ts";
 import { OtherNodes } from "./interface/admin/other-nodes.ts";
 import { Strain } from "./interface/admin/strain.ts";

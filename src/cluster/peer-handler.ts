@@ -3,8 +3,8 @@
  * the key's leader.
  */
 import { HutchError } from "../base/errors.ts";
-import type { Stage } from "../base/stages.ts";
-import { type Waiter, detour, settle } from "../base/waiter.ts";
+import type { Stage } from "../base/concurrency/stages.ts";
+import { type Waiter, detour, settle } from "../base/concurrency/waiter.ts";
 import { IDEMPOTENCY_KEY_MARK } from "../causality/retention.ts";
 import type { NodeId } from "../gossip/member.ts";
 import { EMPTY_BYTES, equalBytes } from "../base/bytes.ts";

@@ -11,14 +11,14 @@
  */
 
 import { HutchError } from "../base/errors.ts";
-import { atHome, isPathPlaceholder } from "../base/home.ts";
-import { withoutSecrets } from "../base/secrets.ts";
+import { atHome, isPathPlaceholder } from "../base/machine/home.ts";
+import { withoutSecrets } from "../base/text/secrets.ts";
 import type { AnySetting, Config, SettingKey } from "../config.ts";
 import { SETTING_KEYS, settingName, SETTINGS, PRESETS, variableName } from "../config.ts";
 import { Complaint } from "./setting-kinds.ts";
 import { breachesOf } from "./relations.ts";
-import { parseVariable } from "../base/spellings.ts";
-import { nearest } from "../base/nearest.ts";
+import { parseVariable } from "../base/text/spellings.ts";
+import { nearest } from "../base/text/nearest.ts";
 
 /** A parsed configuration file. */
 export interface ConfigFile {

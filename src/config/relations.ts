@@ -8,10 +8,10 @@
  * sum.
  */
 
-import { isEverywhere, isLoopback, numericHost } from "../base/this-machine.ts";
+import { isEverywhere, isLoopback, numericHost } from "../base/machine/this-machine.ts";
 import type { Config } from "../config.ts";
 import { type Address, formatAddress } from "./setting-kinds.ts";
-import { formatDurationMs } from "../base/spellings.ts";
+import { formatDurationMs } from "../base/text/spellings.ts";
 
 /** A violated constraint: the setting to name first, and the message. */
 export interface Breach {

@@ -15,7 +15,7 @@ import {
   parseSizeBytes,
   parseSwitch,
   parseWord,
-} from "../base/spellings.ts";
+} from "../base/text/spellings.ts";
 
 /** How one kind of value is read and written. */
 export interface Kind<Value> {

@@ -19,10 +19,10 @@
  * has the format). The numeric codes are frozen.
  */
 import { assert } from "../base/assert.ts";
-import { ByteReader, DecodeError, readU32 } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
-import { readNodeId, writeNodeId } from "../base/message-fields.ts";
-import { type ValueOf, node, struct, varint } from "../base/message-table.ts";
+import { ByteReader, DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
+import { readNodeId, writeNodeId } from "../base/encoding/message-fields.ts";
+import { type ValueOf, node, struct, varint } from "../base/encoding/message-table.ts";
 import { crc32 } from "../kernels/kernels.ts";
 import type { NodeId } from "./member.ts";
 import { readUpdate, type Update } from "./update.ts";

@@ -12,8 +12,8 @@
  * affect the rest of the message: an unknown phase is passed on, an unknown kind of update is skipped, and an unknown
  * liveness counts as no accusation.
  */
-import { ByteReader, DecodeError } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { attempt } from "../base/errors.ts";
 import {
   type Field,
@@ -29,7 +29,7 @@ import {
   text,
   u32,
   varint,
-} from "../base/message-table.ts";
+} from "../base/encoding/message-table.ts";
 import type { Liveness, Member, MemberRecord, Phase } from "./member.ts";
 
 export const NAME_BYTES_MAX = 64;

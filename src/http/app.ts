@@ -10,7 +10,7 @@
 import { Hono, type Context } from "hono";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
-import { BATCH_TYPE } from "../base/batch-groups.ts";
+import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
 import { HutchError } from "../base/errors.ts";
 import { problemAnswer } from "./exchange/answers.ts";
 import { Exchange } from "./exchange/exchange.ts";

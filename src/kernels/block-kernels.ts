@@ -24,8 +24,8 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { DecodeError, readU32 } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 
 /** The interval of entries that are stored with their whole key. */

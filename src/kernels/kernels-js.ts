@@ -6,7 +6,7 @@
  * - CRC-32: IEEE 802.3, reflected polynomial 0xEDB88320
  */
 
-import { readU32 } from "../base/byte-reader.ts";
+import { readU32 } from "../base/encoding/byte-reader.ts";
 
 // The 64-bit accumulator: every `*64` function leaves its result here, so that nothing is allocated.
 let high = 0;

@@ -4,7 +4,7 @@
  * from the RESULT words; nothing is kept there between calls.
  */
 
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { hashKeyJs } from "./kernels-js.ts";
 import { KERNELS_WASM_BASE64 } from "./kernels-wasm-bytes.generated.ts";
 

@@ -5,7 +5,7 @@
  *   us       0 .. 63 | 64 65 .. 127 | 128 130 .. 254 | 256 260 ..
  *   bucket   0 .. 63 | 64 65 .. 127 | 128 129 .. 191 | 192 193 ..
  */
-import { bucketOf, MICROSECONDS_MAX, upperEdgeOf } from "../base/metrics.ts";
+import { bucketOf, MICROSECONDS_MAX, upperEdgeOf } from "../base/telemetry/metrics.ts";
 
 const BITS = 6;
 const BUCKETS = bucketOf(MICROSECONDS_MAX, BITS) + 1;

@@ -9,9 +9,9 @@
  */
 import { HutchError } from "../base/errors.ts";
 import { hex } from "../base/bytes.ts";
-import type { Metrics } from "../base/metrics.ts";
-import { Stages } from "../base/stages.ts";
-import { type Waiter, settle } from "../base/waiter.ts";
+import type { Metrics } from "../base/telemetry/metrics.ts";
+import { Stages } from "../base/concurrency/stages.ts";
+import { type Waiter, settle } from "../base/concurrency/waiter.ts";
 import { ClockCheck } from "../cluster/local/clocks/clock-check.ts";
 import { notePresenceAtStart } from "../cluster/repair/horizon/rollback-check.ts";
 import { ClusterNode } from "../cluster/cluster-node.ts";

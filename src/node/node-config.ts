@@ -1,6 +1,6 @@
 /** Derives the configuration of a node's mechanisms from its settings and its data directory. */
 import { hex } from "../base/bytes.ts";
-import { hostOfAddress, isEverywhere } from "../base/this-machine.ts";
+import { hostOfAddress, isEverywhere } from "../base/machine/this-machine.ts";
 import type { NodeConfig } from "../cluster/local/node/node-config.ts";
 import type { Config } from "../config.ts";
 import { formatAddress } from "../config/setting-kinds.ts";

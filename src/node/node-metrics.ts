@@ -1,6 +1,6 @@
 /** The node's general metrics: build, process and tracer. */
 import { concatBytes, utf8 } from "../base/bytes.ts";
-import type { Metrics } from "../base/metrics.ts";
+import type { Metrics } from "../base/telemetry/metrics.ts";
 import type { Config } from "../config.ts";
 import type { AppOptions } from "../http/exchange/services.ts";
 import { sipHash24 } from "../kernels/kernels.ts";

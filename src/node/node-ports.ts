@@ -2,7 +2,7 @@
  * The ports through which a node reaches its environment: a machine (`cli/serve/bun-ports.ts`), a host program, or a
  * simulation.
  */
-import type { Metrics } from "../base/metrics.ts";
+import type { Metrics } from "../base/telemetry/metrics.ts";
 import type { Access } from "../http/gate/access.ts";
 import type { AuditSink } from "../http/gate/audit.ts";
 import type { LoadMeter } from "../ports/load-meter.ts";
@@ -39,6 +39,6 @@ export interface NodePorts extends StorePorts {
   readonly auditSink?: AuditSink;
   /** Defines the metrics that are measured outside the node. */
   readonly defineMetrics?: (metrics: Metrics) => void;
-  /** Calls back at the end of this turn's work, when its requests pass the stages together (`base/stages.ts`). */
+  /** Calls back at the end of this turn's work, when its requests pass the stages together (`base/concurrency/stages.ts`). */
   readonly scheduleFlush?: (run: () => void) => void;
 }

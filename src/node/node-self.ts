@@ -1,6 +1,6 @@
 /** What a node reports about its process and its configuration, for `hutch doctor`. */
-import { withoutSecrets } from "../base/secrets.ts";
-import { isLoopback } from "../base/this-machine.ts";
+import { withoutSecrets } from "../base/text/secrets.ts";
+import { isLoopback } from "../base/machine/this-machine.ts";
 import { VERSION } from "../base/version.ts";
 import type { Admin } from "../cluster/interface/admin/admin.ts";
 import { type Config, SETTING_KEYS, settingName, showValue } from "../config.ts";

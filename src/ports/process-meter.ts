@@ -1,5 +1,5 @@
 /** Resource usage and event loop lag of the node's process. The simulated world has no such meter. */
-import type { Histogram } from "../base/metrics.ts";
+import type { Histogram } from "../base/telemetry/metrics.ts";
 
 export interface ProcessMeter {
   /** How late timers of the event loop are. */

@@ -1,5 +1,5 @@
 /** Receives tracing spans. A node behaves the same without a tracer. */
-import type { TraceContext } from "../base/trace-context.ts";
+import type { TraceContext } from "../base/telemetry/trace-context.ts";
 
 export type Attribute = string | number | boolean;
 

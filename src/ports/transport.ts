@@ -110,7 +110,7 @@ export interface PeerPorts {
   /** When the authority that issued it expires, in Unix ms. */
   readonly authorityExpiresAtMs?: () => number | undefined;
   /** Defines their additional metrics for `/metrics`. */
-  readonly defineMetrics?: (metrics: import("../base/metrics.ts").Metrics) => void;
+  readonly defineMetrics?: (metrics: import("../base/telemetry/metrics.ts").Metrics) => void;
 }
 
 /** Datagrams above this are never sent. */

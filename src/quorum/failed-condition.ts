@@ -1,5 +1,5 @@
 /** The error of a condition that does not hold. It describes the key, so that the client need not read it again. */
-import { rfc3339 } from "../base/dates.ts";
+import { rfc3339 } from "../base/text/dates.ts";
 import { HutchError } from "../base/errors.ts";
 import type { KeyState } from "./operation.ts";
 

@@ -7,8 +7,8 @@
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
-import type { Age } from "../base/recent-reads.ts";
-import type { TraceContext } from "../base/trace-context.ts";
+import type { Age } from "../base/collections/recent-reads.ts";
+import type { TraceContext } from "../base/telemetry/trace-context.ts";
 import { NO_METADATA } from "../causality/payload.ts";
 import type { LargeValue } from "../causality/large-value.ts";
 import type { Consistency } from "./consistency.ts";

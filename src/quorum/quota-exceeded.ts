@@ -1,6 +1,6 @@
 /** The error for a write to a bucket above its quota. */
 import { HutchError } from "../base/errors.ts";
-import { formatSizeBytes } from "../base/spellings.ts";
+import { formatSizeBytes } from "../base/text/spellings.ts";
 import type { BucketProperties } from "./operation.ts";
 
 /**

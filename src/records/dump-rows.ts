@@ -1,7 +1,7 @@
 /** Records out of a dump of Redis. A key counts as a line, so that messages can name it. */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { utf8Text } from "../base/bytes.ts";
-import { rfc3339 } from "../base/dates.ts";
+import { rfc3339 } from "../base/text/dates.ts";
 import { HutchError } from "../base/errors.ts";
 import { bytesOfText } from "../redis/byte-text.ts";
 import { type DumpedKey, dumpedKeys } from "../redis/dump/rdb.ts";

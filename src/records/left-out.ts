@@ -1,5 +1,5 @@
 /** The keys that an import leaves out on purpose. They are counted, and are no failures. */
-import { parseInstant } from "../base/dates.ts";
+import { parseInstant } from "../base/text/dates.ts";
 import { HutchError, attempt } from "../base/errors.ts";
 import { readMembers } from "./members.ts";
 import type { Row } from "./row.ts";

@@ -10,7 +10,7 @@
  * members are this store's too, so that no member is dropped. A mark that is `null` counts only if the record has
  * no member of another kind.
  */
-import { rfc3339 } from "../base/dates.ts";
+import { rfc3339 } from "../base/text/dates.ts";
 import { HutchError, attempt } from "../base/errors.ts";
 import { numberText } from "./number-text.ts";
 

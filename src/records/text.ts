@@ -9,7 +9,7 @@
  * first `AHEAD_CHARACTERS` are read before any of them is emitted, so a small file is taken as a
  * whole or not at all.
  */
-import { encodingByMark } from "../base/byte-order-mark.ts";
+import { encodingByMark } from "../base/encoding/byte-order-mark.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
 import { byteText } from "../redis/byte-text.ts";

@@ -8,7 +8,7 @@
  * In JSON a byte string is its own text where it is UTF-8. Where it is not, each byte above 0x7f is
  * half a surrogate pair, which no text has alone.
  */
-import type { ByteWriter } from "../base/byte-writer.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { utf8, utf8Text } from "../base/bytes.ts";
 
 const ASCII = /^[\0-\x7f]*$/;

@@ -7,8 +7,8 @@
  *   traits    of each other key with a value: u8 (0 for none), encoding text, metadata, form u8. Left out where none
  *             has any. An older node refuses a call with traits, and so cannot copy a value without them.
  */
-import { DecodeError } from "../base/byte-reader.ts";
-import { TEXT_BYTES_MAX } from "../base/message-fields.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
+import { TEXT_BYTES_MAX } from "../base/encoding/message-fields.ts";
 import {
   bytes,
   choice,
@@ -19,7 +19,7 @@ import {
   struct,
   text,
   varint,
-} from "../base/message-table.ts";
+} from "../base/encoding/message-table.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import { FORMS, type Traits } from "./limits/room.ts";
 import type { StoredEntry } from "./values/stored-entry.ts";

@@ -6,8 +6,8 @@
  * There may be fewer replies than commands: the others were too much for one turn, and have not
  * run.
  */
-import { ByteReader, DecodeError } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { expectRoomFor } from "../quorum/whole-value.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
 import type { Call } from "./call-message.ts";

@@ -6,9 +6,9 @@
  *
  * Texts are byte texts (`byte-text.ts`).
  */
-import { type ByteReader, DecodeError } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
-import { readCount } from "../base/message-fields.ts";
+import { type ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
+import { readCount } from "../base/encoding/message-fields.ts";
 import { appendByteText, byteText } from "./byte-text.ts";
 
 export type Reply =

@@ -5,8 +5,15 @@
  * that version. The absence ends when the member has really reported these steps. Progress only grows, so an absence
  * that has ended never returns through a merge.
  */
-import { DecodeError } from "../base/byte-reader.ts";
-import { type Field, ascending, list, node, struct, varint } from "../base/message-table.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
+import {
+  type Field,
+  ascending,
+  list,
+  node,
+  struct,
+  varint,
+} from "../base/encoding/message-table.ts";
 import { LAYOUT_MEMBERS_MAX } from "./layout.ts";
 
 export interface Absence {

@@ -3,7 +3,7 @@
  * depend on the size of the cluster.
  */
 import { assert } from "../base/assert.ts";
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import {
   type Field,
   type ValueOf,
@@ -13,7 +13,7 @@ import {
   optional,
   struct,
   varint,
-} from "../base/message-table.ts";
+} from "../base/encoding/message-table.ts";
 import {
   COPIES,
   decodeLayout,

@@ -10,7 +10,7 @@
  *
  * A bare layout (first byte 1) is an older format, and is read as a state with that one version.
  */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import {
   type Field,
   ascending,
@@ -21,7 +21,7 @@ import {
   struct,
   u64,
   varint,
-} from "../base/message-table.ts";
+} from "../base/encoding/message-table.ts";
 import { type Absence, TRAILING_ABSENCES } from "./absences.ts";
 import {
   compareContents,

@@ -19,7 +19,7 @@
  * States are immutable, and an operation without effect returns the same object.
  */
 import { assert } from "../base/assert.ts";
-import { readU32 } from "../base/byte-reader.ts";
+import { readU32 } from "../base/encoding/byte-reader.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { HutchError } from "../base/errors.ts";
 import { stateDigest } from "../kernels/kernels.ts";

@@ -13,8 +13,8 @@
  * justifies.
  */
 import { assert } from "../base/assert.ts";
-import { ByteReader, DecodeError } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import {
   type Field,
   ascending,
@@ -24,7 +24,7 @@ import {
   text,
   u8,
   varint,
-} from "../base/message-table.ts";
+} from "../base/encoding/message-table.ts";
 import { stateDigest } from "../kernels/kernels.ts";
 import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN, partitionBitsOf } from "./partition.ts";
 

@@ -13,11 +13,11 @@
  *                 decoding the rest of the state
  */
 import { assert } from "../base/assert.ts";
-import { type ByteReader, DecodeError } from "../base/byte-reader.ts";
-import { ByteWriter } from "../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { compareBytes, utf8 } from "../base/bytes.ts";
-import { readFlags, readNodeId, writeNodeId } from "../base/message-fields.ts";
-import { type Field, node, optional, struct } from "../base/message-table.ts";
+import { readFlags, readNodeId, writeNodeId } from "../base/encoding/message-fields.ts";
+import { type Field, node, optional, struct } from "../base/encoding/message-table.ts";
 import {
   type LayoutMember,
   MEMBER,

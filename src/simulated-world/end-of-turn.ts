@@ -3,7 +3,7 @@
  * hardly ever share a turn.
  */
 import type { Prng } from "../base/prng.ts";
-import type { EndOfTurn } from "../base/stages.ts";
+import type { EndOfTurn } from "../base/concurrency/stages.ts";
 import type { Clock } from "../ports/clock.ts";
 
 /** The share of turns that last, and the longest of them. The others end at once, as on an idle node. */

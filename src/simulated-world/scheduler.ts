@@ -16,7 +16,7 @@
  */
 import { drainMicrotasks } from "bun:jsc";
 import { assert } from "../base/assert.ts";
-import { bisect } from "../base/bisect.ts";
+import { bisect } from "../base/collections/bisect.ts";
 import { attempt } from "../base/errors.ts";
 import { Prng } from "../base/prng.ts";
 import type { Timer } from "../ports/clock.ts";

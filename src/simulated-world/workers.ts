@@ -6,7 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { HutchError } from "../base/errors.ts";
-import { OneByOne } from "../base/one-by-one.ts";
+import { OneByOne } from "../base/concurrency/one-by-one.ts";
 import type { Prng } from "../base/prng.ts";
 import { describeError, rebuildError } from "../ports/job-failure.ts";
 import type { JobEnvironment, JobTable, Workers } from "../ports/workers.ts";

@@ -3,7 +3,7 @@
  * on. So a dot that stands for two values is found even if no client ever reads it (S5). The messages are passed on
  * too, as triggers for faults.
  */
-import { DecodeError } from "../base/byte-reader.ts";
+import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { type Record, decodeRecord } from "../causality/record.ts";
 import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";

@@ -13,7 +13,7 @@
  * - A full disk aborts the snapshot and leaves nothing of it. No failure here stops the store, except a failed sync.
  */
 import { HutchError, attempt, messageOf } from "../base/errors.ts";
-import { OneByOne } from "../base/one-by-one.ts";
+import { OneByOne } from "../base/concurrency/one-by-one.ts";
 import { DiskError } from "../ports/disk.ts";
 import { CURRENT_FILE, IDENTITY_FILE, SNAPSHOT_FILE, SNAPSHOTS_DIRECTORY } from "./file-names.ts";
 import type { Flusher } from "./flusher.ts";

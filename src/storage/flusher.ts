@@ -6,7 +6,7 @@
  * A full disk is waited out: memtable and segment stay. Any other failure stops the store.
  */
 import { HutchError, messageOf } from "../base/errors.ts";
-import { Histogram } from "../base/metrics.ts";
+import { Histogram } from "../base/telemetry/metrics.ts";
 import { LevelSizes } from "./compaction/level-sizes.ts";
 import { isPassing } from "./failure.ts";
 import { fileName } from "./file-names.ts";

@@ -8,7 +8,7 @@
  */
 import { compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { CorruptionError } from "../base/errors.ts";
-import type { Histogram } from "../base/metrics.ts";
+import type { Histogram } from "../base/telemetry/metrics.ts";
 import { hashKey } from "../kernels/kernels.ts";
 import type { Clock } from "../ports/clock.ts";
 import { decodeReference } from "./blobs/blob.ts";

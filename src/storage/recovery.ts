@@ -23,7 +23,7 @@
  * have been compared with the other replicas. A missing, foreign or duplicated segment is still refused, because that
  * points to an operator's mistake, not a bad sector.
  */
-import { ByteReader } from "../base/byte-reader.ts";
+import { ByteReader } from "../base/encoding/byte-reader.ts";
 import { attempt, CorruptionError, HutchError } from "../base/errors.ts";
 import { hashKey } from "../kernels/kernels.ts";
 import type { Disk } from "../ports/disk.ts";

@@ -14,7 +14,7 @@
  * - a disk that fails a sync stops the store for good (`failure`); a full disk refuses writes and recovers by itself.
  */
 import { HutchError, CorruptionError, messageOf } from "../base/errors.ts";
-import { Histogram } from "../base/metrics.ts";
+import { Histogram } from "../base/telemetry/metrics.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import { Admission } from "./admission.ts";

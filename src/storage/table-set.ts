@@ -4,7 +4,7 @@
  *   a job writes tables -> `install`: open them -> edit of the manifest, synced -> next view
  */
 import { CorruptionError, HutchError } from "../base/errors.ts";
-import { OneByOne } from "../base/one-by-one.ts";
+import { OneByOne } from "../base/concurrency/one-by-one.ts";
 import { DiskError } from "../ports/disk.ts";
 import { BlobUses } from "./blobs/blob-uses.ts";
 import { newHurry, setHurry } from "./compaction/rate-limiter.ts";

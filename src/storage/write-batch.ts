@@ -7,8 +7,8 @@
  * The value of an entry of kind 2 is a reference into the blob of the log segment (`blobs/log-blob.ts`).
  */
 import { assert } from "../base/assert.ts";
-import { ByteReader, DecodeError } from "../base/byte-reader.ts";
-import type { ByteWriter } from "../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { decodeReference } from "./blobs/blob.ts";
 import { BLOB_ENTRY, DELETE_ENTRY, PUT_ENTRY, type EntryKind } from "./iterators/entry-iterator.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "./options.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { ByteReader, DecodeError } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
-import { RepeatedText, writeText } from "../../src/base/message-fields.ts";
+import { ByteReader, DecodeError } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
+import { RepeatedText, writeText } from "../../src/base/encoding/message-fields.ts";
 
 const TEXTS = ["", "a", "b", "ab", "ac", "é", "Ã©", "🐇", "x".repeat(127), "x".repeat(128)];
 

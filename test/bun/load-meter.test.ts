@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { Histogram } from "../../src/base/metrics.ts";
+import { Histogram } from "../../src/base/telemetry/metrics.ts";
 import { BunLoadMeter } from "../../src/bun/meters/load-meter.ts";
 import type { MemoryGuard } from "../../src/bun/memory/memory-guard.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { ByteReader } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteReader } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { Prng } from "../../src/base/prng.ts";
 import {
   actorAt,

@@ -1,7 +1,7 @@
 /** Values that merge by themselves, against a dumb twin that keeps all operations with what each had seen. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { utf8Text } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { type Actor, joinActor } from "../../src/causality/actor.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { hex, utf8 } from "../../src/base/bytes.ts";
 import { joinActor } from "../../src/causality/actor.ts";
 import { NO_METADATA, type Payload, tombstone } from "../../src/causality/payload.ts";

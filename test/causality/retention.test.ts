@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
 import { joinActor } from "../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../src/causality/hlc.ts";

@@ -1,6 +1,6 @@
 /** What operators see of 1,000 nodes, and what it costs the cluster. */
 import { expect, test } from "bun:test";
-import { SERIES_MAX, shownOf } from "../../src/base/metrics.ts";
+import { SERIES_MAX, shownOf } from "../../src/base/telemetry/metrics.ts";
 import { ringLines } from "../../src/cli/admin/ring.ts";
 import { statusLines } from "../../src/cli/admin/nodes.ts";
 import { previewOf } from "../../src/cluster/interface/admin/layout-plan.ts";

@@ -1,7 +1,10 @@
 /** The client's cache for reads with `maxStalenessMs`. `test/simulator/staleness.test.ts` checks the bound itself. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
-import { RECENT_ENTRIES_MAX, RECENT_RESULT_BYTES_MAX } from "../../src/base/recent-reads.ts";
+import {
+  RECENT_ENTRIES_MAX,
+  RECENT_RESULT_BYTES_MAX,
+} from "../../src/base/collections/recent-reads.ts";
 import { HutchClient, type HutchClientOptions, bytes } from "../../src/client/index.ts";
 import { type Answer, FakeWorld, cut, never, problem, reply } from "./fake-world.ts";
 import { type LocalNode, NODE_URL, makeSiblingBucket, startLocalNode } from "./local-node.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Stages } from "../../src/base/stages.ts";
+import { Stages } from "../../src/base/concurrency/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";

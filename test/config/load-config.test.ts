@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../src/base/errors.ts";
-import { isPathPlaceholder } from "../../src/base/home.ts";
+import { isPathPlaceholder } from "../../src/base/machine/home.ts";
 import type { Config, SettingKey } from "../../src/config.ts";
 import { SETTINGS, SETTING_KEYS, settingName, showValue, variableName } from "../../src/config.ts";
 import type { ConfigSources } from "../../src/config/load-config.ts";

@@ -1,7 +1,7 @@
 /** Answers of nodes as the programs at the other end read them: the client of applications, the load generator, `hutch top`, the dashboard. */
 import fc from "fast-check";
 import { base64url, concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { decodeGroup, encodeGroup } from "../../src/base/batch-groups.ts";
+import { decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { PROCESS_CODES, REST_CODES, attempt } from "../../src/base/errors.ts";
 import { parseCollectorAnswer } from "../../src/bun/tracer/otlp-json.ts";
 import { RequestError } from "../../src/client/values/errors.ts";
@@ -236,7 +236,10 @@ const client: readonly Decoder[] = [
   }),
   decoder({
     name: "group of a batch of requests",
-    covers: ["base/batch-groups.ts decodeGroup", "client/wire/request-batch.ts readResults"],
+    covers: [
+      "base/encoding/batch-groups.ts decodeGroup",
+      "client/wire/request-batch.ts readResults",
+    ],
     valid: fc.array(value, { maxLength: 4 }).map((bodies) => {
       const heads = bodies.map(({ length }, index) => ({
         index,

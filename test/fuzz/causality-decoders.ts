@@ -1,8 +1,8 @@
 /** Records, what a record is as JSON, tokens that clients bring back, and entries that stand beside records in the store. */
 import fc from "fast-check";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
-import { ByteReader } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteReader } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { parseActor } from "../../src/causality/actor.ts";
 import type { CausalContext, ContextEntry } from "../../src/causality/causal-context.ts";
 import { ContextTokens } from "../../src/causality/context-token.ts";

@@ -1,7 +1,7 @@
 /** Commands, as clients send them and as they travel to where they run; and what they answer. */
 import fc from "fast-check";
-import { DecodeError } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
 import { decodeCall, encodeCall } from "../../src/redis/call-message.ts";
 import { decodeOutcome } from "../../src/redis/minted-call.ts";

@@ -31,8 +31,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "interleaves streams by offset, and interprets no byte",
   "cli/init/deployment.ts": "`JSON.parse` of its own file, and `parseMachines`; `test/cli/init`",
   "cli/init/secrets.ts readSecrets": "files, by `parseKeyFile` and `parseTokenFile`",
-  "base/byte-reader.ts": "every row reads through it",
-  "base/line-reader.ts": "splits bytes at newlines; `test/base/line-reader.test.ts`",
+  "base/encoding/byte-reader.ts": "every row reads through it",
+  "base/encoding/line-reader.ts":
+    "splits bytes at newlines; `test/base/encoding/line-reader.test.ts`",
   "cli/backup/changes-saver.ts": "the first line of a page that a node has made",
   "cli/backup/manifest.ts readBackup": "a file, by `parseManifest`",
   "cli/backup/s3-credentials.ts": "`JSON.parse` or `documentIn`, of which it takes only strings",
@@ -62,7 +63,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "a line of JSON each, made by a node; `test/client/watching.test.ts`",
   "cluster/peers/pacing/deadlines.ts readTimeout": "makes an error",
   "cluster/repair/tombstones/collection-scan.ts readDead": "scans the store",
-  "base/message-table.ts": "every table reads through it",
+  "base/encoding/message-table.ts": "every table reads through it",
   "cluster/repair/tombstones/partition-facts.ts":
     "two numbers of its own under the checksums of the store; `partition-facts.test.ts`",
   "cluster/membership/member-lives.ts":

@@ -1,8 +1,8 @@
 /** What the fuzzer knows of one decoder: how valid input looks, what it may throw, and what it promises. */
 import { drainMicrotasks } from "bun:jsc";
 import type fc from "fast-check";
-import { ByteReader } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteReader } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 
 /** For decoders that refuse by their answer instead of an error. */
 export const REFUSED = Symbol("refused");

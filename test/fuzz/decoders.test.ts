@@ -6,7 +6,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import * as fs from "node:fs";
 import "../../src/bun/native-kernels.ts";
-import { DecodeError } from "../../src/base/byte-reader.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";

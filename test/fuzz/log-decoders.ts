@@ -1,7 +1,7 @@
 /** Logs, the manifest, and the small files of a data directory. */
 import fc from "fast-check";
 import { concatBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
 import { lastAliveMs } from "../../src/storage/alive-mark.ts";
 import { readIdentity } from "../../src/storage/data-directory.ts";

@@ -11,7 +11,7 @@
  * Most inputs get one of these, one in four several. Everything is drawn from `prng`, so a seed gives the same bytes again.
  */
 import { concatBytes } from "../../src/base/bytes.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import type { Prng } from "../../src/base/prng.ts";
 
 const STEPS_MAX = 5;

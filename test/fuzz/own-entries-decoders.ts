@@ -1,6 +1,6 @@
 /** Small entries that a node keeps for itself in its store, each read by the part of the node that wrote it. */
 import fc from "fast-check";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { ClockCeiling } from "../../src/cluster/local/replica/clock-ceiling.ts";
 import { FallbackActor } from "../../src/cluster/keys/replicated/fallback-actor.ts";
 import type { LocalNode } from "../../src/cluster/local/node/local-node.ts";

@@ -1,7 +1,7 @@
 /** The link between two nodes, the messages on it, and datagrams. */
 import fc from "fast-check";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { MessageReader, framesOf } from "../../src/bun/transport/peer-frames.ts";
 import { parsePeerAddress } from "../../src/bun/transport/peer-address.ts";
 import { decodeHello as decodeHelloText } from "../../src/bun/transport/peer-http.ts";
@@ -93,7 +93,10 @@ function messagesIn(input: Uint8Array): Uint8Array[] | typeof REFUSED {
 const link: readonly Decoder[] = [
   decoder({
     name: "hello",
-    covers: ["cluster/peers/peer-protocol.ts decodeHello", "base/message-fields.ts readText"],
+    covers: [
+      "cluster/peers/peer-protocol.ts decodeHello",
+      "base/encoding/message-fields.ts readText",
+    ],
     valid: hello.map(protocol.encodeHello),
     decode: protocol.decodeHello,
     refusals: ["decode"],
@@ -167,10 +170,10 @@ const messages: readonly Decoder[] = [
     covers: [
       "cluster/peers/peer-codec-requests.ts decodeRequest",
       "cluster/peers/peer-codec-write.ts decodeWriteRequest",
-      "base/message-fields.ts readFlags",
-      "base/message-fields.ts readBoolean",
-      "base/message-fields.ts readChoice",
-      "base/message-fields.ts readFixedOrEmpty",
+      "base/encoding/message-fields.ts readFlags",
+      "base/encoding/message-fields.ts readBoolean",
+      "base/encoding/message-fields.ts readChoice",
+      "base/encoding/message-fields.ts readFixedOrEmpty",
     ],
     valid: arbitraryRequest.map(requestOf),
     decode: (input) => readAll(input, (reader) => decodeRequest(reader.u8(), reader)) ?? REFUSED,
@@ -181,7 +184,7 @@ const messages: readonly Decoder[] = [
     name: "reply",
     covers: [
       "cluster/peers/peer-codec-replies.ts decodeReply",
-      "base/message-fields.ts readCount",
+      "base/encoding/message-fields.ts readCount",
       "cluster/peers/peer-failure.ts decodeFailed",
     ],
     valid: arbitraryReply.filter(isPassedOnWhole).map(replyOf),
@@ -233,7 +236,7 @@ const gossip: readonly Decoder[] = [
   }),
   decoder({
     name: "table of members",
-    covers: ["gossip/update.ts MEMBERS", "base/message-fields.ts readNodeId"],
+    covers: ["gossip/update.ts MEMBERS", "base/encoding/message-fields.ts readNodeId"],
     valid: some.memberTable.map(MEMBERS.encode),
     decode: MEMBERS.decode,
     encode: MEMBERS.encode,

@@ -17,8 +17,8 @@ import {
   FENCE_QUESTION,
   STORED_VOTE,
 } from "../../src/cluster/local/buckets/fence-messages.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
-import type { Message } from "../../src/base/message-table.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
+import type { Message } from "../../src/base/encoding/message-table.ts";
 import { decodeReminder, encodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import {
   JOIN_ANSWER,

@@ -12,7 +12,7 @@
  */
 import fc from "fast-check";
 import { hex } from "../../src/base/bytes.ts";
-import { DecodeError } from "../../src/base/byte-reader.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { countingAllocations } from "./allocation.ts";

@@ -1,7 +1,7 @@
 /** What stands between a node and strangers: greetings and messages under the cluster's key, the file of keys, the file of tokens. */
 import fc from "fast-check";
 import { EMPTY_BYTES, utf8 } from "../../src/base/bytes.ts";
-import { ByteReader, DecodeError } from "../../src/base/byte-reader.ts";
+import { ByteReader, DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { attempt, HutchError } from "../../src/base/errors.ts";
 import { bunCipher } from "../../src/bun/cipher.ts";
 import { formatKeyFile, KeyRing, parseKeyFile } from "../../src/cluster/peers/sealed/key-ring.ts";

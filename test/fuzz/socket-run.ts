@@ -3,7 +3,7 @@
  * written where nothing was answered with success, and afterwards the server still serves.
  */
 import { connect } from "node:net";
-import { Metrics } from "../../src/base/metrics.ts";
+import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";

@@ -1,7 +1,7 @@
 /** Table files: as a whole, and section by section. */
 import fc from "fast-check";
 import { concatBytes, utf8 } from "../../src/base/bytes.ts";
-import { ByteReader } from "../../src/base/byte-reader.ts";
+import { ByteReader } from "../../src/base/encoding/byte-reader.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { zstdCompression } from "../../src/bun/compression.ts";
 import { BlockBuilder, BlockCursor, searchBlock } from "../../src/kernels/block-kernels.ts";

@@ -1,12 +1,12 @@
 /** Text that people write: headers, paths, queries, JSON, configuration, CSV. */
 import fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
-import { isTraceState, parseTraceParent } from "../../src/base/trace-context.ts";
+import { isTraceState, parseTraceParent } from "../../src/base/telemetry/trace-context.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { parseDurationMs, parseSizeBytes } from "../../src/base/spellings.ts";
+import { parseDurationMs, parseSizeBytes } from "../../src/base/text/spellings.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { preferredType } from "../../src/http/text/accept.ts";
-import { parseHttpDate, parseInstant, rfc3339 } from "../../src/base/dates.ts";
+import { parseHttpDate, parseInstant, rfc3339 } from "../../src/base/text/dates.ts";
 import {
   checkMetadata,
   parseEtags,
@@ -48,7 +48,7 @@ const oneOf = (...texts: string[]): fc.Arbitrary<Uint8Array> => fc.constantFrom(
 const headers: readonly Decoder[] = [
   decoder({
     name: "traceparent",
-    covers: ["base/trace-context.ts parseTraceParent"],
+    covers: ["base/telemetry/trace-context.ts parseTraceParent"],
     valid: oneOf(
       "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
       "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00",
@@ -99,7 +99,7 @@ const headers: readonly Decoder[] = [
   }),
   decoder({
     name: "X-Expires-At",
-    covers: ["http/request/header-values.ts parseExpiresAt", "base/dates.ts parseInstant"],
+    covers: ["http/request/header-values.ts parseExpiresAt", "base/text/dates.ts parseInstant"],
     valid: fc.integer({ min: 1, max: 3000 }).map((days) => utf8(rfc3339(NOW_MS + days * DAY_MS))),
     decode: (input) => {
       const expiry = parseExpiresAt(latin1(input), NOW_MS);
@@ -110,7 +110,7 @@ const headers: readonly Decoder[] = [
   }),
   decoder({
     name: "instant",
-    covers: ["base/dates.ts parseInstant"],
+    covers: ["base/text/dates.ts parseInstant"],
     valid: fc.integer({ min: 0, max: 253_402_300_799_999 }).map((ms) => utf8(rfc3339(ms))),
     decode: (input) => {
       const ms = parseInstant(latin1(input));
@@ -121,7 +121,7 @@ const headers: readonly Decoder[] = [
   }),
   decoder({
     name: "Last-Modified",
-    covers: ["base/dates.ts parseHttpDate"],
+    covers: ["base/text/dates.ts parseHttpDate"],
     valid: oneOf(
       "Sun, 06 Nov 1994 08:49:37 GMT",
       "Sunday, 06-Nov-94 08:49:37 GMT",
@@ -271,7 +271,7 @@ const files: readonly Decoder[] = [
       "parseWord",
       "parseList",
       "parseVariable",
-    ].map((name) => `base/spellings.ts ${name}`),
+    ].map((name) => `base/text/spellings.ts ${name}`),
     valid: oneOf(
       "500ms",
       "10s",

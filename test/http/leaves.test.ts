@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { preferredType } from "../../src/http/text/accept.ts";
-import { httpDate, parseInstant, rfc3339 } from "../../src/base/dates.ts";
+import { httpDate, parseInstant, rfc3339 } from "../../src/base/text/dates.ts";
 import { KeyLanes } from "../../src/http/keys/key-lanes.ts";
 import { JSON_DEPTH_MAX, parseJsonText } from "../../src/http/text/json-text.ts";
 import { percentDecode } from "../../src/http/text/percent.ts";

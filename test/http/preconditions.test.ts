@@ -1,7 +1,7 @@
 /** What standard headers want of the stored version (RFC 9110, section 13), and of a body that is only a part (section 14.5). */
 import { describe, expect, test } from "bun:test";
 import { ROUTES } from "../../src/http/routes.ts";
-import { parseHttpDate } from "../../src/base/dates.ts";
+import { parseHttpDate } from "../../src/base/text/dates.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
 
 const DAY_MS = 86_400_000;

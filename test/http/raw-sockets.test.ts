@@ -4,14 +4,14 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect } from "node:net";
-import { Metrics } from "../../src/base/metrics.ts";
+import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type HttpServer, startHttpServer } from "../../src/bun/socket/http-server.ts";
 import { BunRandom } from "../../src/bun/random.ts";
 import { createApp } from "../../src/http/app.ts";
 import { silentLogger } from "../../src/ports/logger.ts";
 import { FakeAdmin, FakeKv } from "../support/fakes/fake-kv.ts";
-import { metricsText } from "../../src/base/exposition.ts";
+import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
 const clock = new BunClock();
 const kv = new FakeKv(clock);

@@ -1,7 +1,7 @@
 /** Batches of HTTP requests: each item is treated as a request of its own. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/batch-groups.ts";
+import { BATCH_TYPE, decodeGroup, encodeGroup } from "../../src/base/encoding/batch-groups.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Access } from "../../src/http/gate/access.ts";
 import { TokenTable } from "../../src/http/tokens/token-table.ts";

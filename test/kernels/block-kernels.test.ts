@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { DecodeError } from "../../src/base/byte-reader.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { AssertionError } from "../../src/base/assert.ts";
 import { compareBytes, equalBytes, hex, utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";

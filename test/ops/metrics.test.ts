@@ -2,12 +2,12 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Metrics } from "../../src/base/metrics.ts";
+import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { fixture } from "../http/fixture.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
-import { metricsText } from "../../src/base/exposition.ts";
+import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
 const root = join(import.meta.dir, "..", "..");
 const fileOf = (path: string): string => readFileSync(join(root, path), "utf8");

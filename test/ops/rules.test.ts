@@ -6,7 +6,7 @@ import { withDirectory } from "../harness/node-process.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
-import { metricsText } from "../../src/base/exposition.ts";
+import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
 const RULES = join(ROOT, "ops/prometheus/rules.yml");
 const rules = readFileSync(RULES, "utf8");

@@ -294,7 +294,7 @@ const MOVING: readonly PlantedBug[] = [
     11,
     "tables-starve-compaction",
     "Further tables overtake a compaction that waits.",
-    "base/one-by-one.ts",
+    "base/concurrency/one-by-one.ts",
     "last?.ended === this.#queue.ended &&",
     "last !== undefined &&",
   ),

@@ -17,7 +17,7 @@ export const SLABS: readonly PlantedBug[] = [
     replace: "ring.bytes.subarray(",
   }),
   bug("overwritten-block-found", "A block counts as intact until its whole slab is overwritten.", {
-    file: "base/slab-ring.ts",
+    file: "base/collections/slab-ring.ts",
     find: "(this.#head - position) / this.#ringBytes",
     replace: "(this.#head - position) / (this.#ringBytes + this.slabBytes)",
   }),

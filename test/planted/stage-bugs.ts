@@ -127,7 +127,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 7,
     edits: [
       {
-        file: "base/stages.ts",
+        file: "base/concurrency/stages.ts",
         find: "      this.checkPause();\n",
         replace: "",
       },
@@ -185,7 +185,7 @@ export const STAGES: readonly PlantedBug[] = [
     firstSeed: 10,
     edits: [
       {
-        file: "base/stages.ts",
+        file: "base/concurrency/stages.ts",
         find: "  runListed(): void {\n",
         replace: "  runListed(): void {\n    return;\n",
       },

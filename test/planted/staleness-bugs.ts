@@ -14,7 +14,7 @@ const bug = (
   edits: [{ file, find, replace }],
 });
 
-const RECENT = "base/recent-reads.ts";
+const RECENT = "base/collections/recent-reads.ts";
 
 export const STALENESS: readonly PlantedBug[] = [
   bug(

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import * as http2 from "node:http2";
 import * as net from "node:net";
 import * as tls from "node:tls";
-import { Metrics } from "../../src/base/metrics.ts";
+import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { makeAuthority } from "../../src/cli/cluster/certificates.ts";
 import { PEER_PATH } from "../../src/bun/transport/peer-http.ts";
 import { bindPeerPorts } from "../../src/bun/transport/transport.ts";
@@ -11,7 +11,7 @@ import { silentLogger } from "../../src/ports/logger.ts";
 import { testAuthority, testTls } from "../support/test-certificates.ts";
 import { bunPeers } from "./bun-peers.ts";
 import { bytesOf, Heard } from "./peer-world.ts";
-import { metricsText } from "../../src/base/exposition.ts";
+import { metricsText } from "../../src/base/telemetry/exposition.ts";
 
 const peers = bunPeers(testTls("n1"));
 afterAll(() => peers.closeAll());

@@ -1,6 +1,6 @@
 /** What a real redis-server answered to the same commands (`record.ts`), byte for byte. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { byteText } from "../../src/redis/byte-text.ts";
 import { keysOf, parseCommand } from "../../src/redis/commands/command-table.ts";
 import { writeResp } from "../../src/redis/connection/resp.ts";

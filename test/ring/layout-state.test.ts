@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../src/base/byte-reader.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
 import { hex } from "../../src/base/bytes.ts";
 import { assignLayout } from "../../src/ring/assignment.ts";
 import { encodeLayout, type Layout, ownersOf } from "../../src/ring/layout.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { hex } from "../../src/base/bytes.ts";
 import { assignLayout } from "../../src/ring/assignment.ts";
 import {

@@ -1,6 +1,6 @@
 /** Edges that a review found: each test failed once. */
 import { expect, spyOn, test } from "bun:test";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { CorruptionError, HutchError } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";

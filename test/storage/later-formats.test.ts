@@ -1,6 +1,6 @@
 /** An intact file of a later version is not damage: neither a start nor `hutch repair` touches it. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
 import { Prng } from "../../src/base/prng.ts";

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Metrics } from "../../src/base/metrics.ts";
+import { Metrics } from "../../src/base/telemetry/metrics.ts";
 import { OtlpTracer } from "../../src/bun/tracer/otlp-tracer.ts";
 import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { makeAuthority, makeCertificate } from "../../src/cli/cluster/certificates.ts";

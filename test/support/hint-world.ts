@@ -1,7 +1,7 @@
 /** One node that holds hints: a real store on a simulated disk, other nodes as maps of what they were given, a clock in the test's hand. */
-import { settle } from "../../src/base/waiter.ts";
+import { settle } from "../../src/base/concurrency/waiter.ts";
 import { LayoutState } from "../../src/ring/layout-state.ts";
-import { ByteWriter } from "../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { hex, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { joinActor } from "../../src/causality/actor.ts";

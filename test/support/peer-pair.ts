@@ -1,7 +1,7 @@
 /** A client at node a and a server at node b, in one process, on a clock that the test moves. */
 import { utf8 } from "../../src/base/bytes.ts";
-import { Stages } from "../../src/base/stages.ts";
-import { settle as tell } from "../../src/base/waiter.ts";
+import { Stages } from "../../src/base/concurrency/stages.ts";
+import { settle as tell } from "../../src/base/concurrency/waiter.ts";
 import { PeerClient } from "../../src/cluster/peers/peer-client.ts";
 import {
   PeerError,

@@ -1,5 +1,5 @@
 /** Hands a request to a node's peer handler without a link, so it has no time limit and its sender may be down. */
-import { promised } from "../../src/base/waiter.ts";
+import { promised } from "../../src/base/concurrency/waiter.ts";
 import { failedReplyOf } from "../../src/cluster/peers/peer-failure.ts";
 import { VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
 

@@ -13,7 +13,7 @@
  */
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { type Waiter, promised, rejectLater } from "../../src/base/waiter.ts";
+import { type Waiter, promised, rejectLater } from "../../src/base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../src/causality/record.ts";
 import type { ClusterNode } from "../../src/cluster/cluster-node.ts";
 import {

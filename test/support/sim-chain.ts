@@ -1,6 +1,6 @@
 /** The command's own code for chains, on a simulated cluster and a place in memory. */
 import { joinBytes } from "../../src/base/bytes.ts";
-import { rfc3339 } from "../../src/base/dates.ts";
+import { rfc3339 } from "../../src/base/text/dates.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { Chain, backupAt } from "../../src/cli/backup/chain.ts";
 import { MANIFEST, encodeManifest, keysFileOf, readBackup } from "../../src/cli/backup/manifest.ts";

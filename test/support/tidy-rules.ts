@@ -104,7 +104,7 @@ const REAL_WORLD_FILES = new Set([
   "src/adapters/next/world.ts",
 ]);
 /** It writes and reads instants, and never asks what time it is. */
-const FILE_OF_DATES = "src/base/dates.ts";
+const FILE_OF_DATES = "src/base/text/dates.ts";
 /** The same names inside a browser or a test would be fine; these two are fine nowhere in `src`. */
 const UNFINISHED = /\b(?:TODO|FIXME|XXX)\b/g;
 const NARROWED = /\b(?:test|describe|it)\s*\.\s*(?:only|skip|todo)\b/g;

@@ -1,7 +1,7 @@
 /** docs/limits.md. The figures come from the constants that the code enforces; a new limit needs a row here. */
 import * as workers from "../../../src/adapters/workers/kv-namespace.ts";
 import { BUCKET_NAME } from "../../../src/base/bucket-name.ts";
-import { SERIES_MAX } from "../../../src/base/metrics.ts";
+import { SERIES_MAX } from "../../../src/base/telemetry/metrics.ts";
 import { OLD_LISTENERS_MAX } from "../../../src/bun/socket/http-server.ts";
 import { CLIENTS_MAX } from "../../../src/bun/socket/redis-listener.ts";
 import { PARTS_MAX } from "../../../src/causality/change-parts.ts";

@@ -1,6 +1,6 @@
 /** The pieces of Markdown that the reference pages share. */
 import { PROBLEM_KINDS, type RestCode } from "../../../src/base/errors.ts";
-import { formatDurationMs, formatSizeBytes } from "../../../src/base/spellings.ts";
+import { formatDurationMs, formatSizeBytes } from "../../../src/base/text/spellings.ts";
 
 export type Row = readonly string[];
 

@@ -9,7 +9,7 @@
 
 import { type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
 import { utf8 } from "../../base/bytes.ts";
-import { parseInstant, rfc3339 } from "../../base/dates.ts";
+import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
 import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "../newest.ts";
 
 export const KEY_BYTES_MAX: number = 512;

@@ -1,5 +1,5 @@
 /** From an errno of the kernel to the kinds of `DiskError`. */
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 import { DiskError, type DiskErrorKind, type DiskTrust } from "../../ports/disk.ts";
 
 const KIND_OF_ERRNO: Readonly<Record<string, DiskErrorKind>> = {

@@ -6,7 +6,7 @@
  * full disk gets its space without delay. The store's files bound the queue.
  */
 import * as fs from "node:fs";
-import { OneByOne } from "../../base/one-by-one.ts";
+import { OneByOne } from "../../base/concurrency/one-by-one.ts";
 
 /** All disks of a process share the pool. */
 const turns = new OneByOne();

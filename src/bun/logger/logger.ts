@@ -16,7 +16,7 @@ import {
   type LogLevel,
   type LogRecord,
 } from "@logtape/logtape";
-import { visible } from "../../base/visible.ts";
+import { visible } from "../../base/text/visible.ts";
 import { LogOutput } from "./log-output.ts";
 import { type LogFields, type Logger, loggerTo } from "../../ports/logger.ts";
 

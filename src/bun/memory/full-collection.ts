@@ -1,5 +1,5 @@
 /** A full garbage collection of the calling thread's heap, with a record of its pauses. */
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 
 /** Each thread has its own copy of this module, so a worker's collections are not counted for the event loop. */
 export const fullPauses: Histogram = new Histogram();

@@ -12,7 +12,7 @@
  * All rules but the third replace the runtime's timer, and apply only where that is off (`runtime-settings.ts`).
  */
 import { edenGC } from "bun:jsc";
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import { carried } from "./carried-bytes.ts";
 import { IDLE_PERIOD_MS, IdleSchedule } from "./idle-schedule.ts";
 import { OldGarbage } from "./old-garbage.ts";

@@ -7,7 +7,7 @@
  *   blocks   the part of the time for which timers waited for it, whatever it did: the disk counts, too
  */
 import { availableParallelism, loadavg } from "node:os";
-import type { Histogram } from "../../base/metrics.ts";
+import type { Histogram } from "../../base/telemetry/metrics.ts";
 import type { LoadMeter, Usage } from "../../ports/load-meter.ts";
 import { type ThreadTimes, threadTimes } from "../clock/thread-times.ts";
 import { controlGroupCores } from "../memory/control-group.ts";

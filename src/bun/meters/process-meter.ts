@@ -5,7 +5,7 @@
  * of a second.
  */
 import { attempt } from "../../base/errors.ts";
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { GcPauses, ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
 import { fullPauses } from "../memory/full-collection.ts";
 import { GarbageCollector } from "../memory/garbage-collector.ts";

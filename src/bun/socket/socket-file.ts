@@ -7,7 +7,7 @@
  */
 import { chmodSync, lstatSync, rmSync, type Stats } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 
 /** The size of `sun_path`, without its terminating zero. */
 const PATH_BYTES_MAX = process.platform === "linux" ? 107 : 103;

@@ -3,7 +3,7 @@
  * hex, 64-bit integers as strings.
  */
 import { attempt } from "../../base/errors.ts";
-import type { TraceContext } from "../../base/trace-context.ts";
+import type { TraceContext } from "../../base/telemetry/trace-context.ts";
 import type { Attribute } from "../../ports/tracer.ts";
 
 /** OTLP's numbers. */

@@ -6,7 +6,7 @@ import {
   isTraceId,
   parseTraceParent,
   type TraceContext,
-} from "../../base/trace-context.ts";
+} from "../../base/telemetry/trace-context.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Attribute, Span, Tracer } from "../../ports/tracer.ts";
 import { BunClock } from "../clock/clock.ts";

@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import { messageOf } from "../../base/errors.ts";
-import { numericHost } from "../../base/this-machine.ts";
+import { numericHost } from "../../base/machine/this-machine.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
 import { isHostName, PeerNames, type Resolve } from "./peer-names.ts";
 

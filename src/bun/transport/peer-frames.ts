@@ -7,7 +7,7 @@
  * does not keep a large chunk alive. For a message that is announced but not there yet it takes
  * memory as the bytes come, never more than twice the bytes received: a length is only a claim.
  */
-import { pooledCopy } from "../../base/byte-pool.ts";
+import { pooledCopy } from "../../base/collections/byte-pool.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { MESSAGE_BYTES_MAX } from "../../ports/transport.ts";
 

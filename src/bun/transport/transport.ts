@@ -6,8 +6,8 @@
 import { networkInterfaces } from "node:os";
 import { assert } from "../../base/assert.ts";
 import { messageOf } from "../../base/errors.ts";
-import { isEverywhere, numericHost } from "../../base/this-machine.ts";
-import type { Metrics } from "../../base/metrics.ts";
+import { isEverywhere, numericHost } from "../../base/machine/this-machine.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Link, LinkEvents, PeerAddress, PeerPorts, Transport } from "../../ports/transport.ts";
 import { HELLO_BYTES_MAX } from "../../ports/transport.ts";

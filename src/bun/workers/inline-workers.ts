@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { HutchError } from "../../base/errors.ts";
-import { OneByOne } from "../../base/one-by-one.ts";
+import { OneByOne } from "../../base/concurrency/one-by-one.ts";
 import type { JobEnvironment, JobTable, Workers } from "../../ports/workers.ts";
 
 export class InlineWorkers implements Workers {

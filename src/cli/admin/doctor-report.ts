@@ -5,9 +5,9 @@
  * hot keys, the details of jobs and `/v1/links` can quote keys, so they are not among them.
  */
 import { lstatSync } from "node:fs";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import { Semaphore } from "../../base/semaphore.ts";
+import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";

@@ -8,7 +8,7 @@ import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import type { NodeSummary, ClusterSummary, Zone } from "../../administration/reports.ts";
 import type { FindingsReport } from "../../administration/findings.ts";
-import { fewNames, uncountedIn } from "../../base/uncounted.ts";
+import { fewNames, uncountedIn } from "../../base/text/uncounted.ts";
 import { type Answers, ask, type HeldForNodeJson } from "../console/answers.ts";
 import {
   type Cell,

@@ -8,7 +8,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { base64url } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { BunRandom } from "../../bun/random.ts";
-import { parseDurationMs, parseList, parseWord } from "../../base/spellings.ts";
+import { parseDurationMs, parseList, parseWord } from "../../base/text/spellings.ts";
 import {
   RATE_MAX,
   TOKEN_ID,

@@ -1,11 +1,11 @@
 /** The output of `hutch top`: a summary of the cluster, a row for each node, and the hot keys. */
 
-import { provenCount, writePercent } from "../../base/proven-count.ts";
-import { percentText } from "../../base/percent-text.ts";
+import { provenCount, writePercent } from "../../base/telemetry/proven-count.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
 import type { HotKey, LiveSample } from "../../http/api/live-api.ts";
 import { hintsCell, stateCell, uncountedLines } from "./nodes.ts";
-import { uncountedIn } from "../../base/uncounted.ts";
+import { uncountedIn } from "../../base/text/uncounted.ts";
 import { bar, type Cell, type Column, countText, sizeText, tableLines } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 

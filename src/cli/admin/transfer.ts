@@ -6,9 +6,9 @@ import {
   TRANSFER_LIMIT_MIN,
 } from "../../administration/transfers.ts";
 import { HutchError } from "../../base/errors.ts";
-import { parseSizeBytes } from "../../base/spellings.ts";
-import { transferSteps } from "../../base/transfer-text.ts";
-import { fewNames } from "../../base/uncounted.ts";
+import { parseSizeBytes } from "../../base/text/spellings.ts";
+import { transferSteps } from "../../base/text/transfer-text.ts";
+import { fewNames } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";

@@ -1,6 +1,6 @@
 /** A place with one backup in each of its dated folders, as `save --keep` writes them. */
 
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { spanText } from "../console/progress.ts";
 import { countText, counted } from "../console/table.ts";

@@ -7,7 +7,7 @@
 
 import { base64url, fromBase64url, joinBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { LineReader } from "../../base/line-reader.ts";
+import { LineReader } from "../../base/encoding/line-reader.ts";
 import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";
 import { isAwayOrBusy } from "../../client/transport/retry.ts";

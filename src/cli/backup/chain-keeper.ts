@@ -5,7 +5,7 @@
 
 import { setTimeout } from "node:timers/promises";
 import type { ClusterSummary } from "../../administration/reports.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../console/connect.ts";

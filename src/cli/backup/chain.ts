@@ -12,7 +12,7 @@
  */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import { note, visible } from "../console/terminal.ts";

@@ -3,7 +3,7 @@
 import type { ChangedPageHead } from "../../administration/recovery-points.ts";
 import { EMPTY_BYTES, fromBase64url, joinBytes, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { LineReader } from "../../base/line-reader.ts";
+import { LineReader } from "../../base/encoding/line-reader.ts";
 import type { Client } from "../../client/client.ts";
 import { readStream } from "../../client/wire/readings.ts";
 import { withRetries } from "../console/with-retries.ts";

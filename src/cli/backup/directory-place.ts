@@ -15,9 +15,9 @@ import {
 } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { isDesktopFile } from "../../base/desktop-files.ts";
+import { isDesktopFile } from "../../base/machine/desktop-files.ts";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 import { syncCalls } from "../../bun/disk/durable-sync.ts";
 import type { Extent, FileSink, Listed, Place } from "./place.ts";
 

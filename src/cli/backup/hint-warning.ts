@@ -1,5 +1,5 @@
 /** A backup reads replicas, so it can lack a write whose quorum included a fallback node. */
-import { fewNames, uncountedIn } from "../../base/uncounted.ts";
+import { fewNames, uncountedIn } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
 import type { ClusterSummary } from "../../administration/reports.ts";
 import { ask } from "../console/answers.ts";

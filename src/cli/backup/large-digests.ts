@@ -1,7 +1,7 @@
 /** The digests of saved large values, by which a node recognises bytes that it has without an upload. */
 
 import { EMPTY_BYTES, base64url, joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
-import { LineReader } from "../../base/line-reader.ts";
+import { LineReader } from "../../base/encoding/line-reader.ts";
 import { CHUNK_BYTES, digestWith } from "../../cluster/keys/large/large-values.ts";
 import type { SavedKey } from "./saved-keys.ts";
 

@@ -1,7 +1,7 @@
 /** The backups of a place as a table, and with `--key` what each of them holds of one key. */
 
 import { equalBytes, utf8 } from "../../base/bytes.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { splitAddress } from "../console/connect.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { type Column, countText, counted, sizeText, tableLines } from "../console/table.ts";

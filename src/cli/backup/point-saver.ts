@@ -8,7 +8,7 @@
  */
 
 import type { PointMarker } from "../../administration/recovery-points.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { counted } from "../console/table.ts";
 import { note } from "../console/terminal.ts";

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { RestoreCounts, RestoreRequest } from "../../administration/restore.ts";
 import { base64url, utf8Text } from "../../base/bytes.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { homeFolder } from "../console/home-folder.ts";

@@ -1,6 +1,6 @@
 /** Chooses the backup or recovery point of a restore, by `--at` and `--changed-since`. */
 
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { type Options, refusedOption } from "../console/option-values.ts";
 import { note } from "../console/terminal.ts";

@@ -4,7 +4,7 @@
  */
 import { utf8Text } from "../../base/bytes.ts";
 import { attempt, messageOf } from "../../base/errors.ts";
-import { pastProxy } from "../../base/this-machine.ts";
+import { pastProxy } from "../../base/machine/this-machine.ts";
 import type { Credentials, RoleSource } from "./s3-credential-source.ts";
 import { documentIn, refusalIn } from "./s3-documents.ts";
 import { type S3Failure, failureOfNetwork, isTransient, wordsOf } from "./s3-failures.ts";

@@ -4,7 +4,7 @@
  */
 import { AwsV4Signer } from "aws4fetch";
 import { HutchError } from "../../base/errors.ts";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import { note, visible } from "../console/terminal.ts";
 import type { Credentials } from "./s3-credential-source.ts";
 import { S3Credentials } from "./s3-credentials.ts";

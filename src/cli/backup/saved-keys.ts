@@ -2,7 +2,7 @@
 
 import { compareBytes, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { LineReader } from "../../base/line-reader.ts";
+import { LineReader } from "../../base/encoding/line-reader.ts";
 import { counted, sizeText } from "../console/table.ts";
 import type { NamedBucket } from "./bucket-list.ts";
 import { firstFormatLargeKeys } from "./first-format.ts";

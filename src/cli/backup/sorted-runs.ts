@@ -7,7 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { EMPTY_BYTES, compareBytes, joinBytes } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { LINE_BYTES_MAX, keyIn } from "./saved-line.ts";

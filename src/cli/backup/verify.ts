@@ -1,6 +1,6 @@
 /** `hutch snapshot verify`: reads a whole backup and compares it with its manifest. It needs no cluster. */
 
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";

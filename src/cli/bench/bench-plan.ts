@@ -1,6 +1,6 @@
 /** The plan of `hutch bench`, validated once from its options and passed to every process as plain data. */
 
-import { parseSizeBytes } from "../../base/spellings.ts";
+import { parseSizeBytes } from "../../base/text/spellings.ts";
 import {
   type Options,
   duration,

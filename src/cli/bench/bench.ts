@@ -9,7 +9,7 @@
 import { writeFileSync } from "node:fs";
 import { HutchError } from "../../base/errors.ts";
 import { shownUrl, socketOf } from "../../client/wire/node-url.ts";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import type { Target } from "../../load/lane.ts";
 import { type BenchNews, type BenchPhase, BenchTotals } from "./bench-figures.ts";
 import { BenchKeys } from "./bench-keys.ts";

@@ -7,14 +7,14 @@
  */
 import { createHash } from "node:crypto";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import type { Metrics } from "../../base/metrics.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import { AuditFile } from "../../bun/logger/audit-file.ts";
 import type { Certificate } from "../../bun/socket/certificate.ts";
 import { BunClock } from "../../bun/clock/clock.ts";
 import { BunOutbound } from "../../bun/outbound.ts";
 import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
-import { isLoopback } from "../../base/this-machine.ts";
+import { isLoopback } from "../../base/machine/this-machine.ts";
 import { openPorts } from "../../config/relations.ts";
 import { Access } from "../../http/gate/access.ts";
 import { parseTokenFile } from "../../http/tokens/token-file.ts";

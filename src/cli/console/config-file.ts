@@ -1,9 +1,9 @@
 /** A file with settings, as TOML or JSON. Errors never quote its content, because it may hold secrets. */
 
 import { readFileSync, statSync } from "node:fs";
-import { textByMark } from "../../base/byte-order-mark.ts";
+import { textByMark } from "../../base/encoding/byte-order-mark.ts";
 import { attempt, HutchError, messageOf } from "../../base/errors.ts";
-import { kindOfFile, withoutQuotes } from "../../base/secrets.ts";
+import { kindOfFile, withoutQuotes } from "../../base/text/secrets.ts";
 import type { ConfigFile } from "../../config/load-config.ts";
 import { withReason } from "./with-reason.ts";
 

@@ -2,8 +2,8 @@
 
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { HutchError } from "../../base/errors.ts";
-import { parseList } from "../../base/spellings.ts";
-import { isEverywhere, pastProxy } from "../../base/this-machine.ts";
+import { parseList } from "../../base/text/spellings.ts";
+import { isEverywhere, pastProxy } from "../../base/machine/this-machine.ts";
 import { Client, type Send } from "../../client/client.ts";
 import { nodeUrl, socketOf } from "../../client/wire/node-url.ts";
 import type { Config } from "../../config.ts";

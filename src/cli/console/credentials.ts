@@ -7,8 +7,8 @@
  * transit.
  */
 import { HutchError } from "../../base/errors.ts";
-import { atHome } from "../../base/home.ts";
-import { isEverywhere, isLoopback, pastProxy } from "../../base/this-machine.ts";
+import { atHome } from "../../base/machine/home.ts";
+import { isEverywhere, isLoopback, pastProxy } from "../../base/machine/this-machine.ts";
 import type { Send } from "../../client/client.ts";
 import { socketOf } from "../../client/wire/node-url.ts";
 import { homeFolder } from "./home-folder.ts";

@@ -5,9 +5,9 @@
  */
 
 import { type Argument, Command, type ErrorOptions, type Option } from "commander";
-import { atHome, isPathPlaceholder } from "../../base/home.ts";
-import { nearest } from "../../base/nearest.ts";
-import { parseWord } from "../../base/spellings.ts";
+import { atHome, isPathPlaceholder } from "../../base/machine/home.ts";
+import { nearest } from "../../base/text/nearest.ts";
+import { parseWord } from "../../base/text/spellings.ts";
 import { homeFolder } from "./home-folder.ts";
 import { runForEach } from "./run-for-each.ts";
 import { TypingMistake } from "./terminal.ts";

@@ -3,10 +3,10 @@
  * atomically, so that a node that reads it sees the old or the new keys and never half of them.
  */
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { textByMark } from "../../base/byte-order-mark.ts";
+import { textByMark } from "../../base/encoding/byte-order-mark.ts";
 import { HutchError } from "../../base/errors.ts";
-import { systemReason } from "../../base/system-reason.ts";
-import { withoutSecrets } from "../../base/secrets.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
+import { withoutSecrets } from "../../base/text/secrets.ts";
 import { formatKeyFile, parseKeyFile } from "../../cluster/peers/sealed/key-ring.ts";
 import { withReason } from "./with-reason.ts";
 

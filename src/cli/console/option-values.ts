@@ -1,7 +1,7 @@
 /** Parses the option values of a command, with a one-sentence error for every invalid value. */
 
 import { HutchError } from "../../base/errors.ts";
-import { formatDurationMs, parseDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs, parseDurationMs } from "../../base/text/spellings.ts";
 
 /** Options under their property names: `fromLine` for `--from-line`. */
 export type Options = Readonly<Record<string, unknown>>;

@@ -4,7 +4,7 @@
  */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { kindOfFile } from "../../base/secrets.ts";
+import { kindOfFile } from "../../base/text/secrets.ts";
 import { type Certificate, checkCertificate } from "../../bun/socket/certificate.ts";
 import { readSecretFile, readTextFile } from "./key-file.ts";
 

@@ -5,8 +5,8 @@
  */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, isAbsolute, resolve } from "node:path";
-import { atHome } from "../../base/home.ts";
-import { withoutSecrets } from "../../base/secrets.ts";
+import { atHome } from "../../base/machine/home.ts";
+import { withoutSecrets } from "../../base/text/secrets.ts";
 import { type SettingKey, settingName } from "../../config.ts";
 import type { ConfigFile } from "../../config/load-config.ts";
 

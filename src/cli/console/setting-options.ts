@@ -4,7 +4,7 @@
  */
 
 import { type Command, Option } from "commander";
-import { atHome } from "../../base/home.ts";
+import { atHome } from "../../base/machine/home.ts";
 import {
   type AnySetting,
   type SettingKey,
@@ -17,7 +17,7 @@ import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/loa
 import { readConfigFile } from "./config-file.ts";
 import { homeFolder } from "./home-folder.ts";
 import { withSecretPaths } from "./secret-paths.ts";
-import { parseVariable } from "../../base/spellings.ts";
+import { parseVariable } from "../../base/text/spellings.ts";
 import type { Options } from "./option-values.ts";
 
 /** Gives `command` a flag for every setting but those of `except`, under the headings of the table. */

@@ -4,7 +4,7 @@
  */
 
 import { utf8 } from "../../base/bytes.ts";
-import { visible } from "../../base/visible.ts";
+import { visible } from "../../base/text/visible.ts";
 
 /** Text between single quotes of bash and zsh. */
 export function quoted(text: string): string {

@@ -5,8 +5,8 @@
 
 import { styleText } from "node:util";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
-import { withoutSecrets } from "../../base/secrets.ts";
-import { visible } from "../../base/visible.ts";
+import { withoutSecrets } from "../../base/text/secrets.ts";
+import { visible } from "../../base/text/visible.ts";
 import { NoAnswer, failureText } from "./no-answer.ts";
 
 export { visible };

@@ -1,7 +1,7 @@
 /** An option that names a time: in ISO 8601, or as a duration before now. */
 
-import { parseInstant, rfc3339 } from "../../base/dates.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
+import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import { type Options, flagOf, optionValue } from "./option-values.ts";
 import { spanText } from "./progress.ts";
 import { note } from "./terminal.ts";

@@ -1,7 +1,7 @@
 /** Error messages for users: the attempted action, and the system's reason for its failure. */
 
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 
 /**
  * Returns the result of `work`.

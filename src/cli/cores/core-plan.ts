@@ -8,7 +8,7 @@
  * been one.
  */
 import { HutchError } from "../../base/errors.ts";
-import { isEverywhere, numericHost } from "../../base/this-machine.ts";
+import { isEverywhere, numericHost } from "../../base/machine/this-machine.ts";
 import type { Config, SettingKey } from "../../config.ts";
 import { type Address, formatAddress } from "../../config/setting-kinds.ts";
 import type { LoadedConfig } from "../../config/load-config.ts";

@@ -1,7 +1,7 @@
 /** The texts of the files that follow from the deployment and its secrets. This file does no I/O. */
 import { isIPv6 } from "node:net";
-import { formatDurationMs } from "../../base/spellings.ts";
-import { isLoopback } from "../../base/this-machine.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
+import { isLoopback } from "../../base/machine/this-machine.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { shellWord } from "../console/shell-word.ts";
 import type { Deployment } from "./deployment.ts";

@@ -1,6 +1,6 @@
 /** Turns the options of `hutch init` into a deployment. Repeating an earlier command changes nothing. */
 import { HutchError } from "../../base/errors.ts";
-import { isEverywhere } from "../../base/this-machine.ts";
+import { isEverywhere } from "../../base/machine/this-machine.ts";
 import { HOST_NAMES_MAX, SETTINGS } from "../../config.ts";
 import { LAYOUT_MEMBERS_MAX } from "../../ring/layout.ts";
 import { periodIfGiven } from "../backup/save-points.ts";

@@ -1,7 +1,7 @@
 /** What `hutch init` prints: the state of the deployment, and the commands to run next. */
 import { isIPv6 } from "node:net";
 import { basename, join } from "node:path";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { DAY_MS, NODE_DAYS } from "../cluster/certificates.ts";
 import { shellWord } from "../console/shell-word.ts";

@@ -12,7 +12,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { isDesktopFile } from "../../base/desktop-files.ts";
+import { isDesktopFile } from "../../base/machine/desktop-files.ts";
 import { HutchError } from "../../base/errors.ts";
 import { readTextFile, writeSecretFile } from "../console/key-file.ts";
 import type { Options } from "../console/option-values.ts";

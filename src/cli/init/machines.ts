@@ -1,7 +1,7 @@
 /** The machines of a deployment, as `--machines` and `--add` name them: `a=10.0.0.1,b=10.0.0.2`. */
 import { isIPv4, isIPv6 } from "node:net";
 import { HutchError } from "../../base/errors.ts";
-import { isEverywhere, isLoopback } from "../../base/this-machine.ts";
+import { isEverywhere, isLoopback } from "../../base/machine/this-machine.ts";
 
 /** `seeds` and `HUTCH_URL` take this many addresses. */
 export const MACHINES_MAX = 64;

@@ -23,7 +23,7 @@ import {
 } from "../../storage/log/log-format.ts";
 import { fileName } from "../../storage/file-names.ts";
 import { type LogScan, readWholeFile, scanLog } from "../../storage/log/log-scan.ts";
-import { readU32 } from "../../base/byte-reader.ts";
+import { readU32 } from "../../base/encoding/byte-reader.ts";
 import type { BlockIndex } from "../../storage/table/block-index.ts";
 import { UNCOMPRESSED } from "../../storage/table/compression.ts";
 import {

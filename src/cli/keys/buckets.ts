@@ -1,7 +1,7 @@
 /** `hutch buckets`: which there are, and their properties. */
 
 import { HutchError } from "../../base/errors.ts";
-import { isKnownSize } from "../../base/uncounted.ts";
+import { isKnownSize } from "../../base/text/uncounted.ts";
 import type { CacheReport, CacheSummary } from "../../administration/reports.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import {
@@ -10,7 +10,7 @@ import {
   parseDurationMs,
   parseSizeBytes,
   parseSwitch,
-} from "../../base/spellings.ts";
+} from "../../base/text/spellings.ts";
 import { type Answers, ask, type ListedBucket } from "../console/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { type Options, flagOf, optionValue } from "../console/option-values.ts";

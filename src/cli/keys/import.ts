@@ -34,7 +34,7 @@ import { Pipeline, type Sink } from "../transfer/pipeline.ts";
 import { FAILURES_SHOWN_MAX, Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
 import type { RestoreCounts } from "../../administration/restore.ts";
 import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 
 /** The usual start of a record, which gives its key without parsing. */
 const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;

@@ -6,7 +6,7 @@
 import { type Stats, createReadStream, fstatSync, readFileSync, statSync } from "node:fs";
 import { concatBytes, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { systemReason } from "../../base/system-reason.ts";
+import { systemReason } from "../../base/machine/system-reason.ts";
 import type { UploadSource } from "../../client/operations/upload.ts";
 import { visible } from "../console/terminal.ts";
 import { type ExportTarget, openTarget } from "./export-target.ts";

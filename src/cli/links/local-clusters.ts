@@ -8,7 +8,7 @@
  */
 import { join } from "node:path";
 import { HutchError } from "../../base/errors.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import { type ClusterOrder, order, serveControl } from "../cluster/cluster-control.ts";
 import { clusterCommand } from "../cluster/cluster-screen.ts";
 import { type ChildNode, type ChildPlan, Crew, type NodeEnd } from "../cluster/crew.ts";

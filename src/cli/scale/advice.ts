@@ -1,7 +1,7 @@
 /** The recommended node count: the query, the advice as text, and the actuator (`Hand`) that applies it. */
 import { messageOf } from "../../base/errors.ts";
-import { loadPercent, loadText } from "../../base/load-text.ts";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { loadPercent, loadText } from "../../base/text/load-text.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import type { Client } from "../../client/client.ts";
 import type { ScaleLimits, ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import { type Options, durationIfGiven, numberIfGiven } from "../console/option-values.ts";

@@ -11,7 +11,7 @@
  * deleted while the number of pods still says that there is something to do. Kubernetes keeps it
  * until the pod has gone.
  */
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import type { Client } from "../../client/client.ts";
 import type { ScaleSummary } from "../../administration/scaling.ts";
 import { ask } from "../console/answers.ts";

@@ -1,7 +1,7 @@
 /** `hutch health --can-stop`: whether every partition keeps its quorums without a node. */
 import type { StopVerdict } from "../../administration/transfers.ts";
 import { HutchError } from "../../base/errors.ts";
-import { fewNames } from "../../base/uncounted.ts";
+import { fewNames } from "../../base/text/uncounted.ts";
 import type { Client } from "../../client/client.ts";
 import { ask } from "../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";

@@ -3,7 +3,7 @@
  * it with `--shared`, and reads its reports from its standard output.
  */
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { hostOfAddress } from "../../base/this-machine.ts";
+import { hostOfAddress } from "../../base/machine/this-machine.ts";
 import type { LayoutManager } from "../../cluster/membership/layout/layout-manager.ts";
 import { type Config, SETTINGS } from "../../config.ts";
 import { address, type Address, Complaint, formatAddress } from "../../config/setting-kinds.ts";

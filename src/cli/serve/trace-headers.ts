@@ -7,7 +7,7 @@
  * They hold keys of hosted collectors, so no message shows what is in them.
  */
 import { HutchError } from "../../base/errors.ts";
-import { percentText } from "../../base/percent-text.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 
 const VARIABLES = ["OTEL_EXPORTER_OTLP_TRACES_HEADERS", "OTEL_EXPORTER_OTLP_HEADERS"] as const;
 const NAME = /^[a-z0-9!#$%&'*+\-.^_`|~]+$/i;

@@ -2,7 +2,7 @@
 
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { type SettingKey, SETTING_KEYS, settingName } from "../../config.ts";
-import { nearest } from "../../base/nearest.ts";
+import { nearest } from "../../base/text/nearest.ts";
 import { configOf } from "../../simulator/cluster-config.ts";
 import { type DrawOptions, drawPlan } from "../../simulator/draw-plan.ts";
 import {

@@ -1,5 +1,5 @@
 /** `hutch snapshot ls --from PLACE` and `hutch snapshot rm NAME --from PLACE`. Neither needs a cluster. */
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
 import { datedFolders, removeBackup } from "../backup/backup-series.ts";

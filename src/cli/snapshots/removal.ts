@@ -11,7 +11,7 @@
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
 import { shownIn } from "../backup/place.ts";
 import { note } from "../console/terminal.ts";

@@ -12,7 +12,7 @@ import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { terminalWidth } from "../console/screen.ts";
 import { TourCluster } from "./tour-cluster.ts";
-import { pastProxy } from "../../base/this-machine.ts";
+import { pastProxy } from "../../base/machine/this-machine.ts";
 import { cutTo } from "../console/table.ts";
 import type { Options } from "../console/option-values.ts";
 

@@ -3,7 +3,7 @@
  * transport does the rest.
  */
 
-import type { Loaded, Recent, RecentReads } from "../../base/recent-reads.ts";
+import type { Loaded, Recent, RecentReads } from "../../base/collections/recent-reads.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import { type WatchLine, watchLines } from "./watching.ts";
 import { RequestError } from "../values/errors.ts";

@@ -12,7 +12,7 @@
  * - A property that the node does not show counts as different. The node then sets it, or refuses it as unknown.
  */
 
-import { parseDurationMs, parseSizeBytes, parseSwitch } from "../../base/spellings.ts";
+import { parseDurationMs, parseSizeBytes, parseSwitch } from "../../base/text/spellings.ts";
 import { takeOptions } from "../values/arguments.ts";
 import type { Calls } from "./calls.ts";
 import { RequestError } from "../values/errors.ts";

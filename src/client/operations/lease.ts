@@ -12,9 +12,9 @@
  * holder works alone. The fencing token is: it grows with each new holder, and the protected
  * resource refuses a smaller one than it has seen.
  */
-import { parseDurationMs } from "../../base/spellings.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
-import { Age } from "../../base/recent-reads.ts";
+import { Age } from "../../base/collections/recent-reads.ts";
 import { type Platform, sleep } from "../platform/platform.ts";
 import type { CallOptions, WriteOptions, Written } from "../values/types.ts";
 

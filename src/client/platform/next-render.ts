@@ -6,7 +6,7 @@
  * Invariant: no response comes from the cache of Next.js, and a page is static exactly if a plain `fetch` leaves it so.
  */
 
-import { type Load, type Recent, RecentReads } from "../../base/recent-reads.ts";
+import { type Load, type Recent, RecentReads } from "../../base/collections/recent-reads.ts";
 
 /** The settings of the page that is being rendered. */
 interface Render {

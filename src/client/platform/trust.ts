@@ -9,7 +9,7 @@
  */
 
 import { messageOf } from "../../base/errors.ts";
-import { atHome } from "../../base/home.ts";
+import { atHome } from "../../base/machine/home.ts";
 import { certificateRemedy, codeOf } from "./certificate-errors.ts";
 import { RequestError } from "../values/errors.ts";
 import { nodeSend } from "./node-send.ts";

@@ -3,7 +3,7 @@
  * only through `runtime.ts`.
  */
 
-import { pastProxy } from "../../base/this-machine.ts";
+import { pastProxy } from "../../base/machine/this-machine.ts";
 import { isEdgeRuntime, outsideRender, pastNextCache } from "./next-render.ts";
 import type { FetchLimit, Platform } from "./platform.ts";
 

@@ -10,7 +10,7 @@
  * hedge does not end the attempt.
  */
 
-import { BATCH_HEADER, BATCH_VERSION } from "../../base/batch-groups.ts";
+import { BATCH_HEADER, BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { RequestError } from "../values/errors.ts";
 import { RetryBudget } from "./retry-budget.ts";

@@ -1,6 +1,6 @@
 /** Listings of keys: the request for a page, and the parsing of its response. */
 
-import type { SiblingJson } from "../../base/sibling-json.ts";
+import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { RequestError } from "../values/errors.ts";
 import {
   bytesOfBase64url,

@@ -2,7 +2,7 @@
 
 import { utf8 } from "../../base/bytes.ts";
 import { HutchError, attempt, messageOf } from "../../base/errors.ts";
-import type { SiblingJson } from "../../base/sibling-json.ts";
+import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { fromBase64url } from "../values/base64.ts";
 import type { Codec } from "../values/codecs.ts";
 import { decodeContent, expectDecoded } from "../values/content-encoding.ts";

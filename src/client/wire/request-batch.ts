@@ -1,4 +1,4 @@
-/** Requests for single keys as the items of one request, and their responses (`base/batch-groups.ts`). */
+/** Requests for single keys as the items of one request, and their responses (`base/encoding/batch-groups.ts`). */
 
 import {
   BATCH_BYTES_MAX,
@@ -8,7 +8,7 @@ import {
   type ResultHead,
   SEND_ALONE,
   decodeGroup,
-} from "../../base/batch-groups.ts";
+} from "../../base/encoding/batch-groups.ts";
 import { EMPTY_BYTES, joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
 import { type HeaderFields, type WireRequest, isOutgoing } from "./wire.ts";
 

@@ -9,7 +9,7 @@
  *
  * The node sends it a greeting every few seconds. It uses one address until that fails, and then the next.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { equalBytes, hex, utf8Text } from "../../base/bytes.ts";
 import type { Outbound } from "../../ports/outbound.ts";

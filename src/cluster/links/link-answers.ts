@@ -1,5 +1,5 @@
 /** Handles the requests of linked clusters. */
-import { readSent } from "../../base/byte-reader.ts";
+import { readSent } from "../../base/encoding/byte-reader.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { ClientRequests } from "../interface/clients/client-requests.ts";

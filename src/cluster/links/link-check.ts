@@ -16,7 +16,7 @@
  * the full check stays before it, so that the node finds it again after a restart.
  */
 import { EMPTY_BYTES, hex } from "../../base/bytes.ts";
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import { newestDot } from "../../causality/provenance.ts";
 import { deathOf } from "../../causality/retention.ts";

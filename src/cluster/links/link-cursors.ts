@@ -19,7 +19,7 @@ import {
   struct,
   u64,
   varint,
-} from "../../base/message-table.ts";
+} from "../../base/encoding/message-table.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
 
 type NodeParts = NodeWith<"store" | "ports" | "buckets" | "nowMs">;

@@ -10,7 +10,7 @@
  *
  * Keys are sent without their partition, because the other cluster may have a different number of partitions.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import {
   type Field,
   type Message,
@@ -28,7 +28,7 @@ import {
   variants,
   varint,
   whole,
-} from "../../base/message-table.ts";
+} from "../../base/encoding/message-table.ts";
 import { COLLECT_KEYS_MAX } from "../repair/tombstones/collect-messages.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
 import { LINKS_MAX } from "../local/buckets/property-rules.ts";

@@ -6,7 +6,7 @@
  * keys is remembered. These keys are read again when the other cluster responds (`catchUp`), and the check finds all
  * others (`link-check.ts`). Only a client that asked for `EACH_QUORUM` waits for the stream.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { NodeWith } from "../local/node/local-node.ts";

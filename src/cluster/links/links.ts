@@ -12,10 +12,10 @@
  *
  * States are sent whole and merged, and never get a new version. Merging a known state writes nothing, so loops end.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { hex } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Metrics, Sample } from "../../base/metrics.ts";
+import type { Metrics, Sample } from "../../base/telemetry/metrics.ts";
 import type { LinkSummary } from "../../administration/reports.ts";
 import { internalPrefixBytes } from "../../ring/partition.ts";
 import type { Bucket } from "../local/buckets/bucket-properties.ts";

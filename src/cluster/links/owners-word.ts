@@ -21,7 +21,7 @@ import {
   message,
   struct,
   variants,
-} from "../../base/message-table.ts";
+} from "../../base/encoding/message-table.ts";
 import { type CollectItem, COLLECT_ITEM } from "../repair/tombstones/collect-messages.ts";
 import type { PartitionFacts } from "../repair/tombstones/partition-facts.ts";
 import { type LinkWord, type Offered, STATES_MAX, linkWords } from "./link-messages.ts";

@@ -11,9 +11,9 @@
  * nodes to it (`isOnlyMine`). The founder's layout is durable before it is announced. A founder that has lost its disk
  * rejoins its old cluster, because the other seeds report it.
  */
-import { readSent } from "../../base/byte-reader.ts";
+import { readSent } from "../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { hostOfAddress, isLoopback } from "../../base/this-machine.ts";
+import { hostOfAddress, isLoopback } from "../../base/machine/this-machine.ts";
 import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import { assignLayout } from "../../ring/assignment.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
@@ -33,7 +33,7 @@ import {
   text,
   variants,
   varint,
-} from "../../base/message-table.ts";
+} from "../../base/encoding/message-table.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
 import { readRefusal, uncertified } from "../peers/peer-refusal.ts";

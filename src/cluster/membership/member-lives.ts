@@ -10,7 +10,13 @@ import { unattended } from "../../ports/logger.ts";
 import { WriteBatch } from "../../storage/store.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { OwnTable } from "../local/keyspace/own-table.ts";
-import { type Message, type ValueOf, message, struct, u64 } from "../../base/message-table.ts";
+import {
+  type Message,
+  type ValueOf,
+  message,
+  struct,
+  u64,
+} from "../../base/encoding/message-table.ts";
 
 type NodeParts = NodeWith<"id" | "logger" | "store" | "events">;
 

@@ -5,10 +5,10 @@
  *   the node was declared down, paused or isolated       syncing
  *   another process has this node's id                   the earlier process exits
  */
-import { defineCounters } from "../../base/counters.ts";
+import { defineCounters } from "../../base/telemetry/counters.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
-import { type Metrics, type Sample, shownOf } from "../../base/metrics.ts";
+import { type Metrics, type Sample, shownOf } from "../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Datagrams } from "../../ports/transport.ts";
 import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";

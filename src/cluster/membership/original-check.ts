@@ -14,7 +14,7 @@
  */
 import { equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { formatDurationMs } from "../../base/spellings.ts";
+import { formatDurationMs } from "../../base/text/spellings.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
 import type { NodeConfig } from "../local/node/node-config.ts";

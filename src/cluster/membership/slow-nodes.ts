@@ -9,8 +9,8 @@
  * (`replicated/coordinate-put.ts`).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
-import type { Metrics } from "../../base/metrics.ts";
-import { flag, message, struct, varint } from "../../base/message-table.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
+import { flag, message, struct, varint } from "../../base/encoding/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../local/node/local-node.ts";

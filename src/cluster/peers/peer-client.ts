@@ -9,11 +9,11 @@
  * In a large cluster, a link that has been idle for `LINK_IDLE_MS` is closed, unless it is among the `LINKS_KEPT` most
  * recently used. The peer sees an ordinary end of the link, and what this node has learned about the peer is kept.
  */
-import { defineCounters } from "../../base/counters.ts";
-import type { Stages } from "../../base/stages.ts";
-import { type Waiter, promised, rejectLater } from "../../base/waiter.ts";
+import { defineCounters } from "../../base/telemetry/counters.ts";
+import type { Stages } from "../../base/concurrency/stages.ts";
+import { type Waiter, promised, rejectLater } from "../../base/concurrency/waiter.ts";
 import { definePeerTimes } from "./peer-times.ts";
-import type { Metrics } from "../../base/metrics.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { MemberChange } from "../../gossip/effects.ts";
 import { type Member, type NodeId, generationOf } from "../../gossip/member.ts";
 import type { Timer } from "../../ports/clock.ts";

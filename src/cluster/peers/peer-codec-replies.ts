@@ -12,11 +12,11 @@
  * A field without a width is a byte string with a varint length. The other replies are tables in `peer-messages.ts`.
  */
 import { assert } from "../../base/assert.ts";
-import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { AckCounts } from "../../quorum/operation.ts";
-import { kinds } from "../../base/message-table.ts";
+import { kinds } from "../../base/encoding/message-table.ts";
 import {
   choiceAt,
   readBoolean,
@@ -25,7 +25,7 @@ import {
   readText,
   writeText,
   writeWhole,
-} from "../../base/message-fields.ts";
+} from "../../base/encoding/message-fields.ts";
 import { decodeFailed, encodeFailed } from "./peer-failure.ts";
 import {
   type CoordinatedReply,

@@ -11,10 +11,10 @@
  *
  * A field without a width is a byte string with a varint length. The other requests are tables in `peer-messages.ts`.
  */
-import type { ByteReader } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import type { ByteReader } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { readNode } from "../../causality/actor.ts";
-import { kinds } from "../../base/message-table.ts";
+import { kinds } from "../../base/encoding/message-table.ts";
 import {
   choiceAt,
   readFixedOrEmpty,
@@ -22,7 +22,7 @@ import {
   writeNodeId,
   writeText,
   RepeatedText,
-} from "../../base/message-fields.ts";
+} from "../../base/encoding/message-fields.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
 import {
   type CoordinateMessage,

@@ -11,8 +11,8 @@
  *   metadata          count varint, then name and value texts
  *   condition         count varint and texts, only for a list of ETags
  */
-import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { readMetadata, writeMetadata } from "../../causality/payload.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import {
@@ -33,7 +33,7 @@ import {
   writeText,
   writeWhole,
   RepeatedText,
-} from "../../base/message-fields.ts";
+} from "../../base/encoding/message-fields.ts";
 
 /** The limit for one condition. The REST API's limit of 16 KiB of headers applies long before it. */
 const ETAGS_MAX = 4096;

@@ -8,7 +8,7 @@
  * After failed attempt n, the next one starts on demand, no sooner than random(0, min(2 s, 50 ms x 2^n)) later (full
  * jitter). The other side must be the intended node, because addresses get reused.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";

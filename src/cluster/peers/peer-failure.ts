@@ -2,8 +2,8 @@
  * Transfers a `HutchError` from the node that threw it to the requesting node. Its code, message, retry and data are
  * preserved. Any other error is only logged where it happened.
  */
-import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import {
   attempt,
   type ErrorCode,
@@ -13,7 +13,12 @@ import {
   REST_CODES,
   type Retry,
 } from "../../base/errors.ts";
-import { readChoice, readText, writeChoice, writeText } from "../../base/message-fields.ts";
+import {
+  readChoice,
+  readText,
+  writeChoice,
+  writeText,
+} from "../../base/encoding/message-fields.ts";
 import type { FailedReply } from "./peer-messages.ts";
 
 /** Longer messages are cut. */

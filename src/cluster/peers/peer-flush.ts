@@ -2,7 +2,7 @@
  * Schedules the sending on links. All frames of one event loop turn are sent together at its end. A link that is backed
  * up is checked again a little later, by which time more frames have joined the batch.
  */
-import type { Stage, Stages } from "../../base/stages.ts";
+import type { Stage, Stages } from "../../base/concurrency/stages.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 /** The interval at which a backed-up link is checked. */

@@ -7,7 +7,7 @@
  * Adjacent frames are moved in one copy. A frame that its owner has withdrawn is skipped. The owner of the queue bounds
  * its size.
  */
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { BATCH_HEAD_BYTES } from "./peer-protocol.ts";
 
 const BUFFER_BYTES_START = 1024;

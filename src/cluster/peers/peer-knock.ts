@@ -3,7 +3,7 @@
  * needs no common cluster, and uses its own link, which ends with the response. A node that wants to join sends a join
  * request (`formation.ts`).
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import type { Link, PeerAddress } from "../../ports/transport.ts";
 import type { ConnectionPorts } from "./peer-connection.ts";
 import type { FailedReply, KnockMessage, KnockReply } from "./peer-messages.ts";

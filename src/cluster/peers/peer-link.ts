@@ -12,10 +12,10 @@
  * Invariant: `calls` has exactly the unsettled calls. A waiter is never told while the link is changing, so it may call
  * again at once.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
-import { Histogram } from "../../base/metrics.ts";
-import type { Stage } from "../../base/stages.ts";
-import { type Waiter, rejectLater } from "../../base/waiter.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
+import type { Stage } from "../../base/concurrency/stages.ts";
+import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
 import { Breaker } from "./peer-breaker.ts";

@@ -5,9 +5,9 @@
  * Keys are internal keys (`ring/partition.ts`), so they include bucket and partition. Records are encoded states
  * (`causality/record.ts`).
  */
-import type { TraceContext } from "../../base/trace-context.ts";
+import type { TraceContext } from "../../base/telemetry/trace-context.ts";
 import type { ErrorCode, Retry } from "../../base/errors.ts";
-import { TEXT_BYTES_MAX } from "../../base/message-fields.ts";
+import { TEXT_BYTES_MAX } from "../../base/encoding/message-fields.ts";
 import {
   type KindsOf,
   bytes,
@@ -20,8 +20,8 @@ import {
   text,
   varint,
   whole,
-} from "../../base/message-table.ts";
-import type { Waiter } from "../../base/waiter.ts";
+} from "../../base/encoding/message-table.ts";
+import type { Waiter } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { WriteResult, WriteRequest } from "../../quorum/operation.ts";
 

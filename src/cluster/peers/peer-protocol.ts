@@ -20,9 +20,9 @@
  * trailing bytes, is a `DecodeError` and ends the link.
  */
 import { assert } from "../../base/assert.ts";
-import { pooledBytes } from "../../base/byte-pool.ts";
-import { ByteReader, DecodeError, readU32 } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { pooledBytes } from "../../base/collections/byte-pool.ts";
+import { ByteReader, DecodeError, readU32 } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import {
   type ValueOf,
   choice,
@@ -32,7 +32,7 @@ import {
   text,
   u8,
   varint,
-} from "../../base/message-table.ts";
+} from "../../base/encoding/message-table.ts";
 import { crc32 } from "../../kernels/kernels.ts";
 import { SEAL_TAG_BYTES } from "../../ports/cipher.ts";
 import { HELLO_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../ports/transport.ts";

@@ -7,10 +7,10 @@
  * `NODE_REPLY_BYTES_MAX` of replies wait for peers that do not read. Beyond these bounds the reply is `overloaded`, and
  * a peer that keeps sending without reading loses the link.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import type { Stage } from "../../base/stages.ts";
-import type { Waiter } from "../../base/waiter.ts";
+import type { Stage } from "../../base/concurrency/stages.ts";
+import type { Waiter } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";

@@ -5,9 +5,9 @@
  * A hello is checked in this order: its format (400), a common version (426), cluster name and id (421), another live
  * process with this node id (409), and the limit on links (503). The link of a knock may be used for nothing else.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
-import type { Stages } from "../../base/stages.ts";
+import type { Stages } from "../../base/concurrency/stages.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { MinuteLog } from "../../ports/minute-log.ts";
 import type {

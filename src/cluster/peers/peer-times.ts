@@ -1,5 +1,5 @@
 /** How long requests between nodes take, for `/metrics`: one series for each kind of request. */
-import type { Metrics } from "../../base/metrics.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { PeerTimes } from "./peer-link.ts";
 
 export function definePeerTimes(

@@ -4,8 +4,8 @@
  *
  *   trace   trace id 16 | span id 8 | tracestate text (at most 512 printable characters)
  */
-import { type ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { hex } from "../../base/bytes.ts";
 import { HutchError, type RestCode } from "../../base/errors.ts";
 import {
@@ -14,11 +14,11 @@ import {
   isTraceState,
   TRACE_STATE_LENGTH_MAX,
   type TraceContext,
-} from "../../base/trace-context.ts";
-import type { Waiter } from "../../base/waiter.ts";
+} from "../../base/telemetry/trace-context.ts";
+import type { Waiter } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Tracer, Span } from "../../ports/tracer.ts";
-import { readText, writeText } from "../../base/message-fields.ts";
+import { readText, writeText } from "../../base/encoding/message-fields.ts";
 import {
   type FrequentRequest,
   PeerError,

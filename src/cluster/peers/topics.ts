@@ -2,9 +2,9 @@
  * Requests about the cluster itself. Each has a topic, and a body whose format the topic's own file defines. The
  * response is a body too. Some topics share a kind of message on the wire, which only this file needs to know.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Message } from "../../base/message-table.ts";
+import type { Message } from "../../base/encoding/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { errorOfReply } from "./peer-failure.ts";
 import {

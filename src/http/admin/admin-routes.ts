@@ -1,8 +1,8 @@
 /** `/v1/admin`, `/healthz`, `/readyz`, `/metrics`: for the people and programs that look after a node. */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
-import type { MetricsForm } from "../../base/exposition.ts";
-import { percentText } from "../../base/percent-text.ts";
+import type { MetricsForm } from "../../base/telemetry/exposition.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import { BACKUP_KINDS, type Job, type UpkeepKind } from "../../administration/reports.ts";
 import {
   baseHeaders,
@@ -23,7 +23,7 @@ import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
 import { keyMember } from "../text/problem.ts";
 import { querySwitch } from "../text/spelled.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { machineJobs } from "./machine-jobs.ts";
 import { snapshotFileRoutes } from "./snapshot-file-routes.ts";
 

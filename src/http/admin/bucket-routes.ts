@@ -1,7 +1,7 @@
 /** `/v1/buckets`: the properties of buckets. A bucket needs none to be used. */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
-import { parseWord } from "../../base/spellings.ts";
+import { parseWord } from "../../base/text/spellings.ts";
 import {
   type BucketProperties,
   CACHE_POLICIES,

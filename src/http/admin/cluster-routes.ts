@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
-import { percentText } from "../../base/percent-text.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import type { ChangeRequest, LayoutSummary, NodeChange } from "../../administration/reports.ts";
 import type { ScaleQuestion } from "../../administration/scaling.ts";
 import { jsonAnswer } from "../exchange/answers.ts";

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { HutchError } from "../../base/errors.ts";
-import { percentText } from "../../base/percent-text.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import { bytesAnswer, typedHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { view } from "../exchange/route-rows.ts";

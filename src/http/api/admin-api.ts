@@ -2,7 +2,7 @@
  * The interface that the REST API needs from a node apart from keys: its views of the cluster, its
  * storage, its jobs.
  */
-import type { MetricsForm } from "../../base/exposition.ts";
+import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import type {
   BackupKind,
   ChangeOptions,

@@ -2,7 +2,7 @@
  * The responses that every route may give: JSON, empty, or a problem. All carry `X-Request-Id` and
  * `X-Node`.
  */
-import { BATCH_VERSION } from "../../base/batch-groups.ts";
+import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
 import type { Exchange } from "./exchange.ts";

@@ -47,7 +47,7 @@ import {
 } from "../request/header-values.ts";
 import { DEFAULT_HTTP_LIMITS } from "../request/limits.ts";
 import { type Preconditions, singleCondition } from "../request/preconditions.ts";
-import { parseHttpDate } from "../../base/dates.ts";
+import { parseHttpDate } from "../../base/text/dates.ts";
 
 const META_PREFIX = "x-meta-";
 const META_TWIN_PREFIX = "meta-";

@@ -2,8 +2,8 @@
 import { base64url, utf8Text } from "../../base/bytes.ts";
 import { hlcText } from "../../causality/hlc.ts";
 import type { KeyState, Metadata, Sibling } from "../../quorum/operation.ts";
-import { rfc3339 } from "../../base/dates.ts";
-import type { SiblingJson } from "../../base/sibling-json.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
+import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 
 export function envelopeJson(state: KeyState, siblings: readonly Sibling[]) {
   return { context: state.context, siblings: siblings.map(siblingJson) };

@@ -10,7 +10,7 @@
 import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { fromBase64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { percentText } from "../../base/percent-text.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import type { Exchange } from "./exchange.ts";
 
 export function checkBucket(name: string): string {

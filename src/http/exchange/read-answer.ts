@@ -8,7 +8,7 @@
  *   ?resolve=lww, ?dot=             200, one of them, raw
  *   ?tombstones=drop                tombstones beside values are not shown
  */
-import { BATCH_VERSION } from "../../base/batch-groups.ts";
+import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
@@ -23,7 +23,7 @@ import { preferredType, requireType, mediaTypeOf } from "../text/accept.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import { ageHeaders } from "../gate/hot-answers.ts";
 import { type HeaderBlock, bytesAnswer, emptyAnswer, problemAnswer } from "./answers.ts";
-import { httpDate, rfc3339 } from "../../base/dates.ts";
+import { httpDate, rfc3339 } from "../../base/text/dates.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { byteTextOf } from "../../redis/byte-text.ts";

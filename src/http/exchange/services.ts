@@ -2,9 +2,9 @@
  * The state that all requests share: the node and its limits, and the REST API's own counters,
  * caches and limits.
  */
-import type { LastMinute } from "../../base/last-minute.ts";
-import type { Metrics } from "../../base/metrics.ts";
-import { Semaphore } from "../../base/semaphore.ts";
+import type { LastMinute } from "../../base/telemetry/last-minute.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
+import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";

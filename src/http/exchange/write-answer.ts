@@ -1,5 +1,5 @@
 /** The response to a write: its acknowledgements, and the key's new state. */
-import { BATCH_VERSION } from "../../base/batch-groups.ts";
+import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import {
   type AckCounts,
   type BucketProperties,
@@ -8,7 +8,7 @@ import {
   dependsOnStored,
 } from "../../quorum/operation.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import type { HeaderBlock } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";

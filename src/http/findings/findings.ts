@@ -5,7 +5,7 @@
  * Invariant: a node without facts is named in a finding, so an empty list means that every node was checked. Each rule
  * yields a fixed number of findings and each message names a few nodes, whatever the size of the cluster.
  */
-import { offsetText } from "../../base/spellings.ts";
+import { offsetText } from "../../base/text/spellings.ts";
 import type {
   Finding,
   FindingsReport,

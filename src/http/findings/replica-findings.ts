@@ -1,7 +1,7 @@
 /** The finding about replicas that are being restored. A node that is down has a finding of its own. */
 import type { Finding } from "../../administration/findings.ts";
 import type { ClusterSummary } from "../../administration/reports.ts";
-import { fewNames } from "../../base/uncounted.ts";
+import { fewNames } from "../../base/text/uncounted.ts";
 import type { CheckedNode } from "./findings.ts";
 
 export function replicaFindings(

@@ -8,8 +8,8 @@
  *
  * Invariant: a request that is refused has had no effect.
  */
-import { LastMinute } from "../../base/last-minute.ts";
-import type { Metrics } from "../../base/metrics.ts";
+import { LastMinute } from "../../base/telemetry/last-minute.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";

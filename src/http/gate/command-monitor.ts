@@ -3,7 +3,7 @@
  * series of single-key requests, so alerts, dashboards and `hutch top` see them without rules of their own.
  */
 import { HutchError, PROBLEM_KINDS } from "../../base/errors.ts";
-import { type Counter, Metrics } from "../../base/metrics.ts";
+import { type Counter, Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { KeyOperation, ObservedCommand } from "../../redis/connection/client-gate.ts";

@@ -16,9 +16,9 @@
  * Bounded by `ENTRIES_MAX` and `BYTES_MAX`; unused entries are evicted first. A full cache admits
  * one in `ADMISSION_INTERVAL` of the repeated responses.
  */
-import { REFRESH_SHARE } from "../../base/recent-reads.ts";
-import { SecondChanceCache } from "../../base/second-chance.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
+import { REFRESH_SHARE } from "../../base/collections/recent-reads.ts";
+import { SecondChanceCache } from "../../base/collections/second-chance.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import type { BoundedResult, ReadResult } from "../../quorum/operation.ts";
 import type { KvApi } from "../api/kv-api.ts";

@@ -8,7 +8,7 @@
 import { z } from "zod";
 import { base64url, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { LineReader } from "../../base/line-reader.ts";
+import { LineReader } from "../../base/encoding/line-reader.ts";
 import type { ExportedKey } from "../../quorum/operation.ts";
 import {
   RESTORE_MODES,

@@ -6,7 +6,7 @@
  */
 import { z } from "zod";
 import { EMPTY_BYTES, base64url, fromBase64url, utf8, utf8Text } from "../../base/bytes.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import type { PassedAnswer } from "../../administration/reports.ts";

@@ -5,8 +5,8 @@
  *   a1 b1 a2 c1   two at a time:     a1 ----> a2 -->
  *                                    b1 -> c1 ---->
  */
-import { Semaphore } from "../../base/semaphore.ts";
-import { SlotMap } from "../../base/slots.ts";
+import { Semaphore } from "../../base/concurrency/semaphore.ts";
+import { SlotMap } from "../../base/collections/slots.ts";
 
 /** Short exported keys share their messages, so this many of them run at once. It fills two pages. */
 const PAGED_TASKS_MAX = 256;

@@ -16,7 +16,7 @@ import {
 } from "../../quorum/operation.ts";
 import { requireType } from "../text/accept.ts";
 import { typedHeaders } from "../exchange/answers.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { checkOptions } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";

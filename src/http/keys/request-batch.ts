@@ -1,5 +1,5 @@
 /**
- * `POST /v1/batch` with HTTP requests as its items (`base/batch-groups.ts`), in which the client sends simultaneous
+ * `POST /v1/batch` with HTTP requests as its items (`base/encoding/batch-groups.ts`), in which the client sends simultaneous
  * calls.
  *
  * Invariant: each item passes through the application like a request of its own, so it has the same validation,
@@ -16,10 +16,10 @@ import {
   SEND_ALONE,
   decodeGroup,
   encodeGroup,
-} from "../../base/batch-groups.ts";
+} from "../../base/encoding/batch-groups.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import { bytesAnswer, eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { streamOf } from "../exchange/streams.ts";

@@ -1,5 +1,5 @@
 /** `POST /v1/touch/{bucket}/{key}`: extends the life of a key, and responds as a read of it would. */
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { expiryOfLive } from "../../quorum/failed-condition.ts";
 import { emptyAnswer } from "../exchange/answers.ts";

@@ -12,7 +12,7 @@
  * pace, and a write waits much longer for them than a client's would.
  */
 import { z } from "zod";
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url } from "../../base/bytes.ts";
 import { HutchError, type RestCode, messageOf } from "../../base/errors.ts";
 import { type RestoreCounts, noCounts } from "../../administration/restore.ts";

@@ -18,7 +18,7 @@ import type { Route } from "../exchange/route.ts";
 import { KEY_PROBLEMS, PUT_ANSWERS, VALUE_BODY, WRITE_PROBLEMS } from "../exchange/route-rows.ts";
 import { WRITE_HEADERS } from "../request/header-schema.ts";
 import { PATIENCE_SECONDS } from "../request/large-answers.ts";
-import { httpDate } from "../../base/dates.ts";
+import { httpDate } from "../../base/text/dates.ts";
 import { removeKey, writeKey } from "./kv-routes.ts";
 import { largeAnswer } from "../exchange/large-answer.ts";
 

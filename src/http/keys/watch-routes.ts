@@ -12,7 +12,7 @@
 import { z } from "zod";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { WatchEvent, WatchEvents, WatchRequest } from "../../quorum/operation.ts";
 import { eventHeaders } from "../exchange/answers.ts";
@@ -21,7 +21,7 @@ import { checkOptions } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
 import { NDJSON_TYPE, streamOf } from "../exchange/streams.ts";
 import { requireType } from "../text/accept.ts";
-import { parseInstant } from "../../base/dates.ts";
+import { parseInstant } from "../../base/text/dates.ts";
 import { keyMember } from "../text/problem.ts";
 import { querySwitch } from "../text/spelled.ts";
 import { listedJson } from "./list-routes.ts";

@@ -16,7 +16,7 @@
 import { pathEndOf, pathStartOf } from "../text/query.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { HotKey, HotKeyReport } from "../api/live-api.ts";
-import { provenCount } from "../../base/proven-count.ts";
+import { provenCount } from "../../base/telemetry/proven-count.ts";
 
 const PLACES = 64;
 const SAMPLE_EVERY = 32;

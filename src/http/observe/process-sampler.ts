@@ -1,5 +1,5 @@
 /** Reads the memory of the process, and its longest pauses for garbage collection since the previous call. */
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { LiveRuntime } from "../api/live-api.ts";
 

@@ -3,7 +3,7 @@
  * a sample of the process. It reuses its histograms, because an idle node calls it every second and
  * seldom collects garbage.
  */
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { LiveLatency, LiveRates, LiveSample } from "../api/live-api.ts";
 import type { HttpCounters } from "../request/http-counters.ts";

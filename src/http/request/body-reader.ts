@@ -15,7 +15,7 @@
  */
 import { joinBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { SlotSet, type Slotted } from "../../base/slots.ts";
+import { SlotSet, type Slotted } from "../../base/collections/slots.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { RequestContext } from "./request-context.ts";
 import type { HttpCounters } from "./http-counters.ts";

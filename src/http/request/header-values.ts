@@ -3,8 +3,8 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { bytesOfText } from "../../redis/byte-text.ts";
 import type { EtagCondition, Expiry, Metadata } from "../../quorum/operation.ts";
-import { parseDurationMs } from "../../base/spellings.ts";
-import { YEAR_10000_MS, parseInstant } from "../../base/dates.ts";
+import { parseDurationMs } from "../../base/text/spellings.ts";
+import { YEAR_10000_MS, parseInstant } from "../../base/text/dates.ts";
 
 /** The longest default TTL of a bucket: 10 years of 365 days. */
 export const TTL_MS_MAX = 10 * 365 * 86_400_000;

@@ -6,7 +6,12 @@
  * `hutch_http_request_seconds` by method and outcome. `ok` is a request that was served, including
  * a read of an absent key; `refused` is a 4xx, `failed` a 5xx.
  */
-import { type Counter, type Distribution, type Histogram, Metrics } from "../../base/metrics.ts";
+import {
+  type Counter,
+  type Distribution,
+  type Histogram,
+  Metrics,
+} from "../../base/telemetry/metrics.ts";
 import type { RestCode } from "../../base/errors.ts";
 import type { Consistency } from "../../quorum/consistency.ts";
 import type { AckCounts, ReplyCounts } from "../../quorum/operation.ts";

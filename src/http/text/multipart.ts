@@ -5,7 +5,7 @@ import { concatBytes, hex, utf8 } from "../../base/bytes.ts";
 import { hlcText } from "../../causality/hlc.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Sibling } from "../../quorum/operation.ts";
-import { rfc3339 } from "../../base/dates.ts";
+import { rfc3339 } from "../../base/text/dates.ts";
 
 const BOUNDARY_BYTES = 16;
 

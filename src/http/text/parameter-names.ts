@@ -4,7 +4,7 @@
  * their own.
  */
 import { HutchError } from "../../base/errors.ts";
-import { editDistance } from "../../base/nearest.ts";
+import { editDistance } from "../../base/text/nearest.ts";
 import type { Query } from "./query.ts";
 
 /** Any name is allowed after this prefix. */

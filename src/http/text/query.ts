@@ -1,7 +1,7 @@
 /** The query of a request, decoded strictly and only on demand. */
 import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, type RestCode } from "../../base/errors.ts";
-import { parseSwitch, parseWord } from "../../base/spellings.ts";
+import { parseSwitch, parseWord } from "../../base/text/spellings.ts";
 import { percentDecode } from "./percent.ts";
 
 /** Parameters in the order given. Invariant: names and values are well-formed escapes of what the client meant. */

@@ -1,6 +1,11 @@
-/** Values in queries and bodies: as a schema has them, or as people write them elsewhere (`base/spellings.ts`). */
+/** Values in queries and bodies: as a schema has them, or as people write them elsewhere (`base/text/spellings.ts`). */
 import { z } from "zod";
-import { parseDurationMs, parseSizeBytes, parseSwitch, parseWord } from "../../base/spellings.ts";
+import {
+  parseDurationMs,
+  parseSizeBytes,
+  parseSwitch,
+  parseWord,
+} from "../../base/text/spellings.ts";
 
 /** @param read returns `undefined` for a value of another kind; the schema then reports what it expects */
 function spelled<Schema extends z.ZodType>(schema: Schema, read: (text: string) => unknown) {

@@ -1,7 +1,7 @@
 /** The permissions of one token: roles, scopes, expiry and rate limit. Immutable except for its meter. */
 import { startsWith, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import { parseInstant } from "../../base/dates.ts";
+import { parseInstant } from "../../base/text/dates.ts";
 import type { TokenEntry, TokenRole } from "./token-file.ts";
 
 const BITS: Readonly<Record<TokenRole, number>> = {

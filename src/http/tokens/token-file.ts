@@ -12,8 +12,8 @@
 import { z } from "zod";
 import { BUCKET_NAME } from "../../base/bucket-name.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { kindOfFile, withoutQuotes } from "../../base/secrets.ts";
-import { parseInstant } from "../../base/dates.ts";
+import { kindOfFile, withoutQuotes } from "../../base/text/secrets.ts";
+import { parseInstant } from "../../base/text/dates.ts";
 import { parseJsonText } from "../text/json-text.ts";
 
 /** Tokens in one file. Every request with an unknown token is compared with all of them. */

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { joinBytes } from "../../base/bytes.ts";
-import { parseInstant } from "../../base/dates.ts";
+import { parseInstant } from "../../base/text/dates.ts";
 import { Grant } from "./grant.ts";
 import type { TokenEntry } from "./token-file.ts";
 

@@ -6,7 +6,7 @@
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an
  * unanswered request, so the limits on those bound their number.
  */
-import { Semaphore } from "../../base/semaphore.ts";
+import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 export const SMALL_BYTES_MAX = 1024 * 1024;

@@ -3,7 +3,7 @@
  * its replies are sent in order. The user, the bucket and the version of the protocol belong to the
  * connection.
  */
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
 import { byteTextOf } from "../byte-text.ts";

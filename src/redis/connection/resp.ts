@@ -5,7 +5,7 @@
  *   *2\r\n$3\r\nGET\r\n$1\r\nk\r\n      a list of strings, each with its length
  *   GET k\r\n                          the same, typed by hand
  */
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { concatBytes } from "../../base/bytes.ts";
 import { byteText, appendByteText } from "../byte-text.ts";
 import { Failure, OK, Pairs, Rows, Score, Status, scoreText } from "../reply.ts";

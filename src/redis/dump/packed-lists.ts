@@ -5,7 +5,7 @@
  *   listpack   bytes u32 | count u16 | item, length of it backwards ... | 0xff
  *   ziplist    bytes u32 | tail u32 | count u16 | length before, item ... | 0xff
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { byteText } from "../byte-text.ts";
 
 const END = 0xff;

@@ -7,7 +7,7 @@
  * for one key is bounded.
  */
 import { createCRC64 } from "hash-wasm";
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, joinBytes } from "../../base/bytes.ts";
 import { byteText, bytesOfText } from "../byte-text.ts";
 import { signed } from "./packed-lists.ts";

@@ -7,7 +7,7 @@
  *           0xfc ms u64 | 0xfd s u32  when the next key expires
  *           type u8 | key string | value, by its type (`rdb-values.ts`)
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { byteText } from "../byte-text.ts";
 import { DumpInput } from "./rdb-input.ts";
 import {

@@ -3,8 +3,8 @@
  * arrives at most once. Channels belong to a bucket. In a cluster
  * `cluster/whole-buckets/broadcast/shared-channels.ts` adds the other nodes.
  */
-import { defineCounters } from "../../base/counters.ts";
-import type { Metrics } from "../../base/metrics.ts";
+import { defineCounters } from "../../base/telemetry/counters.ts";
+import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Logger } from "../../ports/logger.ts";
 import { fixedPrefixOf, matcherOf } from "../glob.ts";
 import { CommandError } from "../reply.ts";

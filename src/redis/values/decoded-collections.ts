@@ -5,7 +5,7 @@
  * Invariant: an entry is never changed. Only a `Room` that cannot write gets it, and `run` of
  * `command-table.ts` refuses a write there before it begins.
  */
-import { SecondChanceCache } from "../../base/second-chance.ts";
+import { SecondChanceCache } from "../../base/collections/second-chance.ts";
 import type { Entry } from "../limits/room.ts";
 import { keepOrderOf } from "./sorted-set.ts";
 import { type StoredEntry, entryOf } from "./stored-entry.ts";

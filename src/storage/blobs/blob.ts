@@ -10,8 +10,8 @@
  * segment (`log-blob.ts`), has its number, and never changes once a table refers to it. It is removed when nothing
  * refers to it any more (`blob-uses.ts`). If less than half of it is live, compaction rewrites that part.
  */
-import { ByteReader } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { FileWriter } from "../file-writer.ts";
 import { fileName } from "../file-names.ts";

@@ -7,7 +7,7 @@
  * - All tables of the target level that overlap the source take part.
  */
 import { assert } from "../../base/assert.ts";
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";
 import type { Bounds } from "../range/range-parts.ts";

@@ -10,7 +10,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import { CorruptionError, messageOf, attempt } from "../../base/errors.ts";
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import { DiskError } from "../../ports/disk.ts";
 import type { Admission } from "../admission.ts";
 import { isPassing } from "../failure.ts";

@@ -7,7 +7,7 @@
  *
  * It ends, because other compactions move the remaining entries only downwards.
  */
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import type { Levels } from "../levels/levels.ts";
 import { type Bounds, overlaps } from "../range/range-parts.ts";

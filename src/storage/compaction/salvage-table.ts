@@ -7,7 +7,7 @@
  * key than any older table. A corrupt piece of the index loses its run of blocks. If the footer is gone, or both the
  * run directory and part of the index, the block offsets are unknown and everything counts as lost.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { BlockCursor } from "../../kernels/block-kernels.ts";
 import type { Disk } from "../../ports/disk.ts";

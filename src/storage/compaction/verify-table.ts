@@ -3,8 +3,8 @@
  * which shows that the sections were written together, and then the values that it refers to in blobs. Latent sector
  * errors show only on a read. After a crash by signal, a table must pass this before it is mapped.
  */
-import { ByteWriter } from "../../base/byte-writer.ts";
-import { readU32 } from "../../base/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
+import { readU32 } from "../../base/encoding/byte-reader.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";

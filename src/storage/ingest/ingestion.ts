@@ -18,7 +18,7 @@
 import { assert } from "../../base/assert.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { SharedTurn } from "../../base/one-by-one.ts";
+import { SharedTurn } from "../../base/concurrency/one-by-one.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Compactor } from "../compaction/compactor.ts";
 import { isHurried } from "../compaction/rate-limiter.ts";

@@ -5,7 +5,7 @@
  *   bounds   entry i has its key in [bounds[2i], bounds[2i + 1]) and its value from there to bounds[2i + 2]
  */
 import { assert } from "../../base/assert.ts";
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
 import { PUT_ENTRY } from "../iterators/entry-iterator.ts";

@@ -3,7 +3,7 @@
  * one at a time: a scan of a short range of a level of 1,000 tables touches one or two.
  */
 import { assert } from "../../base/assert.ts";
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import type { Selection } from "../table/block-summary.ts";
 import type { Table } from "../table/table.ts";

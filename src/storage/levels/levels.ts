@@ -13,7 +13,7 @@
  * "absent" nor an older value may be returned.
  */
 import { assert } from "../../base/assert.ts";
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { type LostRange, addLostRanges, removeHealed } from "./lost-ranges.ts";

@@ -7,7 +7,7 @@
  * search finds one. At most `LOST_RANGES_MAX`: beyond that the two neighbours whose keys are nearest become one, which
  * marks a few readable keys as lost but never misses a lost one.
  */
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareBytes, concatBytes, EMPTY_BYTES } from "../../base/bytes.ts";
 import { BEHIND_ALL_KEYS } from "../iterators/entry-iterator.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";

@@ -4,9 +4,16 @@
  * An edit is a sequence of fields, each a tag byte and its content; an unknown tag is an unknown format and refuses the
  * file.
  */
-import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
-import { between, bytes, type Field, struct, u32, varint } from "../../base/message-table.ts";
+import { ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
+import {
+  between,
+  bytes,
+  type Field,
+  struct,
+  u32,
+  varint,
+} from "../../base/encoding/message-table.ts";
 import type { BlobUse } from "../blobs/blob.ts";
 import { fileName } from "../file-names.ts";
 import { TABLE_FORMAT_VERSION } from "../table/footer.ts";

@@ -8,9 +8,9 @@
  * costs in proportion to the edits however many tables there are. The new one is written whole and synced, CURRENT is
  * replaced by rename, the directory is synced, and only then is the old one unlinked.
  */
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { OneByOne } from "../../base/one-by-one.ts";
+import { OneByOne } from "../../base/concurrency/one-by-one.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { checkedLine, lineIn } from "../checked-line.ts";
 import { isPassing } from "../failure.ts";

@@ -16,8 +16,8 @@
  * s (docs/decisions/torn-tail.md).
  */
 import { equalBytes, hex } from "../../base/bytes.ts";
-import { ByteReader, readU32 } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader, readU32 } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { crc32 } from "../../kernels/kernels.ts";
 import { LaterFormatError } from "../later-format.ts";
 

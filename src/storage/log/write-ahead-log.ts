@@ -22,9 +22,9 @@
  * undoes.
  */
 import { assert } from "../../base/assert.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { Histogram } from "../../base/metrics.ts";
+import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { DiskError, type DiskFile } from "../../ports/disk.ts";
 import type { LogBlob } from "../blobs/log-blob.ts";

@@ -4,7 +4,7 @@
  * Walks group by group; a group is sorted when the iterator enters it. Keys that have no version at that sequence are
  * skipped.
  */
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import { type BlobReference, decodeReference } from "../blobs/blob.ts";
 import {

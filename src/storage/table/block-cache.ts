@@ -8,7 +8,7 @@
  * A block larger than a slab is not kept, but its stub is (`block-stub.ts`).
  */
 import { assert } from "../../base/assert.ts";
-import { SlabCache } from "../../base/slab-cache.ts";
+import { SlabCache } from "../../base/collections/slab-cache.ts";
 
 /** Blocks per table that get a key of their own; a table of 64 MiB has about 16,000. */
 const BLOCKS_PER_TABLE_MAX = 2 ** 24;

@@ -16,8 +16,8 @@
  * after a few steps it compares one or two bytes per step, however long the common prefix of a table's keys is.
  */
 import { assert } from "../../base/assert.ts";
-import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { concatBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { TRAILER_BYTES } from "./section.ts";
 

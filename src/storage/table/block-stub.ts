@@ -8,7 +8,7 @@
  * A seek hits large blocks in every table and needs only their keys. A stub is made from the first bytes of the block,
  * once the section has passed its checksum. The rest is decompressed only if the value is read.
  */
-import { ByteReader, readU32 } from "../../base/byte-reader.ts";
+import { ByteReader, readU32 } from "../../base/encoding/byte-reader.ts";
 import { attempt } from "../../base/errors.ts";
 import { BlockBuilder } from "../../kernels/block-kernels.ts";
 import { type Compression, contentBytesOf, startOfContent } from "./compression.ts";

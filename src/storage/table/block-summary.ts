@@ -10,9 +10,9 @@
  * Invariant: a summary never hides an entry. Its due time is not later, and its sequence not lower, than that of any
  * entry of the block, and it has the tag of every key, those of tombstones included.
  */
-import { ByteReader } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
-import type { Field } from "../../base/message-table.ts";
+import { ByteReader } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
+import type { Field } from "../../base/encoding/message-table.ts";
 
 /**
  * Unix ms from which the program wants to find this put entry again; `Infinity` for never. The result may depend on the

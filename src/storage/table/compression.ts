@@ -5,7 +5,7 @@
  * handed to the codec as a bound before anything is allocated, so that no block can unpack into more memory than it
  * admits.
  */
-import { readU32 } from "../../base/byte-reader.ts";
+import { readU32 } from "../../base/encoding/byte-reader.ts";
 import { TRAILER_BYTES } from "./section.ts";
 
 export interface Compression {

@@ -2,7 +2,7 @@
  * All entries of one block, decoded into arrays, for moving backwards. One object serves any number of blocks.
  * Keys are copied one after the other; values stay where they are in the block.
  */
-import { bisect } from "../../base/bisect.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 import { compareRanges } from "../../base/bytes.ts";
 import type { BlockCursor } from "../../kernels/block-kernels.ts";
 

@@ -15,8 +15,8 @@
  * order) followed by the footer's bytes [0, 56); the footer checksum is the CRC-32 of its bytes [0, 60).
  */
 import { equalBytes, utf8 } from "../../base/bytes.ts";
-import { ByteReader, readU32 } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader, readU32 } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import { LaterFormatError } from "../later-format.ts";
 import { crc32 } from "../../kernels/kernels.ts";

@@ -11,8 +11,8 @@
  * A run costs 48 bytes and its separator. A table of version 2 stores its directory. For an older table it is computed
  * from the whole index when the table is opened; such a directory has no summaries, and its runs are always due.
  */
-import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { crc32 } from "../../kernels/kernels.ts";
 import { BlockIndex, BlockIndexWriter } from "./block-index.ts";
 import { BlockSummaryReader, DUE, type Selection } from "./block-summary.ts";

@@ -9,8 +9,8 @@
  * The xor says *where* the section belongs: one that is intact but was written to, or read from, another place or
  * another table does not verify. Within one table below 4 GiB no two places share a placement word.
  */
-import { readU32 } from "../../base/byte-reader.ts";
-import type { ByteWriter } from "../../base/byte-writer.ts";
+import { readU32 } from "../../base/encoding/byte-reader.ts";
+import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { crc32 } from "../../kernels/kernels.ts";
 
 /** Type and checksum. */

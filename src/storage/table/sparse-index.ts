@@ -6,7 +6,7 @@
  * Invariant: a piece is verified each time that it is searched, as a data block is, so a flipped bit never decides
  * that a key is absent. Only the block offsets of the last piece are kept, and those are copies in the heap.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { BlockCache } from "./block-cache.ts";
 import { BlockIndex } from "./block-index.ts";

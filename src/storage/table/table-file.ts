@@ -3,7 +3,7 @@
  * is an exception and not a signal. Data that is unreadable or does not verify is a `CorruptionError` that names file
  * and offset. Errors that say nothing about the data (no descriptors, no permission) stay `DiskError`.
  */
-import { DecodeError } from "../../base/byte-reader.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { type Disk, DiskError, type DiskFile } from "../../ports/disk.ts";

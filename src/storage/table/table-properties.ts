@@ -9,9 +9,9 @@
  *
  *   blob count varint | (blob id varint | bytes varint) for each
  */
-import { ByteReader, DecodeError } from "../../base/byte-reader.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
-import { bytes, choice, list, struct, u64, varint } from "../../base/message-table.ts";
+import { ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
+import { bytes, choice, list, struct, u64, varint } from "../../base/encoding/message-table.ts";
 import type { BlobUse } from "../blobs/blob.ts";
 import type { TableMetadata } from "./table-metadata.ts";
 

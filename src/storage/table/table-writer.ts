@@ -7,7 +7,7 @@
  * does not make its small neighbours expensive to read.
  */
 import { assert } from "../../base/assert.ts";
-import { ByteWriter } from "../../base/byte-writer.ts";
+import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { compareRanges, equalBytes } from "../../base/bytes.ts";
 import { BlockBuilder } from "../../kernels/block-kernels.ts";
 import { bloomAdd, bloomBytesFor, hashKey } from "../../kernels/kernels.ts";

@@ -20,8 +20,8 @@
  * verifying a terabyte at the start would take over four hours.
  */
 import { assert } from "../../base/assert.ts";
-import { pooledCopy } from "../../base/byte-pool.ts";
-import { DecodeError } from "../../base/byte-reader.ts";
+import { pooledCopy } from "../../base/collections/byte-pool.ts";
+import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../base/errors.ts";
 import { BlockCursor, searchBlock } from "../../kernels/block-kernels.ts";

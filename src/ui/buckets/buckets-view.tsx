@@ -1,6 +1,6 @@
 /** All buckets with kind, size and properties, one page at a time. Each name links to the bucket's keys. */
 import { useState } from "preact/hooks";
-import { isKnownSize } from "../../base/uncounted.ts";
+import { isKnownSize } from "../../base/text/uncounted.ts";
 import { bucketsThere } from "../keys/key-client.ts";
 import { hashOf } from "../keys/keys-place.ts";
 import { Choice } from "../parts/choice.tsx";

@@ -1,5 +1,5 @@
 /** The hints that nodes hold for replicas that could not take a write (hinted handoff). */
-import { uncountedIn } from "../../base/uncounted.ts";
+import { uncountedIn } from "../../base/text/uncounted.ts";
 import type { HeldForNode } from "../../administration/reports.ts";
 import { useLive } from "../live/live.ts";
 import { Waiting } from "../overview/overview-view.tsx";

@@ -1,6 +1,6 @@
 /** The hot keys of this node, from a sample of its requests. */
 import type { HotKey } from "../../http/api/live-api.ts";
-import { provenCount, writePercent } from "../../base/proven-count.ts";
+import { provenCount, writePercent } from "../../base/telemetry/proven-count.ts";
 import { useLive } from "../live/live.ts";
 import { Card } from "../parts/card.tsx";
 import { Meter } from "../parts/meter.tsx";

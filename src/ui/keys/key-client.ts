@@ -8,7 +8,7 @@
 import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import type { WriteOptions } from "../../client/client.ts";
 import { decodeContent } from "../../client/values/content-encoding.ts";
-import type { SiblingJson } from "../../base/sibling-json.ts";
+import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { bytesOf, listIn, readWritten } from "../../client/wire/readings.ts";
 import { webPlatform } from "../../client/platform/web-platform.ts";
 import { keyPath, problemOf, writeHeaders } from "../../client/wire/wire.ts";

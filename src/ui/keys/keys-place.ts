@@ -3,7 +3,7 @@
  * on the page can be linked to, and the browser's back button works. Keys and prefixes that are not
  * UTF-8 are `key64` and `prefix64`.
  */
-import { percentText } from "../../base/percent-text.ts";
+import { percentText } from "../../base/encoding/percent-text.ts";
 import { toBase64url } from "../../client/values/base64.ts";
 import { type Place, goTo, placeOf } from "../shell/place.ts";
 import { type StoredKey, keyOfJson, keyOfText } from "./stored-key.ts";

@@ -8,7 +8,7 @@
  */
 import { EMPTY_BYTES, utf8, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
-import { visible } from "../../base/visible.ts";
+import { visible } from "../../base/text/visible.ts";
 import { fromBase64url, toBase64url } from "../../client/values/base64.ts";
 
 export interface StoredKey {

@@ -1,6 +1,6 @@
 /** The metadata of a value. */
 import type { Sibling } from "./key-client.ts";
-import { visible } from "../../base/visible.ts";
+import { visible } from "../../base/text/visible.ts";
 import { Fact } from "../parts/fact.tsx";
 import { sinceText } from "../parts/format.ts";
 import { untilText } from "./words.ts";

@@ -1,5 +1,5 @@
 /** The recommended node count, as a sentence. */
-import { loadText } from "../../base/load-text.ts";
+import { loadText } from "../../base/text/load-text.ts";
 import type { ScaleAdvice } from "../../administration/scaling.ts";
 import { counted } from "../parts/format.ts";
 

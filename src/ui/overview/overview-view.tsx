@@ -2,7 +2,7 @@
  * The cluster at a glance: its health, its nodes, and the current activity of the node that serves
  * the page.
  */
-import { uncountedIn } from "../../base/uncounted.ts";
+import { uncountedIn } from "../../base/text/uncounted.ts";
 import type { LiveRates, LiveSample } from "../../http/api/live-api.ts";
 import { latencyIn, pointsOf } from "../live/history.ts";
 import { type LiveState, useLive } from "../live/live.ts";

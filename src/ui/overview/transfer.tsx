@@ -1,6 +1,6 @@
 /** The progress of rebalancing and of nodes that catch up. Renders nothing while no data moves. */
 import type { TransferSummary } from "../../administration/reports.ts";
-import { transferSteps } from "../../base/transfer-text.ts";
+import { transferSteps } from "../../base/text/transfer-text.ts";
 import { Card } from "../parts/card.tsx";
 import { counted, formatBytes } from "../parts/format.ts";
 import { useAnswer } from "../parts/loaded.ts";

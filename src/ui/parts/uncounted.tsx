@@ -1,5 +1,5 @@
 /** Says which nodes the figures of a page lack. */
-import { fewNames, uncountedIn } from "../../base/uncounted.ts";
+import { fewNames, uncountedIn } from "../../base/text/uncounted.ts";
 import type { NodeSummary } from "../../administration/reports.ts";
 
 export function Uncounted({ nodes }: { readonly nodes: readonly NodeSummary[] }) {

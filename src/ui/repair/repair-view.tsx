@@ -1,5 +1,5 @@
 /** The anti-entropy of this node, and when each partition was last found or made consistent. */
-import { fewNames } from "../../base/uncounted.ts";
+import { fewNames } from "../../base/text/uncounted.ts";
 import type { Job, RepairSummary, RingSummary } from "../../administration/reports.ts";
 import { client } from "../api.ts";
 import { atShownNode, useLive } from "../live/live.ts";

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { Stages } from "../../../src/base/stages.ts";
-import { settle as tell } from "../../../src/base/waiter.ts";
+import { Stages } from "../../../src/base/concurrency/stages.ts";
+import { settle as tell } from "../../../src/base/concurrency/waiter.ts";
 import { type FormedCluster, Formation } from "../../../src/cluster/membership/formation.ts";
 import { PeerClient } from "../../../src/cluster/peers/peer-client.ts";
 import { PeerServer } from "../../../src/cluster/peers/peer-server.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../../src/base/byte-reader.ts";
+import { DecodeError } from "../../../src/base/encoding/byte-reader.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { PeerReply, PeerRequest } from "../../../src/cluster/peers/peer-messages.ts";

@@ -1,7 +1,7 @@
 /** A trace over several nodes: what a client may not do is refused, which is no error of the node that refuses. */
 import { expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
-import { promised, settle } from "../../../src/base/waiter.ts";
+import { promised, settle } from "../../../src/base/concurrency/waiter.ts";
 import { failedReplyOf } from "../../../src/cluster/peers/peer-failure.ts";
 import { traceAnswer, traceCall } from "../../../src/cluster/peers/peer-trace.ts";
 import { SpanBook } from "../../support/span-book.ts";

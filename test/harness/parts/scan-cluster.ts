@@ -2,9 +2,9 @@
  * Several nodes that can only be scanned: real stores on simulated disks, a layout at random, and peers that fail as a test says. Records are put
  * into the copies directly, so that a test decides who misses what.
  */
-import { settle } from "../../../src/base/waiter.ts";
+import { settle } from "../../../src/base/concurrency/waiter.ts";
 import { LayoutState } from "../../../src/ring/layout-state.ts";
-import { ByteWriter } from "../../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/encoding/byte-writer.ts";
 import { hex, utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { NO_METADATA, tombstone } from "../../../src/causality/payload.ts";

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { HutchError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
-import { parseDurationMs } from "../../../src/base/spellings.ts";
+import { parseDurationMs } from "../../../src/base/text/spellings.ts";
 import { Exchange } from "../../../src/http/exchange/exchange.ts";
 import {
   preconditionsOf,
@@ -12,7 +12,7 @@ import {
 } from "../../../src/http/exchange/headers.ts";
 import { httpServices } from "../../../src/http/exchange/services.ts";
 import { READ_HEADERS, WRITE_HEADERS } from "../../../src/http/request/header-schema.ts";
-import { YEAR_10000_MS } from "../../../src/base/dates.ts";
+import { YEAR_10000_MS } from "../../../src/base/text/dates.ts";
 import { TTL_MS_MIN } from "../../../src/http/request/header-values.ts";
 import { CountingRandom, FakeAdmin, FakeKv, ManualClock } from "../../support/fakes/fake-kv.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { HotKeys } from "../../../src/http/observe/hot-keys.ts";
-import { provenCount } from "../../../src/base/proven-count.ts";
+import { provenCount } from "../../../src/base/telemetry/proven-count.ts";
 
 const clock = { nowMs: 0, monoMs: () => clock.nowMs };
 const URL_START = "http://localhost:7001/v1/kv/";

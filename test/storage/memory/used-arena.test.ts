@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { SlabCache } from "../../../src/base/slab-cache.ts";
+import { SlabCache } from "../../../src/base/collections/slab-cache.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { UsedArena } from "../../../src/storage/memory/used-arena.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { DecodeError } from "../../../src/base/byte-reader.ts";
+import { DecodeError } from "../../../src/base/encoding/byte-reader.ts";
 import { compareBytes, hex } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { BlockIndex, BlockIndexWriter } from "../../../src/storage/table/block-index.ts";

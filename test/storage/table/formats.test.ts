@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { ByteWriter } from "../../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/encoding/byte-writer.ts";
 import { hex, utf8 } from "../../../src/base/bytes.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { fileName } from "../../../src/storage/file-names.ts";

@@ -1,7 +1,7 @@
 /** Whatever happens to the bytes, an answer is right or it is a `CorruptionError`. */
 import { describe, expect, test } from "bun:test";
 import { compareBytes, utf8 } from "../../../src/base/bytes.ts";
-import { ByteWriter } from "../../../src/base/byte-writer.ts";
+import { ByteWriter } from "../../../src/base/encoding/byte-writer.ts";
 import { CorruptionError, HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { zstdCompression } from "../../../src/bun/compression.ts";

@@ -5,7 +5,7 @@
  * One actor, `f`: a key's dots are `f.1`, `f.2`, ... and a context is `{ upTo, dots }`, all up to a number and some more.
  */
 import { assert } from "../../../src/base/assert.ts";
-import type { MetricsForm } from "../../../src/base/exposition.ts";
+import type { MetricsForm } from "../../../src/base/telemetry/exposition.ts";
 import {
   EMPTY_BYTES,
   base64url,

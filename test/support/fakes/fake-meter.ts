@@ -1,5 +1,5 @@
 /** A process whose memory and pauses a test sets. */
-import { Histogram } from "../../../src/base/metrics.ts";
+import { Histogram } from "../../../src/base/telemetry/metrics.ts";
 import type { GcPauses, ProcessMeter } from "../../../src/ports/process-meter.ts";
 
 export function fakeMeter(unmappedBytes: () => number): ProcessMeter & { gcPauses: GcPauses } {

@@ -1,5 +1,5 @@
 /** Links between transports of one process: messages arrive in a later microtask, in order. Tests cut, hold and inject. */
-import { hostOfAddress, isLoopback } from "../../../src/base/this-machine.ts";
+import { hostOfAddress, isLoopback } from "../../../src/base/machine/this-machine.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import {
   type AcceptedLink,

@@ -1,7 +1,7 @@
 /** Random requests and replies of every kind, for round trips and fuzzing. */
 import fc from "fast-check";
 import { PEER_CODES, PROCESS_CODES, REST_CODES } from "../../../src/base/errors.ts";
-import { isTraceState, type TraceContext } from "../../../src/base/trace-context.ts";
+import { isTraceState, type TraceContext } from "../../../src/base/telemetry/trace-context.ts";
 import type {
   PeerReply,
   PeerRequest,

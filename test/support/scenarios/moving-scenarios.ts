@@ -1,7 +1,7 @@
 /** One scenario for each rule by which a replica is filled, is dropped or catches up. Each throws if its rule is broken. */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { OneByOne, SharedTurn } from "../../../src/base/one-by-one.ts";
+import { OneByOne, SharedTurn } from "../../../src/base/concurrency/one-by-one.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { boundsIn } from "../../../src/cluster/local/keyspace/partition-scan.ts";
 import { dropRecords } from "../../../src/cluster/membership/layout/handover.ts";

@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { HutchError } from "../../../src/base/errors.ts";
-import { promised } from "../../../src/base/waiter.ts";
+import { promised } from "../../../src/base/concurrency/waiter.ts";
 import { joinActor } from "../../../src/causality/actor.ts";
 import { hlcOfWallMs } from "../../../src/causality/hlc.ts";
 import { plainValue } from "../../../src/causality/payload.ts";

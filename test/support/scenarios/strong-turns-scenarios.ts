@@ -1,7 +1,7 @@
 /** Strong writes that share a turn, at their leader and at the other replicas. Each throws what is wrong. */
 import { expect } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
-import { promised } from "../../../src/base/waiter.ts";
+import { promised } from "../../../src/base/concurrency/waiter.ts";
 import { type Dotted, decodeSingle } from "../../../src/causality/record.ts";
 import { TERM_STEPS, groupOf, termOf } from "../../../src/causality/timeline.ts";
 import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";

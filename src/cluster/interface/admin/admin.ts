@@ -2,13 +2,13 @@
  * The administration of a node, for the REST API and `/metrics`: its view of the cluster (`cluster-report.ts`), layout
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
-import { offsetText } from "../../../base/spellings.ts";
+import { offsetText } from "../../../base/text/spellings.ts";
 import type { SelfFacts } from "../../../administration/findings.ts";
 import type { ClockCheck } from "../../local/clocks/clock-check.ts";
 import { hex } from "../../../base/bytes.ts";
-import { type MetricsForm, metricsText } from "../../../base/exposition.ts";
+import { type MetricsForm, metricsText } from "../../../base/telemetry/exposition.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Job, RepairSummary, UpkeepKind } from "../../../administration/reports.ts";
 import { bucketNameOf, bucketPrefix, internalPrefixBytes } from "../../../ring/partition.ts";
 import type { StoreStats } from "../../../storage/store.ts";

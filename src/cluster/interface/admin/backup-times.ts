@@ -7,8 +7,8 @@
  *   backup/KIND   u8 1 | Unix ms, u64
  */
 import { utf8Text } from "../../../base/bytes.ts";
-import { type Message, message, u64 } from "../../../base/message-table.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { SelfFacts } from "../../../administration/findings.ts";
 import { BACKUP_KINDS, type BackupKind } from "../../../administration/reports.ts";
 import { WriteBatch } from "../../../storage/store.ts";

@@ -9,7 +9,7 @@
  */
 
 import { hex } from "../../../base/bytes.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import type { Member, NodeId } from "../../../gossip/member.ts";
 import type {
   ClusterSummary,

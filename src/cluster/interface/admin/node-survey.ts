@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { PassedAnswer, PassedRequest } from "../../../administration/reports.ts";
 import type { SurveyedNode } from "../../../administration/findings.ts";

@@ -8,8 +8,16 @@
  *   headers    count, then name and value of each, strings
  */
 import { HutchError } from "../../../base/errors.ts";
-import { TEXT_BYTES_MAX } from "../../../base/message-fields.ts";
-import { between, bytes, list, message, struct, text, u16 } from "../../../base/message-table.ts";
+import { TEXT_BYTES_MAX } from "../../../base/encoding/message-fields.ts";
+import {
+  between,
+  bytes,
+  list,
+  message,
+  struct,
+  text,
+  u16,
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { PassedAnswer, PassedHeader, PassedRequest } from "../../../administration/reports.ts";
 import type { SurveyedNode, UncallableNode } from "../../../administration/findings.ts";

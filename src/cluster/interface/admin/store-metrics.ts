@@ -1,5 +1,5 @@
 /** The storage metrics of one node, for `/metrics`: sizes, counts of operations, and latencies. */
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Store, StoreStats, StoreTimes } from "../../../storage/store.ts";
 
 type Fact = readonly [name: string, help: string, field: NumberIn<StoreStats>];

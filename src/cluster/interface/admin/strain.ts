@@ -3,8 +3,14 @@
  * leases that it holds (`peers/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
  * node of version `1f0a7ed` does not know the request, and is shown as neither.
  */
-import { LastMinute } from "../../../base/last-minute.ts";
-import { list, message, node as nodeId, struct, varint } from "../../../base/message-table.ts";
+import { LastMinute } from "../../../base/telemetry/last-minute.ts";
+import {
+  list,
+  message,
+  node as nodeId,
+  struct,
+  varint,
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeStrain } from "../../../administration/reports.ts";
 import type { OwnDelay } from "../../membership/own-delay.ts";

@@ -1,8 +1,8 @@
 /**
  * Reads with bounded staleness (`X-Max-Staleness`), for every kind of bucket. Any node serves them from its recent
- * results, so the replicas of a hot key see fewer than two reads for each node and period (`base/recent-reads.ts`).
+ * results, so the replicas of a hot key see fewer than two reads for each node and period (`base/collections/recent-reads.ts`).
  */
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import {
   type Loaded,
   type Recent,
@@ -10,8 +10,8 @@ import {
   RECENT_BYTES_MIN,
   RECENT_ENTRIES_MAX,
   RecentReads,
-} from "../../../base/recent-reads.ts";
-import { SecondChanceCache } from "../../../base/second-chance.ts";
+} from "../../../base/collections/recent-reads.ts";
+import { SecondChanceCache } from "../../../base/collections/second-chance.ts";
 import type { BoundedResult, ReadRequest, ReadResult, Sibling } from "../../../quorum/operation.ts";
 import { byteText } from "../../../redis/byte-text.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";

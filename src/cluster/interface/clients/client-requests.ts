@@ -2,10 +2,10 @@
  * Assembles what serves the clients of a node, in three parts: `keys`, `listings` and `buckets`. This class is
  * structurally the REST API's `KvApi`, which this layer does not import.
  */
-import { defineCounters } from "../../../base/counters.ts";
+import { defineCounters } from "../../../base/telemetry/counters.ts";
 import { type Mechanism, MechanismList } from "../../local/node/mechanism.ts";
 import type { Topics } from "../../peers/topics.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import { BucketAdmin } from "../../whole-buckets/bucket-changes/bucket-admin.ts";
 import { BucketInventory } from "../../whole-buckets/listing/bucket-inventory.ts";

@@ -7,8 +7,8 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Stage } from "../../../base/stages.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import type { Stage } from "../../../base/concurrency/stages.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";

@@ -1,6 +1,13 @@
 /** The message in which a node reports the statistics of its caches. */
 import type { CacheSummary } from "../../../administration/reports.ts";
-import { type Message, list, message, struct, text, varint } from "../../../base/message-table.ts";
+import {
+  type Message,
+  list,
+  message,
+  struct,
+  text,
+  varint,
+} from "../../../base/encoding/message-table.ts";
 
 /** The counts of one node, since the cache got its current properties. */
 export type CacheCounts = Omit<CacheSummary, "policy" | "roomBytes">;

@@ -9,7 +9,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { type Waiter, promised, settle } from "../../../base/waiter.ts";
+import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
 import { type Dotted, type Record, decodeSingle } from "../../../causality/record.ts";
 import { touchedPayload } from "../../../causality/touch.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -41,7 +41,7 @@ import {
 import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { Topics } from "../../peers/topics.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 
 /** The pause before a retry. */
 const AGAIN_MS = 25;

@@ -6,8 +6,8 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Metrics } from "../../../base/metrics.ts";
-import { formatSizeBytes } from "../../../base/spellings.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
+import { formatSizeBytes } from "../../../base/text/spellings.ts";
 import { isDead } from "../../../causality/distinct.ts";
 import { type Dotted, decodeSingle } from "../../../causality/record.ts";
 import { internalPrefixBytes } from "../../../ring/partition.ts";

@@ -4,7 +4,7 @@
  * A chunk that no replica returns is retried for a while, because its replicas may be starting. After that the read
  * fails, so that a partial value never looks complete.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type LargeValue, uploadName } from "../../../causality/large-value.ts";

@@ -6,7 +6,7 @@
  * chunks and the ticket are deleted. By then no write that refers to the upload can be in flight or in a hint, and its
  * last reader has ended. One unresponsive replica postpones this, because it may have the only copy of a version.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import { largeValueIn } from "../../../causality/large-value.ts";

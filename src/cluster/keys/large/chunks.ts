@@ -17,7 +17,7 @@ import {
   message,
   struct,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { type Actor, joinActor } from "../../../causality/actor.ts";
 import { UPLOAD_ID_BYTES } from "../../../causality/large-value.ts";
 import { clusterWideNode } from "../../../causality/timeline.ts";

@@ -22,7 +22,7 @@
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
 import { HutchError } from "../../../base/errors.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";

@@ -5,8 +5,8 @@
  * A response is sent only when its state is durable, so no client sees a value that a power loss could undo.
  */
 import { CorruptionError, HutchError } from "../../../base/errors.ts";
-import type { Stage } from "../../../base/stages.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Stage } from "../../../base/concurrency/stages.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { ReadRequest } from "../../../quorum/operation.ts";
 import { ReadQuorum } from "../../../quorum/read-quorum.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";

@@ -12,11 +12,11 @@
  * an absence, from a fallback node whose replica is down. A value from a syncing replica does not count.
  */
 import { assert } from "../../../base/assert.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
-import type { TraceContext } from "../../../base/trace-context.ts";
-import { type Waiter, promised } from "../../../base/waiter.ts";
+import type { TraceContext } from "../../../base/telemetry/trace-context.ts";
+import { type Waiter, promised } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";

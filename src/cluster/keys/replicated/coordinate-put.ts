@@ -12,7 +12,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";

@@ -14,7 +14,7 @@ import { WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { type Message, message, u64 } from "../../../base/message-table.ts";
+import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
 
 type NodeParts = NodeWith<"identity" | "store" | "data" | "nowMs">;
 

@@ -4,7 +4,7 @@
  * A replica declines any key that needs more than the common case, and gives no reason. The sender then uses the
  * messages for a single key, which report the error if there is one.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import {
@@ -18,7 +18,7 @@ import {
   optional,
   struct,
   variants,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { FLOOR_FIELDS, type Floors } from "../../local/buckets/bucket-floors.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";

@@ -5,7 +5,7 @@
  * Invariant: an item is sent within one timeout of a page, or not at all, and never after a pause of this process.
  * A state that was checked against the floors therefore cannot grow old here.
  */
-import type { Stage } from "../../../base/stages.ts";
+import type { Stage } from "../../../base/concurrency/stages.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { isExpected } from "../../peers/topics.ts";

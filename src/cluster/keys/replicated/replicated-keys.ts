@@ -2,9 +2,9 @@
  * Keys of ordinary buckets: Dynamo-style quorum reads (`client-reads.ts`) and writes (`choose-coordinator.ts`). A
  * linked bucket also sends its writes to the other clusters, and asks them at `EACH_QUORUM`.
  */
-import { defineCounters } from "../../../base/counters.ts";
-import type { Metrics } from "../../../base/metrics.ts";
-import { type Waiter, promised, settle } from "../../../base/waiter.ts";
+import { defineCounters } from "../../../base/telemetry/counters.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
+import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";

@@ -9,7 +9,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { dependsOnStored } from "../../../quorum/operation.ts";

@@ -9,7 +9,7 @@
  * write is acknowledged there, so a request that joined it could get a stale value.
  */
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import type { KeyAddress } from "../../../ring/partition.ts";

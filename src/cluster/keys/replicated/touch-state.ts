@@ -6,7 +6,7 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { promised } from "../../../base/waiter.ts";
+import { promised } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { isTouchDue, touchedRecord } from "../../../causality/touch.ts";
 import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";

@@ -7,7 +7,7 @@
  * (docs/decisions/forwarded-writes.md).
  */
 import { HutchError } from "../../../base/errors.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import { WriteQuorum } from "../../../quorum/write-quorum.ts";

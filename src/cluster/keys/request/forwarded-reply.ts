@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";

@@ -6,7 +6,7 @@ import { HutchError } from "../../../base/errors.ts";
 import { isManifest } from "../../../causality/large-value.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
-import { YEAR_10000_MS } from "../../../base/dates.ts";
+import { YEAR_10000_MS } from "../../../base/text/dates.ts";
 import { kindOf } from "../../../quorum/bucket-kind.ts";
 
 /** @param isDurable does an acknowledged write survive a power loss? */

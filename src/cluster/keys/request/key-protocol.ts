@@ -1,5 +1,5 @@
 /** How the keys of one kind of bucket (`quorum/bucket-kind.ts`) are read and written. */
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";

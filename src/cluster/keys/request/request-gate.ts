@@ -1,7 +1,7 @@
 /** Admits requests, and counts those in flight: a shutdown and a layout change wait for them. */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";

@@ -1,5 +1,5 @@
 /** A version from a leader on its way through the stage "decide" of a replica, until it is on disk. */
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { purposeOfVersion } from "../../local/node/disk-reserve.ts";

@@ -11,7 +11,7 @@
  * Invariant: a write proposes at most one version. Every failure before that version is sent is certain.
  */
 import { assert } from "../../../base/assert.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Decision, SharedBatches } from "../../local/replica/shared-batch.ts";

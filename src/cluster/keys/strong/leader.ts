@@ -17,7 +17,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import { touchedPayload } from "../../../causality/touch.ts";
 import { hasExpired } from "../../../causality/expired.ts";
 import { hlcOfWallMs, wallMsOfHlc } from "../../../causality/hlc.ts";

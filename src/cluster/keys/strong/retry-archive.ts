@@ -18,8 +18,8 @@ import {
   message,
   struct,
   u64,
-} from "../../../base/message-table.ts";
-import { SlotMap } from "../../../base/slots.ts";
+} from "../../../base/encoding/message-table.ts";
+import { SlotMap } from "../../../base/collections/slots.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { Dotted } from "../../../causality/record.ts";
 import { isIdempotencyOver } from "../../../causality/retention.ts";

@@ -6,8 +6,8 @@
  *   - A round that has ended holds nothing of its operation, however long the last replica takes.
  */
 import { attempt } from "../../../base/errors.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";

@@ -2,7 +2,7 @@
  * A write on its way to the leader of its key. It is offered to the nodes that `leader-route.ts` names, one at a time,
  * until one decides it or its time is over.
  */
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
 import { bodyOf } from "../../peers/topics.ts";

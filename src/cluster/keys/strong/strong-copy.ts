@@ -6,8 +6,8 @@
  * once, after the versions that were stored under the earlier one.
  */
 import { assert } from "../../../base/assert.ts";
-import { pooledBytes } from "../../../base/byte-pool.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { pooledBytes } from "../../../base/collections/byte-pool.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type Actor, joinActor } from "../../../causality/actor.ts";

@@ -5,10 +5,10 @@
  *   a write   goes to the replica that leads the key, normally the first serving one (`strong/leader.ts`)
  *   a read    asks two replicas, and the leader only if they differ (`strong/strong-reads.ts`)
  */
-import { defineCounters } from "../../../base/counters.ts";
+import { defineCounters } from "../../../base/telemetry/counters.ts";
 import { HutchError } from "../../../base/errors.ts";
-import type { Metrics } from "../../../base/metrics.ts";
-import { type Waiter, promised, settle } from "../../../base/waiter.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
+import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import type { Dotted, Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";

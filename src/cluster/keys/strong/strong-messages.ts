@@ -17,11 +17,16 @@
  *   write    u8 1 | u8 4 | passed on u8 | bucket text | key bytes | request (`peer-codec-write.ts`)
  *   reply    yes u8 | term varint | node 8 | vouches u8 | same u8 | has a record u8 | record bytes, if it has one
  */
-import { pooledBytes } from "../../../base/byte-pool.ts";
-import type { ByteReader } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { pooledBytes } from "../../../base/collections/byte-pool.ts";
+import type { ByteReader } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { hex } from "../../../base/bytes.ts";
-import { readBoolean, readText, writeNodeId, writeText } from "../../../base/message-fields.ts";
+import {
+  readBoolean,
+  readText,
+  writeNodeId,
+  writeText,
+} from "../../../base/encoding/message-fields.ts";
 import { readNode } from "../../../causality/actor.ts";
 import {
   KEY_DIGEST_BYTES,
@@ -45,7 +50,7 @@ import {
   u32,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { REPLY_CODES, decodeReply, encodeReply } from "../../peers/peer-codec-replies.ts";
 import { GIVEN_PROMISE, NO_PROMISE, type Promised } from "../../local/replica/terms.ts";
 import { decodeWriteRequest, encodeWriteRequest } from "../../peers/peer-codec-write.ts";

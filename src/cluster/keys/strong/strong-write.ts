@@ -6,10 +6,10 @@
  * recognised by the key's record or by its archive (`retry-archive.ts`), so any later leader returns the original
  * response.
  */
-import { readU32 } from "../../../base/byte-reader.ts";
+import { readU32 } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, hex, utf8, utf8Text } from "../../../base/bytes.ts";
 import { attempt, HutchError, messageOf } from "../../../base/errors.ts";
-import { SecondChanceCache } from "../../../base/second-chance.ts";
+import { SecondChanceCache } from "../../../base/collections/second-chance.ts";
 import { type Dotted, recordOf } from "../../../causality/record.ts";
 import { contextOf } from "../../../causality/siblings.ts";
 import {

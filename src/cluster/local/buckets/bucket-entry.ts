@@ -12,13 +12,13 @@
  * Of two entries for one bucket, the one with the greater (hlc, node id) is later. The replication factor and the other
  * properties are merged separately (`joinEntries`), so all nodes converge on the same entry.
  */
-import { ByteReader, DecodeError, readU32 } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader, DecodeError, readU32 } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { NODE_ID_BYTES, readNode } from "../../../causality/actor.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { type Field, type Message, list, message } from "../../../base/message-table.ts";
+import { type Field, type Message, list, message } from "../../../base/encoding/message-table.ts";
 import type { BucketProperties } from "../../../quorum/operation.ts";
 import { unknownIn } from "./property-rules.ts";
 

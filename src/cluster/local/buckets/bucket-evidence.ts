@@ -8,7 +8,14 @@
  * and loses against every entry that an operator has set, should another node still have one. The stamp is a function
  * of the content, so entries that two nodes infer independently converge.
  */
-import { type Field, between, flag, struct, text, u8 } from "../../../base/message-table.ts";
+import {
+  type Field,
+  between,
+  flag,
+  struct,
+  text,
+  u8,
+} from "../../../base/encoding/message-table.ts";
 import { COPIES_MAX } from "../../../ring/layout.ts";
 import { type BucketEntry, FIRST_STAMP, NAME_BYTES_MAX } from "./bucket-entry.ts";
 import { takesChunks } from "./chunk-bucket.ts";

@@ -10,9 +10,9 @@
  * Invariant: a bucket has at most one fence, and none while an ordinary change of its properties is in flight here.
  */
 import { assert } from "../../../base/assert.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
-import { type Message, message, u64 } from "../../../base/message-table.ts";
+import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { type Store, WriteBatch } from "../../../storage/store.ts";

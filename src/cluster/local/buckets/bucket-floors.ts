@@ -8,10 +8,16 @@
  * - The batch that drops a tombstone raises the floor of its bucket, so a crash leaves both or neither.
  * - No number ever falls. Entries merge by maximum, so nodes may exchange them in any order (`floor-exchange.ts`).
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { utf8Text } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
-import { type Field, type Message, message, struct, u64 } from "../../../base/message-table.ts";
+import {
+  type Field,
+  type Message,
+  message,
+  struct,
+  u64,
+} from "../../../base/encoding/message-table.ts";
 import { type Store, WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 

@@ -13,7 +13,7 @@
  * number.
  */
 import { utf8Text } from "../../../base/bytes.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { CorruptionError } from "../../../base/errors.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import { COPIES_MAX as N_MAX } from "../../../ring/layout.ts";

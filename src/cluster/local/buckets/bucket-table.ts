@@ -7,7 +7,7 @@
  * exactly the entries that satisfy its predicate. A change therefore costs the same in a table of any size. The shape
  * of the tree and the choice of the leaf are frozen: nodes compare them (`node/bucket-exchange.ts`).
  */
-import { readU32 } from "../../../base/byte-reader.ts";
+import { readU32 } from "../../../base/encoding/byte-reader.ts";
 import { utf8 } from "../../../base/bytes.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import { type BucketEntry, entryHash } from "./bucket-entry.ts";

@@ -11,7 +11,7 @@ import {
   text,
   u64,
   variants,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { NAME_BYTES_MAX, namedEntry } from "./bucket-entry.ts";
 
 const VOTERS_MAX = 65_536;

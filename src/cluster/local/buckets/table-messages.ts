@@ -11,7 +11,7 @@ import {
   u32,
   u8,
   variants,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { entries } from "./bucket-entry.ts";
 import { FANOUT, LEAF_COUNT } from "./bucket-table.ts";
 

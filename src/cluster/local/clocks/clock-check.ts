@@ -14,7 +14,7 @@
  *
  * Invariant: a wall clock that a majority has contradicted yields no timestamp and expires nothing.
  */
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { unattended } from "../../../ports/logger.ts";

@@ -7,7 +7,7 @@
  * A reading is a round trip, so its error is at most half of the time that it took. A one-way message cannot tell a
  * wrong clock from a delay.
  */
-import { message, struct, u64 } from "../../../base/message-table.ts";
+import { message, struct, u64 } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { NodeWith } from "../node/local-node.ts";

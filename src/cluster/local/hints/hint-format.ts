@@ -15,7 +15,7 @@
  * because that state determines when the hint expires. A side is the entry of an `Idempotency-Key`, and there is one
  * for each such write.
  */
-import { readU32 } from "../../../base/byte-reader.ts";
+import { readU32 } from "../../../base/encoding/byte-reader.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import {
   type ValueOf,
@@ -25,7 +25,7 @@ import {
   rest,
   struct,
   u64,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { NODE_ID_BYTES } from "../../../causality/actor.ts";
 import { decodeRecord } from "../../../causality/record.ts";
 import { HINT_KEY_MARK } from "../../../causality/retention.ts";

@@ -14,7 +14,7 @@ import { type VisibleIterator, WriteBatch, type Store } from "../../../storage/s
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
 import type { HintAccounts } from "./hint-accounts.ts";
-import { type Message, message, u64 } from "../../../base/message-table.ts";
+import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
 
 /** By node id. */
 export const MARKS = new OwnTable("needs-repair/", {

@@ -6,7 +6,7 @@
  * An entry changes in the batch of its record. It is only a reminder: a surplus one costs a read, and without one the
  * payload stays until another replica's tombstone arrives or the key is collected.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
 import { trimmableAtMs } from "../../../causality/expired.ts";
 import type { WriteBatch } from "../../../storage/store.ts";

@@ -4,9 +4,9 @@
  * checked against lost ranges.
  */
 import { compareBytes, concatBytes, prefixSuccessor, utf8, utf8Text } from "../../../base/bytes.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { attempt, CorruptionError } from "../../../base/errors.ts";
-import type { Message } from "../../../base/message-table.ts";
+import type { Message } from "../../../base/encoding/message-table.ts";
 import type { LostRange, ScanIterator, Store, VisibleIterator } from "../../../storage/store.ts";
 import { asCorruption, systemKey } from "./replica-store.ts";
 

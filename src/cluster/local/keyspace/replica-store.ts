@@ -1,8 +1,8 @@
 /** Decoding of stored records, and the node's system keys. */
 import { CorruptionError } from "../../../base/errors.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { concatBytes, utf8 } from "../../../base/bytes.ts";
-import type { Message } from "../../../base/message-table.ts";
+import type { Message } from "../../../base/encoding/message-table.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { SYSTEM_KEY_MARK } from "../../../causality/retention.ts";
 import type { Store } from "../../../storage/store.ts";

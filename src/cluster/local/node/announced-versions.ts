@@ -9,7 +9,7 @@
  * Invariant: a version is known for one member at a time, and the record of a later process replaces it. A downgrade or
  * the join of an older node therefore makes `allSpeak` false again, as soon as gossip or the layout shows it.
  */
-import { type Message, message, u8 } from "../../../base/message-table.ts";
+import { type Message, message, u8 } from "../../../base/encoding/message-table.ts";
 import { type Member, type NodeId, announcedIn } from "../../../gossip/member.ts";
 import { type Logger, unattended } from "../../../ports/logger.ts";
 import { type Store, WriteBatch } from "../../../storage/store.ts";

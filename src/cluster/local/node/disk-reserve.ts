@@ -4,7 +4,7 @@
  *
  * Invariant: a replica admits as a delete every state that a coordinator has admitted as one.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { CorruptionError, attempt } from "../../../base/errors.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { newestFirst } from "../../../causality/lww.ts";

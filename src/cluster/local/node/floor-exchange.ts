@@ -14,7 +14,7 @@ import {
   text,
   u32,
   variants,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { unattended } from "../../../ports/logger.ts";
 import { firstPreferred } from "../../../ring/preference-list.ts";

@@ -13,7 +13,7 @@ import {
   message,
   struct,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { Record } from "../../../causality/record.ts";
 import { type Store, WriteBatch } from "../../../storage/store.ts";

@@ -1,7 +1,7 @@
 /**
  * The data that this node holds: its replica of the keys, its hints for other replicas, and its promises to leaders.
  */
-import { pooledCopy } from "../../../base/byte-pool.ts";
+import { pooledCopy } from "../../../base/collections/byte-pool.ts";
 import { type Actor, makeActor } from "../../../causality/actor.ts";
 import { ContextTokens } from "../../../causality/context-token.ts";
 import type { Clock } from "../../../ports/clock.ts";

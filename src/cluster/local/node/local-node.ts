@@ -11,7 +11,7 @@
  * replica's `gate`, `isLost` and `writer.observers`.
  */
 import { hex } from "../../../base/bytes.ts";
-import type { Stages } from "../../../base/stages.ts";
+import type { Stages } from "../../../base/concurrency/stages.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";

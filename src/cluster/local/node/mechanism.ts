@@ -2,7 +2,7 @@
  * A mechanism is a component that runs for the lifetime of a node. The mechanisms of a node form a list. They start in
  * order and stop in reverse order, and each declares its metrics and the peer requests that it handles.
  */
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Topics } from "../../peers/topics.ts";
 
 export interface Mechanism {

@@ -2,11 +2,11 @@
  * The work in progress on this node: the stages of a turn, the requests in flight, their deadlines, and the pace of the
  * rest.
  */
-import { defineCounters } from "../../../base/counters.ts";
-import { JointWait } from "../../../base/joint-wait.ts";
-import type { Metrics } from "../../../base/metrics.ts";
-import { type Stage, Stages } from "../../../base/stages.ts";
-import type { Waiter } from "../../../base/waiter.ts";
+import { defineCounters } from "../../../base/telemetry/counters.ts";
+import { JointWait } from "../../../base/concurrency/joint-wait.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
+import { type Stage, Stages } from "../../../base/concurrency/stages.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import { TurnWork } from "../../../redis/limits/turn-work.ts";

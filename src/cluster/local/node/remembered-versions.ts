@@ -13,7 +13,7 @@ import {
   node as nodeId,
   struct,
   u8,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { PROGRESS_MAX } from "../../../ring/layout-state-codec.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import type { Remembered } from "./announced-versions.ts";

@@ -1,7 +1,7 @@
 /** Merges a state from another node into the local replica of the key. */
-import { readSent } from "../../../base/byte-reader.ts";
+import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { type Waiter, detour } from "../../../base/waiter.ts";
+import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../../peers/peer-messages.ts";

@@ -7,7 +7,7 @@ import type { Logger } from "../../../ports/logger.ts";
 import { WriteBatch, type Store } from "../../../storage/store.ts";
 import { OwnTable } from "../keyspace/own-table.ts";
 import { ownEntry } from "../keyspace/replica-store.ts";
-import { type Message, message, u64 } from "../../../base/message-table.ts";
+import { type Message, message, u64 } from "../../../base/encoding/message-table.ts";
 
 export const CEILING = new OwnTable("hlc-ceiling", {
   afterDamage: "rewritten",

@@ -1,5 +1,5 @@
 /** A read-modify-write: a command computes the write from the currently stored value. */
-import { readSent } from "../../../base/byte-reader.ts";
+import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";

@@ -9,8 +9,8 @@
  * The value is not stored a second time: a retry carries it, and the digest proves that it is the same. For a CRDT
  * update only the dot is kept, with 2 as the first byte, because the response to its retry is the current value.
  */
-import { ByteReader } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes, utf8, utf8Text } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type Actor, readActor, writeActor } from "../../../causality/actor.ts";

@@ -1,5 +1,5 @@
 /** Merges two encoded states into one. A coordinator uses this on replies that differ. */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { collapse } from "../../../causality/lww.ts";
 import { type Record, encodeRecord } from "../../../causality/record.ts";
 import { merge } from "../../../causality/siblings.ts";

@@ -11,7 +11,7 @@
  *
  * A full disk rolls a batch back, and the in-memory state is rolled back with it.
  */
-import { JointWait } from "../../../base/joint-wait.ts";
+import { JointWait } from "../../../base/concurrency/joint-wait.ts";
 import type { Actor } from "../../../causality/actor.ts";
 import { HybridClock } from "../../../causality/hlc.ts";
 import type { Record } from "../../../causality/record.ts";

@@ -16,7 +16,7 @@
  * keep those siblings. A node cannot tell clients apart, so a header for every replaced value would be on nearly every
  * PUT.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";
 import type { Actor } from "../../../causality/actor.ts";

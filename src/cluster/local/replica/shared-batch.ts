@@ -10,7 +10,7 @@
  * - Nothing is sent before it is applied.
  */
 import { HutchError } from "../../../base/errors.ts";
-import type { Stages } from "../../../base/stages.ts";
+import type { Stages } from "../../../base/concurrency/stages.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";

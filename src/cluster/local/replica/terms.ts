@@ -24,7 +24,7 @@ import {
   struct,
   u32,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 export const TERMS = new OwnTable("term/", { afterDamage: "rewritten", afterRestore: "amended" });
 const FORMAT = 1;

@@ -14,7 +14,7 @@
  * at the monotonic clock's pace.
  */
 import { HutchError } from "../../../base/errors.ts";
-import { offsetText } from "../../../base/spellings.ts";
+import { offsetText } from "../../../base/text/spellings.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import { MachineSleep } from "../../peers/pacing/machine-sleep.ts";

@@ -1,5 +1,5 @@
 /** The initial view of a node. In a single-node cluster the view never changes, and there are no peers. */
-import { rejectLater } from "../../../base/waiter.ts";
+import { rejectLater } from "../../../base/concurrency/waiter.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
 import type { LayoutMember } from "../../../ring/layout.ts";
 import { ClusterView } from "./cluster-view.ts";

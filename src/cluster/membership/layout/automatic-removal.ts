@@ -10,7 +10,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { PendingRemoval } from "../../../administration/findings.ts";
 import { layoutHash } from "../../../ring/layout.ts";

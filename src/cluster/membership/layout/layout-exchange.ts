@@ -12,7 +12,7 @@ import {
   message,
   struct,
   variants,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { type NodeId, SMALL_CLUSTER_MAX } from "../../../gossip/member.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

@@ -24,7 +24,7 @@ import {
   message,
   struct,
   text,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 const FORMAT = 1;
 /** The delay from staging a join to applying it, in gossip intervals. Nodes that join within it share one version. */

@@ -16,9 +16,9 @@
  * point. `layout-spread.ts` decides which nodes are told.
  */
 import { assert } from "../../../base/assert.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
-import { OneByOne } from "../../../base/one-by-one.ts";
+import { OneByOne } from "../../../base/concurrency/one-by-one.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { ChangeSummary } from "../../../administration/reports.ts";

@@ -1,5 +1,5 @@
 /** The layout state on this node's disk. */
-import { type Field, message } from "../../../base/message-table.ts";
+import { type Field, message } from "../../../base/encoding/message-table.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
 import { WriteBatch, type Store } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";

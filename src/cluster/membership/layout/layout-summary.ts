@@ -8,7 +8,7 @@
  * Invariant: the receiver rebuilds exactly the bytes of the sender's whole state, which a digest confirms, or it uses
  * nothing. A summary therefore has the same effect as the whole state, including facts that this file does not know.
  */
-import { DecodeError, readU32 } from "../../../base/byte-reader.ts";
+import { DecodeError, readU32 } from "../../../base/encoding/byte-reader.ts";
 import { equalBytes, hex } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
 import {
@@ -25,7 +25,7 @@ import {
   u8,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import {
   differenceOf,

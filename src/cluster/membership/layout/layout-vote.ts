@@ -25,7 +25,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";
-import { OneByOne } from "../../../base/one-by-one.ts";
+import { OneByOne } from "../../../base/concurrency/one-by-one.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import {
@@ -58,7 +58,7 @@ import {
   u32,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { REMOVAL_NOTICE_VERSION, SUMMARY_VERSION } from "../../peers/peer-protocol.ts";
 import { ask } from "../../peers/topics.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";

@@ -11,8 +11,8 @@ import {
   struct,
   u32,
   whole,
-} from "../../../base/message-table.ts";
-import { hostOfAddress } from "../../../base/this-machine.ts";
+} from "../../../base/encoding/message-table.ts";
+import { hostOfAddress } from "../../../base/machine/this-machine.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../../ring/layout.ts";

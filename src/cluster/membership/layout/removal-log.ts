@@ -1,6 +1,13 @@
 /** The automatic removals of the last week, for `hutch doctor`. The member that has led one tells all the others. */
 import { CorruptionError, attempt } from "../../../base/errors.ts";
-import { type Message, list, message, struct, text, varint } from "../../../base/message-table.ts";
+import {
+  type Message,
+  list,
+  message,
+  struct,
+  text,
+  varint,
+} from "../../../base/encoding/message-table.ts";
 import { unattended } from "../../../ports/logger.ts";
 import type { PastRemoval } from "../../../administration/findings.ts";
 import { WriteBatch } from "../../../storage/store.ts";

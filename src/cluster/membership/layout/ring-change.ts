@@ -1,8 +1,8 @@
 /** Wires up this node's part in layout changes: the layout state, votes, joins and handovers. */
-import type { Waiter } from "../../../base/waiter.ts";
+import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import type { Topics } from "../../peers/topics.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";

@@ -1,7 +1,7 @@
 /** Measures this node's handover and catch-up for operators. No decision depends on these figures. */
 import type { Progress } from "../../../administration/reports.ts";
 import { type HandoverProgress, secondsLeftOf } from "../../../administration/transfers.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import type { Handover } from "./handover.ts";

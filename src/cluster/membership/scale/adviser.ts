@@ -11,8 +11,8 @@
  * nothing, and load caused by a layout change does not count. All members count, up or not: a node that is down is no
  * reason to add one.
  */
-import { loadPercent } from "../../../base/load-text.ts";
-import { formatDurationMs } from "../../../base/spellings.ts";
+import { loadPercent } from "../../../base/text/load-text.ts";
+import { formatDurationMs } from "../../../base/text/spellings.ts";
 import type { ScaleAdvice, ScaleLimits, ScaleSignal } from "../../../administration/scaling.ts";
 import { SHARE_MIN } from "../../peers/pacing/background-pace.ts";
 

@@ -16,7 +16,7 @@ import {
   u16,
   varint,
   whole,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { type LoadSpan, type NodeLoad, SPAN_COUNT } from "./adviser.ts";
 import { HISTORY_SECONDS } from "./load-history.ts";
 import type { Capacity } from "./weights.ts";

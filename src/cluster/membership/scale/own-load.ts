@@ -1,6 +1,6 @@
 /** This node's load, measured once a second and reported to other nodes on request (`load-message.ts`). */
 import { HutchError } from "../../../base/errors.ts";
-import { Histogram, type Metrics } from "../../../base/metrics.ts";
+import { Histogram, type Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Disk } from "../../../ports/disk.ts";
 import type { LoadMeter } from "../../../ports/load-meter.ts";
 import type { MemoryPressure } from "../../../ports/memory.ts";

@@ -1,6 +1,6 @@
 /** The sender's job: a worker turns the next records of a tree into encoded pages. */
-import { DecodeError } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
 import { decodeRecord } from "../../../causality/record.ts";

@@ -12,7 +12,7 @@ import {
   rest,
   struct,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { TREE, records } from "../../repair/anti-entropy/exchange-codec.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 

@@ -5,7 +5,7 @@
  * Shipping promises nothing. The Merkle exchange that follows finds every record that was not shipped, so a receiver
  * that refuses it, as a node of an older version does with `not-implemented`, gets everything by that exchange.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { CorruptionError, HutchError, messageOf } from "../../../base/errors.ts";
 import type { ExchangeCalls } from "../../repair/anti-entropy/exchange-calls.ts";

@@ -7,7 +7,7 @@
  *   in the turn in which it becomes visible   Merkle tree, collection time, watches, write stamps
  *   after it                                  the records that it has not stored are merged
  */
-import { ByteReader } from "../../../base/byte-reader.ts";
+import { ByteReader } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";

@@ -5,7 +5,7 @@
  * Invariant: it takes only a record that `Replica.join` would store unchanged, and without asking another node. All
  * others are left out for the ordinary merge.
  */
-import { DecodeError, readSent } from "../../../base/byte-reader.ts";
+import { DecodeError, readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import type { Actor } from "../../../causality/actor.ts";
 import { trimmableAtMs } from "../../../causality/expired.ts";

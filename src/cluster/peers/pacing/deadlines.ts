@@ -8,7 +8,7 @@
  * of its life can be the entry itself: `add`, `remove`.
  */
 import { HutchError } from "../../../base/errors.ts";
-import { SlotSet, type Slotted } from "../../../base/slots.ts";
+import { SlotSet, type Slotted } from "../../../base/collections/slots.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 
 const LOOK_EVERY_MS = 10;

@@ -13,7 +13,7 @@
  */
 import { hex, utf8 } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
-import { readU32 } from "../../../base/byte-reader.ts";
+import { readU32 } from "../../../base/encoding/byte-reader.ts";
 import { type Cipher, SEAL_KEY_BYTES } from "../../../ports/cipher.ts";
 
 export const KEYS_MAX = 3;

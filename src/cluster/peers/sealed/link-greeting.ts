@@ -15,7 +15,7 @@
  * second use, and the first word prevents reflection. The session keys depend on both nonces, so an eavesdropper that
  * replays a greeting cannot send any message on the link.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { concatBytes, utf8 } from "../../../base/bytes.ts";
 import {
   type Message,
@@ -26,7 +26,7 @@ import {
   struct,
   u32,
   u64,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { type Cipher, MAC_BYTES } from "../../../ports/cipher.ts";
 import type { ClusterKey } from "./key-ring.ts";
 

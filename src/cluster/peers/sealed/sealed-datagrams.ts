@@ -18,10 +18,10 @@
  * us.
  */
 import { assert } from "../../../base/assert.ts";
-import { readU32 } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { readU32 } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { concatBytes, utf8 } from "../../../base/bytes.ts";
-import { Counter, type Metrics } from "../../../base/metrics.ts";
+import { Counter, type Metrics } from "../../../base/telemetry/metrics.ts";
 import { type Cipher, SEAL_NONCE_BYTES, SEAL_TAG_BYTES } from "../../../ports/cipher.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import {

@@ -6,7 +6,7 @@
  * Links are ordered and lossless, so the nonce is not sent. A message that was dropped, replayed, reordered or modified
  * fails authentication and ends the link. The link also ends when the cluster key under which it was opened is removed.
  */
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Cipher, SEAL_NONCE_BYTES } from "../../../ports/cipher.ts";
 import type { Link, LinkEvents } from "../../../ports/transport.ts";

@@ -10,11 +10,11 @@
  * A greeting that fails only by its time is told the local time, so that a node can learn that its clock is wrong.
  */
 import { assert } from "../../../base/assert.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { concatBytes, EMPTY_BYTES, hex } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
-import type { Metrics } from "../../../base/metrics.ts";
-import { hostOfAddress, numericHost } from "../../../base/this-machine.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
+import { hostOfAddress, numericHost } from "../../../base/machine/this-machine.ts";
 import type {
   AcceptedLink,
   Link,

@@ -12,9 +12,9 @@
  * Both nodes of a pair do this on their own schedules, so a difference is found even if one of them never runs. A round
  * is skipped if the previous one is still running. An equal tree costs 15 bytes and a comparison of two numbers.
  */
-import { ageSeconds, defineCounters } from "../../../base/counters.ts";
+import { ageSeconds, defineCounters } from "../../../base/telemetry/counters.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";

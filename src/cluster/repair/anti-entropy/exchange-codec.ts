@@ -10,12 +10,12 @@
  * An empty `upper` means the end of the partition, and an empty `reached` the end of the requested range. Decoding
  * checks order, bounds and partition.
  */
-import { ByteReader, DecodeError } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { compareBytes } from "../../../base/bytes.ts";
 import type { RootAnswer } from "../../../merkle/merkle-exchange.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
-import { readCount } from "../../../base/message-fields.ts";
+import { readCount } from "../../../base/encoding/message-fields.ts";
 import {
   type Field,
   type Message,
@@ -30,7 +30,7 @@ import {
   struct,
   u16,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 
 /** Trees in one `roots` message. More take another message. */

@@ -1,5 +1,5 @@
 /** This node's state for all exchanges: its Merkle trees and its metadata on garbage-collected tombstones. */
-import { SecondChanceCache } from "../../../base/second-chance.ts";
+import { SecondChanceCache } from "../../../base/collections/second-chance.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { PartitionFacts } from "../tombstones/partition-facts.ts";
 import type { Suspects } from "../tombstones/suspects.ts";

@@ -9,7 +9,7 @@
  *
  * Admission control and pacing apply between slices.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { CorruptionError, HutchError } from "../../../base/errors.ts";
 import { decodeRecord } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";

@@ -14,8 +14,8 @@
  * lacks is in exactly one place: in a page, or in a slot whose sequence is not below that of the newest page.
  */
 import { assert } from "../../../base/assert.ts";
-import { ByteReader, DecodeError } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import type { Store, VisibleIterator, WriteBatch } from "../../../storage/store.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 

@@ -21,8 +21,8 @@
  *
  * Version 1 had the same bytes and no journal. Each version marks and rebuilds the trees of the other.
  */
-import { ByteReader, DecodeError } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { compareBytes, prefixSuccessor } from "../../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../../base/errors.ts";
 import { MerkleForest } from "../../../merkle/merkle-forest.ts";

@@ -17,7 +17,7 @@ import {
   struct,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { EmptySide, Leaves } from "../../../merkle/merkle-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";

@@ -12,7 +12,7 @@
  * and both sides merge to the same state. If the peer holds nothing, `stream` sends everything without comparing. A
  * record that cannot be read, sent or merged is counted and does not stop the rest.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, compareBytes } from "../../../base/bytes.ts";
 import { attempt, CorruptionError } from "../../../base/errors.ts";
 import { decodeRecord } from "../../../causality/record.ts";

@@ -2,8 +2,8 @@
  * The state that all hint deliveries of a node share: the limit on records in flight, the counters, and the sending
  * itself.
  */
-import { Semaphore } from "../../../base/semaphore.ts";
-import { promised } from "../../../base/waiter.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
+import { promised } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { takeState } from "../../local/node/take-state.ts";

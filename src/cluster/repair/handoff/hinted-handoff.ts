@@ -13,9 +13,9 @@
  * therefore also a promise: from then on the node rejects such a hint, and the sender gets no acknowledgement and
  * learns that the target is alive.
  */
-import { ageSeconds, defineCounters } from "../../../base/counters.ts";
+import { ageSeconds, defineCounters } from "../../../base/telemetry/counters.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
-import { type Metrics, type Sample, shownOf } from "../../../base/metrics.ts";
+import { type Metrics, type Sample, shownOf } from "../../../base/telemetry/metrics.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { type NodeId, generationOf } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";

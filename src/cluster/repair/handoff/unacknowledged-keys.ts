@@ -4,7 +4,7 @@
  * `UNACKNOWLEDGED_KEYS_MAX` for all nodes together.
  */
 import { hex } from "../../../base/bytes.ts";
-import { SlotMap } from "../../../base/slots.ts";
+import { SlotMap } from "../../../base/collections/slots.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 
 /** Keys have up to 4 KiB, mostly far less: 40 MiB at the very worst, and a megabyte as a rule. */

@@ -2,9 +2,9 @@
  * Advances the horizon (docs/decisions/horizon.md). Every member responds to rounds, and the serving member with the
  * lowest id leads them. The survey of one round confirms the candidate of the round before.
  */
-import { ageSeconds } from "../../../base/counters.ts";
-import type { Message } from "../../../base/message-table.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import { ageSeconds } from "../../../base/telemetry/counters.ts";
+import type { Message } from "../../../base/encoding/message-table.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { unattended } from "../../../ports/logger.ts";
 import type { CollectionHeldUp } from "../../../administration/findings.ts";

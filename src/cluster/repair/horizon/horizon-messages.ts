@@ -11,7 +11,7 @@ import {
   struct,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { HORIZON_TIMES } from "../../local/node/horizon.ts";
 
 const VERSION = 1;

@@ -5,7 +5,7 @@
  * Invariant: no member begins its repair before all members have responded to the survey.
  */
 import { assert } from "../../../base/assert.ts";
-import type { Message } from "../../../base/message-table.ts";
+import type { Message } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";

@@ -20,7 +20,7 @@ import {
   raw,
   struct,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 const VERSION = 1;
 /** Keys in one message: few enough that reading them all does not block the event loop. */

@@ -25,7 +25,7 @@ import {
   struct,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 const VERSION = 1;
 /** The maximum in one request. The remaining entries of a larger state wait. */

@@ -1,6 +1,6 @@
 /** Asks the replicas of a key about some of its values, and responds for this node (`held-messages.ts`). */
 import { attempt, CorruptionError } from "../../../base/errors.ts";
-import type { Message } from "../../../base/message-table.ts";
+import type { Message } from "../../../base/encoding/message-table.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";

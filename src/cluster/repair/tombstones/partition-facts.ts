@@ -12,7 +12,7 @@
  * - An entry that is lost with a corrupt SSTable is replaced by the conservative assumption: the floor is the highest
  *   possible, and the partition is owned since now. The cost is extra verification of old data.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { attempt } from "../../../base/errors.ts";
 import { unattended } from "../../../ports/logger.ts";
 import { HLC_STEPS_PER_MS, hlcOfWallMs, wallMsOfHlc } from "../../../causality/hlc.ts";
@@ -28,7 +28,7 @@ import {
   struct,
   u64,
   u8,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 /** By partition. */
 export const FACTS = new OwnTable("facts/", { afterDamage: "rewritten", afterRestore: "kept" });

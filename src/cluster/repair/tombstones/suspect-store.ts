@@ -5,7 +5,7 @@
  * There is one entry per key, and a second state is merged into the first. At `COUNT_MAX` or `BYTES_MAX` further states
  * are refused, and stay on the node that sent them.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { attempt, CorruptionError } from "../../../base/errors.ts";
 import { type Record, decodeRecord, encodeRecord } from "../../../causality/record.ts";
 import { merge } from "../../../causality/siblings.ts";
@@ -18,7 +18,7 @@ import {
   node,
   struct,
   u64,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 
 export const SUSPECTS_COUNT_MAX = 10_000;

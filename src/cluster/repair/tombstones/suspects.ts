@@ -21,7 +21,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { isSuspectEntry, newLiveCounters } from "../../../causality/provenance.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { merge } from "../../../causality/siblings.ts";

@@ -2,10 +2,10 @@
  * Wires up tombstone garbage collection and the protection against resurrection: the per-partition metadata, the
  * replica's merge gate, the collector, and the handlers of their peer requests.
  */
-import { defineCounters } from "../../../base/counters.ts";
+import { defineCounters } from "../../../base/telemetry/counters.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
 import type { Topics } from "../../peers/topics.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { unattended } from "../../../ports/logger.ts";
 import type { Layout } from "../../../ring/layout.ts";
 import { replicaRank } from "../../../ring/preference-list.ts";

@@ -24,7 +24,7 @@ import {
   text,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { byteTextField } from "../../../redis/call-message.ts";
 import {

@@ -5,7 +5,7 @@
  *   news   u8 1 | the text of the script, its bytes
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { message, rest } from "../../../base/message-table.ts";
+import { message, rest } from "../../../base/encoding/message-table.ts";
 import { byteText, bytesOfText } from "../../../redis/byte-text.ts";
 import { Scripts } from "../../../redis/scripts.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

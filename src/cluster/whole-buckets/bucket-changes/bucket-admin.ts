@@ -7,7 +7,7 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import { EMPTY_BYTES, hex, utf8Text } from "../../../base/bytes.ts";
-import { formatSizeBytes } from "../../../base/spellings.ts";
+import { formatSizeBytes } from "../../../base/text/spellings.ts";
 import { isManifest } from "../../../causality/large-value.ts";
 import { liveValues } from "../../../causality/restore-plan.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";

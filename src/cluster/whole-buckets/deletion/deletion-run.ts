@@ -16,7 +16,7 @@
  */
 import { concatBytes } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
-import { Semaphore } from "../../../base/semaphore.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { isLive } from "../../../causality/restore-plan.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";

@@ -3,7 +3,7 @@
  *
  *   key     system key `deletion/<id>`       value   u8 1 | the fields of `DELETION_ENTRY`
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { attempt } from "../../../base/errors.ts";
 import {
   type Message,
@@ -14,7 +14,7 @@ import {
   struct,
   text,
   u64,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import {
   DELETIONS_KEPT_MAX,
   DELETION_SAMPLE_KEYS,

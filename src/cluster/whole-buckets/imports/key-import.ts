@@ -1,5 +1,5 @@
 /** Imports the lines of an export into a bucket of any kind, either merged with their versions or as new writes. */
-import { readSent } from "../../../base/byte-reader.ts";
+import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { type ErrorCode, HutchError } from "../../../base/errors.ts";
 import { recordFromJson } from "../../../causality/record-json.ts";
 import type { Record } from "../../../causality/record.ts";

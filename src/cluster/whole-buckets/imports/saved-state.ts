@@ -3,7 +3,7 @@
  *
  * Until a large value is uploaded, a placeholder stands for it: a manifest whose upload id is its position.
  */
-import { readSent } from "../../../base/byte-reader.ts";
+import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { hex } from "../../../base/bytes.ts";
 import { isDead } from "../../../causality/distinct.ts";
 import {

@@ -12,7 +12,7 @@ import {
   message,
   struct,
   u16,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { PARTITION_COUNT_MAX } from "../../../ring/partition.ts";
 import { entries } from "../../local/buckets/bucket-entry.ts";
 import { bucketEvidence } from "../../local/buckets/bucket-evidence.ts";

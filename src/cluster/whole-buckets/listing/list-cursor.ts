@@ -7,8 +7,8 @@
  * neither secret nor signed: a forged one only starts elsewhere in a bucket that the client may list anyway. The
  * checksum catches accidents.
  */
-import { ByteReader, DecodeError } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { ByteReader, DecodeError } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { base64url, fromBase64url, utf8 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { crc32 } from "../../../kernels/kernels.ts";

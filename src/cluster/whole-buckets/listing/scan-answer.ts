@@ -4,7 +4,7 @@
  * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
  * seek per partition, so a long scan asks to keep it open (`kept-scans.ts`).
  */
-import { pooledCopy } from "../../../base/byte-pool.ts";
+import { pooledCopy } from "../../../base/collections/byte-pool.ts";
 import { concatBytes } from "../../../base/bytes.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { isSingleWithoutExpiry } from "../../../causality/record.ts";

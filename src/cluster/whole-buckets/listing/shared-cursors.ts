@@ -9,7 +9,7 @@
  * The count starts at a random number, so that a cursor from before a restart is not valid after it.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { bytesUpTo, message, text } from "../../../base/message-table.ts";
+import { bytesUpTo, message, text } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { CommandError } from "../../../redis/reply.ts";
 import { INVALID_CURSOR, NumberedCursors, type ScanCursors } from "../../../redis/scan-cursors.ts";

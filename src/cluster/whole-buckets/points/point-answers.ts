@@ -5,7 +5,7 @@
  * Invariant: a replica sends records only if they are durable, and if it has been intact, serving and in the
  * coordinator's read layout for the whole read.
  */
-import { pooledCopy } from "../../../base/byte-pool.ts";
+import { pooledCopy } from "../../../base/collections/byte-pool.ts";
 import { EMPTY_BYTES, compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";

@@ -11,7 +11,7 @@ import {
   text,
   variants,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { position } from "../watching/changes-message.ts";
 
 export const PAGE_KEYS_MAX = 8192;

@@ -13,10 +13,10 @@ import type {
   PointMarker,
   RecoveryPointApi,
 } from "../../../administration/recovery-points.ts";
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES, base64url, equalBytes, fromBase64url } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
-import { formatDurationMs } from "../../../base/spellings.ts";
+import { formatDurationMs } from "../../../base/text/spellings.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { isManifest } from "../../../causality/large-value.ts";

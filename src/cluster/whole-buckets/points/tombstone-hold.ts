@@ -8,7 +8,7 @@
  * gc-delay.
  */
 import { CorruptionError, HutchError, attempt } from "../../../base/errors.ts";
-import { type Message, message, varint } from "../../../base/message-table.ts";
+import { type Message, message, varint } from "../../../base/encoding/message-table.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

@@ -5,7 +5,7 @@
  * times the number of partitions, is the size of the bucket. That holds for any replication factor, and also without
  * the nodes that are down or run an older version. A cache has one replica of a key, so its shares are added.
  */
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { BucketSize } from "../../../administration/reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";

@@ -2,9 +2,9 @@
  * The sizes of this node's replicas, by bucket. A bucket is counted only when its size is requested, one bucket at a
  * time. The result is reused for `SIZE_AGE_MS`, or for longer if counting is slow.
  */
-import { DecodeError } from "../../../base/byte-reader.ts";
+import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
-import type { Metrics } from "../../../base/metrics.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";

@@ -7,7 +7,7 @@ import {
   struct,
   text,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 import { NAME_BYTES_MAX } from "../../local/buckets/bucket-entry.ts";
 
 /** The maximum number of buckets in a message, in a queue and in a cache of sizes. */

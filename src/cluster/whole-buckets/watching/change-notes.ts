@@ -1,5 +1,5 @@
 /** The keys of the last changes, oldest first, in memory that is allocated once. */
-import { SlabRing } from "../../../base/slab-ring.ts";
+import { SlabRing } from "../../../base/collections/slab-ring.ts";
 import { isPrefixAt } from "../../../ring/partition.ts";
 
 /** Beyond these limits the oldest notes are dropped, and a watcher that far behind is served from the store. */

@@ -13,7 +13,7 @@ import {
   node,
   struct,
   varint,
-} from "../../../base/message-table.ts";
+} from "../../../base/encoding/message-table.ts";
 
 /** More than the notes of a feed and one response from its store together. */
 const KEYS_MAX = 65_536;

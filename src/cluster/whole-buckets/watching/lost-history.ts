@@ -9,7 +9,7 @@
  * A watcher's position at a node does not advance until that is known, so no marker skips the question.
  */
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";
-import { type Message, flag, message, varint } from "../../../base/message-table.ts";
+import { type Message, flag, message, varint } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";

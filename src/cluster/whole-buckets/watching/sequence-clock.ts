@@ -10,9 +10,9 @@
  * few seconds apart, because changes after them are delivered again after a restart. Pairs older than gc-delay are
  * dropped.
  */
-import { bisect } from "../../../base/bisect.ts";
-import { ByteReader } from "../../../base/byte-reader.ts";
-import { ByteWriter } from "../../../base/byte-writer.ts";
+import { bisect } from "../../../base/collections/bisect.ts";
+import { ByteReader } from "../../../base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { messageOf } from "../../../base/errors.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { unattended } from "../../../ports/logger.ts";

@@ -1,6 +1,6 @@
 /** The watches of this node: opens them, and closes them at shutdown. */
 import { HutchError } from "../../../base/errors.ts";
-import { formatDurationMs } from "../../../base/spellings.ts";
+import { formatDurationMs } from "../../../base/text/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Listing } from "../listing/listing.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Metrics } from "../../../../src/base/metrics.ts";
+import { Metrics } from "../../../../src/base/telemetry/metrics.ts";
 import { hex, utf8 } from "../../../../src/base/bytes.ts";
 import { Admin } from "../../../../src/cluster/interface/admin/admin.ts";
 import type { LocalNode } from "../../../../src/cluster/local/node/local-node.ts";

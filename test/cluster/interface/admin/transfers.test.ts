@@ -1,7 +1,7 @@
 /** The operator's view of incomplete replicas, in simulated clusters. */
 import { expect, test } from "bun:test";
 import { TRANSFER_LIMIT_MIN } from "../../../../src/administration/transfers.ts";
-import { transferSteps } from "../../../../src/base/transfer-text.ts";
+import { transferSteps } from "../../../../src/base/text/transfer-text.ts";
 import { TRANSFER_BYTES_PER_SECOND_MIN } from "../../../../src/cluster/peers/pacing/transfer-pace.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { STOP_SCENARIOS, sendJson } from "../../../support/scenarios/stop-run.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { settle } from "../../../../src/base/waiter.ts";
+import { settle } from "../../../../src/base/concurrency/waiter.ts";
 import type {
   ReadOptions,
   ReadOutcome,

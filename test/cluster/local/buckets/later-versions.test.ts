@@ -6,8 +6,8 @@
  *   - copies of its keys go on following those of others
  */
 import { expect, test } from "bun:test";
-import { ByteReader } from "../../../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../../../src/base/byte-writer.ts";
+import { ByteReader } from "../../../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../../src/base/encoding/byte-writer.ts";
 import { concatBytes, hex, utf8 } from "../../../../src/base/bytes.ts";
 import { BUCKET_ENTRIES } from "../../../../src/cluster/local/buckets/bucket-entry.ts";
 import { systemKey } from "../../../../src/cluster/local/keyspace/replica-store.ts";

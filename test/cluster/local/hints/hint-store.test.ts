@@ -1,7 +1,7 @@
 /** What is kept for others, and for how long. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../../../src/base/byte-reader.ts";
+import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { CorruptionError } from "../../../../src/base/errors.ts";
 import { type Record, decodeRecord } from "../../../../src/causality/record.ts";

@@ -8,7 +8,7 @@
  */
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { DecodeError } from "../../../../src/base/byte-reader.ts";
+import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { concatBytes } from "../../../../src/base/bytes.ts";
 import {
   type BucketEntry,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Metrics } from "../../../../src/base/metrics.ts";
+import { Metrics } from "../../../../src/base/telemetry/metrics.ts";
 import {
   LOAD_ANSWER,
   LOAD_QUESTION,

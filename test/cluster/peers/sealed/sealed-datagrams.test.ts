@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Metrics } from "../../../../src/base/metrics.ts";
+import { Metrics } from "../../../../src/base/telemetry/metrics.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import {
   ENVELOPE_BYTES,
@@ -8,7 +8,7 @@ import {
 import { DATAGRAM_BYTES_MAX } from "../../../../src/ports/transport.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { keyOf, SealedEnd, sealParts } from "../../../support/sealed-pair.ts";
-import { metricsText } from "../../../../src/base/exposition.ts";
+import { metricsText } from "../../../../src/base/telemetry/exposition.ts";
 
 const message = utf8("a is alive, and so is b");
 

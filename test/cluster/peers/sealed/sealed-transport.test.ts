@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { utf8, utf8Text } from "../../../../src/base/bytes.ts";
-import { Stages } from "../../../../src/base/stages.ts";
-import { settle } from "../../../../src/base/waiter.ts";
+import { Stages } from "../../../../src/base/concurrency/stages.ts";
+import { settle } from "../../../../src/base/concurrency/waiter.ts";
 import { GREETING_BYTES } from "../../../../src/cluster/peers/sealed/link-greeting.ts";
 import { PeerClient } from "../../../../src/cluster/peers/peer-client.ts";
 import { PeerServer } from "../../../../src/cluster/peers/peer-server.ts";

@@ -1,8 +1,8 @@
 /** The bodies of exchange messages: what is written is read, and nothing else is. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { DecodeError } from "../../../../src/base/byte-reader.ts";
-import { ByteWriter } from "../../../../src/base/byte-writer.ts";
+import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
+import { ByteWriter } from "../../../../src/base/encoding/byte-writer.ts";
 import { compareBytes, utf8 } from "../../../../src/base/bytes.ts";
 import {
   type CompareMessage,

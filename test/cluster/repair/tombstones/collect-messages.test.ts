@@ -1,7 +1,7 @@
 /** The bytes of topics `collect` and `held`. */
 import { expect, test } from "bun:test";
 import * as fc from "fast-check";
-import { DecodeError } from "../../../../src/base/byte-reader.ts";
+import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { joinActor } from "../../../../src/causality/actor.ts";
 import {
   COLLECT_KEYS_MAX,

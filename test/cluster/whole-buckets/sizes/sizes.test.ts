@@ -1,8 +1,8 @@
 /** The sizes and quotas of buckets, on whole nodes in virtual time. */
 import { expect, spyOn, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
-import { metricsText } from "../../../../src/base/exposition.ts";
-import { Metrics } from "../../../../src/base/metrics.ts";
+import { metricsText } from "../../../../src/base/telemetry/exposition.ts";
+import { Metrics } from "../../../../src/base/telemetry/metrics.ts";
 import { LocalSizes } from "../../../../src/cluster/whole-buckets/sizes/local-sizes.ts";
 import { SizeSample } from "../../../../src/cluster/whole-buckets/sizes/size-sample.ts";
 import { addressOf, bucketPrefix, internalKeyOf } from "../../../../src/ring/partition.ts";

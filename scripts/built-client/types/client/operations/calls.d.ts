@@ -2,7 +2,7 @@
 * How a handle's requests reach the cluster: consistency level, replicas and session are added, the
 * transport does the rest.
 */
-import type { RecentReads } from "../../base/recent-reads.js";
+import type { RecentReads } from "../../base/collections/recent-reads.js";
 import { type WatchLine } from "./watching.js";
 import { type Turn, WriteOrder } from "../transport/write-order.js";
 import { type Incoming } from "./download.js";

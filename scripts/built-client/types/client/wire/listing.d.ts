@@ -1,5 +1,5 @@
 /** Listings of keys: the request for a page, and the parsing of its response. */
-import type { SiblingJson } from "../../base/sibling-json.js";
+import type { SiblingJson } from "../../base/encoding/sibling-json.js";
 import { type EntryJson } from "./readings.js";
 import type { ListedPage, PageOptions } from "../values/types.js";
 import type { Query } from "./wire.js";

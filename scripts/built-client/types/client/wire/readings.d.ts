@@ -1,4 +1,4 @@
-import type { SiblingJson } from "../../base/sibling-json.js";
+import type { SiblingJson } from "../../base/encoding/sibling-json.js";
 import type { Codec } from "../values/codecs.js";
 import { RequestError } from "../values/errors.js";
 import type { AbsentEntry, Entry, FailedEntry, Sibling, ValueEntry, Written } from "../values/types.js";

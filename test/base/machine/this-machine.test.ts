@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { isLoopback, pastProxy } from "../../src/base/this-machine.ts";
+import { isLoopback, pastProxy } from "../../../src/base/machine/this-machine.ts";
 
 test("only what this machine alone reaches is loopback", () => {
   expect(

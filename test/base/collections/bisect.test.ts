@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { bisect } from "../../src/base/bisect.ts";
+import { bisect } from "../../../src/base/collections/bisect.ts";
 
 test("bisect() counts the places up to the first that does not satisfy", () => {
   for (let count = 0; count <= 20; count++)

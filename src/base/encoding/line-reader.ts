@@ -1,6 +1,6 @@
 /** Reads lines, and runs of bytes between them, from a stream of chunks. */
-import { EMPTY_BYTES, joinBytes } from "./bytes.ts";
-import { HutchError } from "./errors.ts";
+import { EMPTY_BYTES, joinBytes } from "../bytes.ts";
+import { HutchError } from "../errors.ts";
 
 const NEWLINE = 0x0a;
 

@@ -8,7 +8,7 @@
  *
  * Invariants: `usedBytes <= bytesMax`, and at most `countMax` values.
  */
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 import { Places } from "./slots.ts";
 
 interface Kept<Key, Value> {

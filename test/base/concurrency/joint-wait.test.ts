@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { JointWait } from "../../src/base/joint-wait.ts";
+import { JointWait } from "../../../src/base/concurrency/joint-wait.ts";
 
 function waiting() {
   const told: string[] = [];

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { OneByOne } from "../../src/base/one-by-one.ts";
+import { OneByOne } from "../../../src/base/concurrency/one-by-one.ts";
 
 test("OneByOne runs what it is given in order, one at a time, also after a failure", async () => {
   const told: string[] = [];

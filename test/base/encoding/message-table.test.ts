@@ -1,7 +1,7 @@
 /** Fields of messages; `test/fuzz` tries the messages that are made of them. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { message, scaled, varint } from "../../src/base/message-table.ts";
+import { message, scaled, varint } from "../../../src/base/encoding/message-table.ts";
 
 test.each([60, 100, 1000])("a number scaled by %d is passed on as it was read", (scale) => {
   const { decode, encode } = message(scaled(varint, scale));

@@ -7,7 +7,7 @@
  *   [{"method":"PUT","path":"/v1/kv/b/k","headers":{"X-TTL":"60"},"bytes":5}]\nhello
  *   [{"index":0,"status":204,"headers":{"etag":"…"},"bytes":0}]\n
  */
-import { joinBytes, utf8, utf8Text } from "./bytes.ts";
+import { joinBytes, utf8, utf8Text } from "../bytes.ts";
 
 export const BATCH_TYPE = "application/vnd.hutch.batch";
 /** The response header with which a node announces these batches, and its value. */

@@ -11,8 +11,8 @@
  * - The next `append` may overwrite any entry, even without an `await`. A reader copies what it keeps.
  * - The slabs take at most `bytesMax`, and each is allocated when it is first written.
  */
-import { assert } from "./assert.ts";
-import { EMPTY_BYTES } from "./bytes.ts";
+import { assert } from "../assert.ts";
+import { EMPTY_BYTES } from "../bytes.ts";
 
 /** One entry takes at most a slab, so it cannot overwrite more than about an eighth of the others. */
 const SLABS_MIN = 8;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import { SecondChanceCache } from "../../src/base/second-chance.ts";
-import { SlotMap, SlotSet } from "../../src/base/slots.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { SecondChanceCache } from "../../../src/base/collections/second-chance.ts";
+import { SlotMap, SlotSet } from "../../../src/base/collections/slots.ts";
+import { Prng } from "../../../src/base/prng.ts";
 
 describe("SlotSet", () => {
   test("holds what a Set would, whatever comes and goes", () => {

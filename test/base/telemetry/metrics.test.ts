@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { Histogram, Metrics, SERIES_MAX } from "../../src/base/metrics.ts";
-import { metricsText } from "../../src/base/exposition.ts";
+import { Histogram, Metrics, SERIES_MAX } from "../../../src/base/telemetry/metrics.ts";
+import { metricsText } from "../../../src/base/telemetry/exposition.ts";
 
 describe("Histogram", () => {
   test("quantiles are at least the exact one and at most an eighth (plus a microsecond) above it", () => {

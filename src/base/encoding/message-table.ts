@@ -8,7 +8,7 @@
  * Tables serve infrequent messages, and small internal entries of a node. The messages of reads and writes have
  * hand-written codecs (`cluster/peers/peer-codec-requests.ts`).
  */
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import {

@@ -7,8 +7,8 @@ import {
   parseSizeBytes,
   parseSwitch,
   parseWord,
-} from "../../src/base/spellings.ts";
-import { Prng } from "../../src/base/prng.ts";
+} from "../../../src/base/text/spellings.ts";
+import { Prng } from "../../../src/base/prng.ts";
 
 const HOUR_MS = 3_600_000;
 

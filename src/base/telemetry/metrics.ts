@@ -15,7 +15,7 @@
  * counter.
  */
 
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 
 /** The maximum number of series in one family, not counting `other`. */
 export const SERIES_MAX = 256;

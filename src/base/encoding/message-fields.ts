@@ -4,10 +4,10 @@
  * Writers trust their caller, which holds typed values. Readers validate everything and throw `DecodeError`, and each
  * checks its bound before it allocates.
  */
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 import { type ByteReader, DecodeError } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
-import { hex, utf8, utf8Text } from "./bytes.ts";
+import { hex, utf8, utf8Text } from "../bytes.ts";
 
 /** The longest string of any message, in bytes. The longest that a client can cause is a context token of 8 KiB. */
 export const TEXT_BYTES_MAX = 64 * 1024;

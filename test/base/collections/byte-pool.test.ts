@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { pooledBytes, pooledCopy } from "../../src/base/byte-pool.ts";
-import { Prng } from "../../src/base/prng.ts";
+import { pooledBytes, pooledCopy } from "../../../src/base/collections/byte-pool.ts";
+import { Prng } from "../../../src/base/prng.ts";
 
 test("parts are zeroed, have their length, and never overlap", () => {
   const prng = new Prng("byte pool");

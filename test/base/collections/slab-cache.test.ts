@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { Prng } from "../../src/base/prng.ts";
-import { SlabCache } from "../../src/base/slab-cache.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { SlabCache } from "../../../src/base/collections/slab-cache.ts";
 
 const hitOf = (cache, key) =>
   cache.find(key) ? cache.ring.bytes.slice(cache.ring.start, cache.ring.end) : undefined;

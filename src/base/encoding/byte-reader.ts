@@ -3,8 +3,8 @@
  * `DecodeError`, and no allocation is based on a length that exceeds the input.
  */
 
-import { EMPTY_BYTES } from "./bytes.ts";
-import { HutchError } from "./errors.ts";
+import { EMPTY_BYTES } from "../bytes.ts";
+import { HutchError } from "../errors.ts";
 
 /** Bytes that do not follow their format. Callers convert it into the error of their own interface. */
 export class DecodeError extends Error {

@@ -5,7 +5,7 @@ import {
   ROUTED_MAX,
   type StageName,
   Stages,
-} from "../../src/base/stages.ts";
+} from "../../../src/base/concurrency/stages.ts";
 
 function bench() {
   const clock = { nowMs: 0, monoMs: () => clock.nowMs };

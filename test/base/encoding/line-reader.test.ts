@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { LineReader } from "../../src/base/line-reader.ts";
-import { freshSeed } from "../support/fresh-seeds.ts";
+import { LineReader } from "../../../src/base/encoding/line-reader.ts";
+import { freshSeed } from "../../support/fresh-seeds.ts";
 
 async function* cut(text, size) {
   const bytes = Buffer.from(text);

@@ -8,7 +8,7 @@
  *
  * Invariant: `buffer.length >= length`; bytes from `length` on are scratch.
  */
-import { assert } from "./assert.ts";
+import { assert } from "../assert.ts";
 
 const TWO_28 = 2 ** 28;
 const TWO_32 = 2 ** 32;
