@@ -21,7 +21,7 @@ export const TIERS: Readonly<Record<Tier, readonly string[]>> = {
     // Saved plans, the stored data of the releases, the text of the pages, and one real cluster.
     ...["planted/plans", "simulator/plans", "released/data", "released/kinds"],
     ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
-    "e2e/cluster-demonstration",
+    "e2e/cluster/cluster-demonstration",
   ],
   system: [
     ...["backup/", "bench/", "docs/", "e2e/", "nemesis/", "ops/", "planted/", "released/"],

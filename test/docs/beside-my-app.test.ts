@@ -1,4 +1,4 @@
-/** docs/beside-my-app.md as its reader follows it, in an application of its own. `npm install` of a git URL is tried by e2e/install.test.ts. */
+/** docs/beside-my-app.md as its reader follows it, in an application of its own. `npm install` of a git URL is tried by e2e/install/install.test.ts. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../harness/free-port.ts";
-import { whyMissing } from "../e2e/other-machine.ts";
+import { whyMissing } from "../e2e/install/other-machine.ts";
 import { ROOT } from "../harness/pages.ts";
 
 const READY_MS_MAX = 20_000;

@@ -1,0 +1,223 @@
+/** What the dashboard writes of what it has read, in a real browser on a node alone: nothing of a value is lost on the way. */
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Browser, Page } from "playwright-core";
+import { noBrowser, startBrowser, type WatchedPage, watchedPage } from "../../ui/browser.ts";
+import { describeUnless } from "../../harness/skips.ts";
+import { NodeProcess } from "../../harness/node-process.ts";
+
+/** Whole programs start here, on a machine that may be busy. */
+setDefaultTimeout(120_000);
+
+interface Stored {
+  readonly value: string;
+  readonly type?: string;
+  readonly isGzip?: boolean;
+  readonly expiresAt?: string;
+  readonly meta?: Readonly<Record<string, string>>;
+}
+
+const inHours = (hours: number): string => new Date(Date.now() + hours * 3_600_000).toISOString();
+
+describeUnless(noBrowser)("what the dashboard writes", () => {
+  const directory = mkdtempSync(join(tmpdir(), "hutch-dashboard-writes-"));
+  let node: NodeProcess;
+  let browser: Browser;
+  let watched: WatchedPage;
+  let page: Page;
+  const idempotencyKeys: (string | undefined)[] = [];
+  beforeAll(async () => {
+    [node, browser] = await Promise.all([NodeProcess.start(join(directory, "n1")), startBrowser()]);
+    // Writes without a context stay beside each other, and what does not say when it ends, ends in a day.
+    const answer = await fetch(`${node.url}/v1/buckets/notes`, {
+      method: "PUT",
+      headers: { "Content-Type": "application/json" },
+      body: '{"blindPut":"sibling","ttl":86400}',
+    });
+    expect(answer.status).toBe(200);
+    watched = await watchedPage(browser, [node.url]);
+    page = watched.page;
+    page.on("request", (request) => {
+      if (/^(PUT|PATCH)$/.test(request.method()))
+        idempotencyKeys.push(request.headers()["idempotency-key"]);
+    });
+  });
+  afterAll(async () => {
+    await browser?.close();
+    await node?.end("SIGKILL");
+    rmSync(directory, { recursive: true, force: true });
+  });
+
+  async function store(key: string, stored: Stored): Promise<void> {
+    const { value, type = "text/plain", isGzip = false, expiresAt, meta = {} } = stored;
+    const headers = new Headers({ "Content-Type": type });
+    if (isGzip) headers.set("Content-Encoding", "gzip");
+    if (expiresAt !== undefined) headers.set("X-Expires-At", expiresAt);
+    for (const [name, text] of Object.entries(meta)) headers.set(`X-Meta-${name}`, text);
+    const body = isGzip ? Bun.gzipSync(value) : value;
+    const answer = await fetch(node.key("notes", key), { method: "PUT", headers, body });
+    expect(answer.status).toBe(204);
+  }
+
+  /** The one value of a key with all its fields, as the node tells it. */
+  async function read(key: string): Promise<Stored> {
+    const answer = await fetch(node.key("notes", key), {
+      headers: { Accept: "application/vnd.hutch.siblings+json" },
+    });
+    const { siblings } = (await answer.json()) as { siblings: Record<string, string>[] };
+    expect(siblings).toHaveLength(1);
+    const { contentType, contentEncoding, expiresAt, meta, value, valueB64 } = siblings[0]!;
+    const isGzip = contentEncoding === "gzip";
+    return {
+      value: isGzip
+        ? new TextDecoder().decode(Bun.gunzipSync(Buffer.from(valueB64!, "base64url")))
+        : value!,
+      type: contentType!,
+      isGzip,
+      ...(expiresAt !== undefined && { expiresAt }),
+      meta: meta as never,
+    };
+  }
+
+  const panel = () => page.getByRole("region", { name: "Key", exact: true });
+  const open = (key: string) => page.goto(`${node.url}/ui#/keys/notes?key=${key}`);
+  const click = (name: string) => panel().getByRole("button", { name, exact: true }).click();
+  const editor = () => panel().getByLabel("Value", { exact: true }).last();
+
+  describe.each([false, true])("of a value with every field, stored as gzip: %p", (isGzip) => {
+    const newest = {
+      value: "tea\nhoney",
+      type: "text/x-list",
+      isGzip,
+      expiresAt: inHours(2),
+      meta: { owner: "ann" },
+    };
+
+    test("the editor changes the text and keeps the rest", async () => {
+      const key = `edited-${isGzip}`;
+      await store(key, newest);
+      await open(key);
+      await click("Edit");
+      expect(await editor().inputValue()).toBe("tea\nhoney");
+      await editor().fill("tea");
+      await click("Save");
+      await panel().getByText("Saved: ").waitFor();
+      expect(await read(key)).toEqual({ ...newest, value: "tea" });
+    });
+
+    test("Keep all keeps type, encoding and end of the newest, and the metadata of all", async () => {
+      const key = `merged-${isGzip}`;
+      await store(key, { value: "tea\nsugar", meta: { owner: "bob", from: "phone" } });
+      await store(key, newest);
+      await open(key);
+      await click("Keep all, merged in an editor");
+      await click("Save");
+      await panel().getByText("Saved: ").waitFor();
+      const { value, ...rest } = await read(key);
+      expect(value.split("\n").sort()).toEqual(["honey", "sugar", "tea"]);
+      expect(rest).toEqual({
+        ...newest,
+        value: undefined,
+        meta: { owner: "ann", from: "phone" },
+      } as never);
+    });
+
+    test("Keep B keeps B as it is", async () => {
+      const key = `chosen-${isGzip}`;
+      await store(key, newest);
+      await store(key, { value: "sugar", expiresAt: inHours(1) });
+      await open(key);
+      await click("Keep B");
+      await panel().getByText("Resolved: ").waitFor();
+      expect(await read(key)).toEqual(newest);
+    });
+  });
+
+  test.each([
+    [1, { items: ["tea"] }],
+    [2, { items: ["tea", "honey"], by: "ann" }],
+    [3, { items: ["tea", "honey", "sugar"], by: "ann" }],
+  ])("%p JSON values come into the editor as one, and only JSON leaves it", async (count, all) => {
+    const type = "application/json";
+    const key = `json-${count}`;
+    const values = [
+      '{"items":["tea"]}',
+      '{"items":["tea","honey"],"by":"ann"}',
+      '{"items":["sugar"]}',
+    ];
+    for (const value of values.slice(0, count).toReversed()) await store(key, { value, type });
+    await open(key);
+    await click(count === 1 ? "Edit" : "Keep all, merged in an editor");
+    const proposed = await editor().inputValue();
+    expect(JSON.parse(proposed)).toEqual(all);
+
+    await editor().fill(`${proposed}\n${proposed}`);
+    await click("Save");
+    await panel().getByText('Cannot save the text as "application/json": it is not JSON').waitFor();
+    const before = await fetch(node.key("notes", key));
+    expect(before.status).toBe(count === 1 ? 200 : 300);
+
+    await editor().fill(proposed);
+    await click("Save");
+    await panel().getByText("Saved: ").waitFor();
+    const saved = await read(key);
+    expect([saved.type, JSON.parse(saved.value)]).toEqual([type, all]);
+  });
+
+  test("a value that many change is changed by a part at a time", async () => {
+    const change = (body: string) =>
+      fetch(node.key("notes", "cart"), { method: "PATCH", body }).then(({ status }) => status);
+    expect(await change('{"increment":{"tea":1}}')).toBe(200);
+    await open("cart");
+    await click("Change");
+    // Somebody else was quicker.
+    expect(await change('{"increment":{"milk":1}}')).toBe(200);
+    await panel().getByLabel("Change", { exact: true }).fill('{"increment":{"tea":2}}');
+    await panel().getByRole("form").getByRole("button", { name: "Change", exact: true }).click();
+    await panel().getByText("Changed: ").waitFor();
+    expect((await read("cart")).value).toBe('{"milk":1,"tea":3}');
+    expect(await panel().getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
+  });
+
+  test("New key asks for a name, and opens the editor of that key", async () => {
+    await page.goto(`${node.url}/ui#/keys/notes`);
+    await page.getByRole("button", { name: "New key" }).click();
+    const dialog = page.getByRole("dialog", { name: "New key" });
+    expect(await dialog.getByRole("button", { name: "Continue" }).isDisabled()).toBe(true);
+    await page.keyboard.type("fresh/one");
+    await page.keyboard.press("Enter");
+    await editor().fill("tea");
+    await click("Save");
+    await panel().getByText("Saved: ").waitFor();
+    expect((await read("fresh/one")).value).toBe("tea");
+  });
+
+  test("the overview shows the estimate of the keys during its scan, and names a full bucket", async () => {
+    await fetch(node.key("full", "key"), { method: "PUT", body: "value" });
+    const headers = { "Content-Type": "application/json" };
+    await fetch(`${node.url}/v1/buckets/full`, {
+      method: "PUT",
+      headers,
+      body: '{"quotaBytes":1}',
+    });
+    const own = await watchedPage(browser, [node.url]);
+    await own.page.route(/\/v1\/kv\//, () => {});
+    await own.page.goto(`${node.url}/ui`);
+    await own.page.locator(".fact", { hasText: "Keys" }).getByText(/[1-9]/).waitFor();
+    await own.page.locator(".fact", { hasText: "Conflicts" }).getByText("scanning").waitFor();
+    await own.page.getByRole("region", { name: "Findings" }).getByText("in bucket full").waitFor();
+    await own.close();
+  });
+
+  test("every write had an idempotency key of its own, for a browser may repeat it", () => {
+    expect(idempotencyKeys.length).toBeGreaterThan(5);
+    expect(idempotencyKeys).not.toContain(undefined);
+    expect(new Set(idempotencyKeys).size).toBe(idempotencyKeys.length);
+  });
+
+  test("nothing went wrong on the way", () => {
+    expect(watched.troubles).toEqual([]);
+  });
+});

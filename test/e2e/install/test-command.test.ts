@@ -1,0 +1,141 @@
+/** The test runner, on small projects that these tests write. */
+import { describe, expect, test } from "bun:test";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import manifest from "../../../package.json" with { type: "json" };
+import { ROOT } from "../../harness/pages.ts";
+import { withDirectory } from "../../harness/node-process.ts";
+
+type Files = Readonly<Record<string, string>>;
+
+const TESTS = `import { test } from "bun:test";
+test("passes", () => {});
+test.skipIf(true)("is <skipped>", () => {});
+`;
+
+/**
+ * Runs a project with `files`, each test file as a batch. A file with "waits" in its name is a waiting one,
+ * and one with "alone" runs alone.
+ * Returns the lines after the progress, and the exit code.
+ */
+async function endOfRun(files: Files, options = "{}"): Promise<(string | number)[]> {
+  let end: (string | number)[] = [];
+  await withDirectory(async (directory) => {
+    const { types, format, lint } = manifest.scripts;
+    const folders = ["src", "wasm", "bench", "scripts", "examples"];
+    const all = {
+      "package.json": JSON.stringify({ scripts: { types, format, lint } }),
+      "tsconfig.json": JSON.stringify({ compilerOptions: { types: [] }, include: ["src"] }),
+      "scripts/lint.json": '{ "rules": { "no-debugger": "error" } }\n',
+      "test/one.test.ts": TESTS,
+      ...Object.fromEntries(folders.map((folder) => [`${folder}/one.ts`, "export {};\n"])),
+      ...files,
+    };
+    for (const [path, text] of Object.entries(all)) {
+      mkdirSync(dirname(join(directory, path)), { recursive: true });
+      writeFileSync(join(directory, path), text);
+    }
+    symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
+    const batches = Object.keys(all)
+      .filter((path) => path.endsWith(".test.ts"))
+      .map((path) => ({
+        files: [path],
+        seconds: 1,
+        isWaiting: path.includes("waits"),
+        isAlone: path.includes("alone"),
+      }));
+    const program = `import { runTests } from ${JSON.stringify(join(ROOT, "scripts/test-run/test-run.ts"))};
+      const run = { directory: ".", batches: ${JSON.stringify(batches)}, ...${options} };
+      process.exitCode = (await runTests(run)).exitCode;`;
+    const { exitCode, stdout } = Bun.spawnSync([process.execPath, "-e", program], {
+      cwd: directory,
+      env: { ...process.env, BUN_BE_BUN: "1" },
+    });
+    const lines = stdout.toString().trim().split("\n");
+    const closing = lines.slice(lines.findLastIndex((line) => /^ ?\d+:\d\d +\d+ %/.test(line)) + 1);
+    end = [...closing.filter((line) => !/^$|^The run took/.test(line)), exitCode];
+  });
+  return end;
+}
+
+const SKIPPED = ["Skipped:", "  test/one.test.ts: is <skipped>"];
+const failing = (failure: string) => [
+  ...SKIPPED,
+  "Failed:",
+  `  ${failure}`,
+  "1 skipped",
+  "1 passed, 1 failed",
+  1,
+];
+
+describe("the test command", () => {
+  test("ends with the skipped tests and the closing line", async () => {
+    const end = await endOfRun({}, "{ hasChecks: true }");
+    expect(end).toEqual([...SKIPPED, "1 skipped", "1 passed, 0 failed", 0]);
+  });
+
+  test.each([
+    ["types", 'export const count: number = "one";\n'],
+    ["format --check", "export const count   = 1;\n"],
+    ["lint", "debugger;\n"],
+  ])("fails, and still runs the tests, when the check %s fails", async (check, source) => {
+    const end = await endOfRun({ "src/one.ts": source }, "{ hasChecks: true }");
+    expect(end).toEqual(failing(`bun run ${check}`));
+  });
+
+  test.each([
+    ["the build fails", '{ prepare: () => Promise.reject(new Error("no")) }', "the build of"],
+    ["no file is selected", "{ batches: [] }", "no test file"],
+  ])("fails when %s", async (_, options, words) => {
+    const end = await endOfRun({}, options);
+    expect(end).toEqual([
+      "Failed:",
+      expect.stringContaining(words),
+      "0 skipped",
+      "0 passed, 1 failed",
+      1,
+    ]);
+  });
+
+  test("fails when every test is skipped", async () => {
+    const end = await endOfRun({ "test/one.test.ts": TESTS.replace(/^test\(.*\n/m, "") });
+    expect(end.slice(-4)).toEqual([
+      "  every test was skipped",
+      "1 skipped",
+      "0 passed, 1 failed",
+      1,
+    ]);
+  });
+
+  test.each([
+    ["has a failing test", 'test("is wrong", () => expect(1).toBe(2));', "is wrong"],
+    ["throws while it is loaded", 'throw new Error("broken");', "(unhandled error)"],
+    ["has no test", "", "the file ran no test"],
+    ["ends its process", "process.exit(0);", "the process ended with 0 before its report"],
+  ])("names a file that %s", async (_, source, failure) => {
+    const end = await endOfRun({ "test/waits.test.ts": source });
+    expect(end).toEqual(failing(`test/waits.test.ts: ${failure}`));
+  });
+
+  test("runs a waiting batch beside the others, each with ports of its own", async () => {
+    // Each of the three files ends only after all have started, and names its lane.
+    const meeting = `import { readdirSync } from "node:fs";
+test("meets the other files", async () => {
+  await Bun.write(\`lanes/\${process.env.TEST_LANE}\`, "");
+  while (readdirSync("lanes").length < 3) await Bun.sleep(10);
+});
+`;
+    const names = ["one", "two", "waits"];
+    const files = Object.fromEntries(names.map((name) => [`test/${name}.test.ts`, meeting]));
+    expect(await endOfRun(files)).toEqual(["0 skipped", "3 passed, 0 failed", 0]);
+  });
+
+  test("starts a batch that runs alone after all others have ended", async () => {
+    // The pause leaves time for a start that is too early.
+    const files = {
+      "test/alone.test.ts": `test("follows", async () => expect(await Bun.file("ended").exists()).toBe(true));`,
+      "test/one.test.ts": `test("ends", () => Bun.sleep(1000).then(() => Bun.write("ended", "yes")));`,
+    };
+    expect(await endOfRun(files)).toEqual(["0 skipped", "2 passed, 0 failed", 0]);
+  });
+});
