@@ -39,6 +39,9 @@ export interface NodePorts extends StorePorts {
   readonly auditSink?: AuditSink;
   /** Defines the metrics that are measured outside the node. */
   readonly defineMetrics?: (metrics: Metrics) => void;
-  /** Calls back at the end of this turn's work, when its requests pass the stages together (`base/concurrency/stages.ts`). */
+  /**
+   * Calls back at the end of this turn's work, when its requests pass the stages together
+   * (`base/concurrency/stages.ts`).
+   */
   readonly scheduleFlush?: (run: () => void) => void;
 }

@@ -1,7 +1,8 @@
 /**
  * Next.js replaces the global `fetch` with one that caches responses, and that decides whether a page is dynamic. Its
  * documented options turn off the cache only by making the page dynamic, which fails a static export. This file
- * therefore uses two internals of Next.js, which `test/e2e/client/client-runtimes.test.ts` checks against real versions.
+ * therefore uses two internals of Next.js, which `test/e2e/client/client-runtimes.test.ts` checks against real
+ * versions.
  *
  * Invariant: no response comes from the cache of Next.js, and a page is static exactly if a plain `fetch` leaves it so.
  */

@@ -1,6 +1,6 @@
 /**
- * `POST /v1/batch` with HTTP requests as its items (`base/encoding/batch-groups.ts`), in which the client sends simultaneous
- * calls.
+ * `POST /v1/batch` with HTTP requests as its items (`base/encoding/batch-groups.ts`), in which the client sends
+ * simultaneous calls.
  *
  * Invariant: each item passes through the application like a request of its own, so it has the same validation,
  * authorization, rate limit, admission control and response. A batch that is refused as a whole has run no item.

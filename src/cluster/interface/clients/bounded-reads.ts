@@ -1,6 +1,7 @@
 /**
  * Reads with bounded staleness (`X-Max-Staleness`), for every kind of bucket. Any node serves them from its recent
- * results, so the replicas of a hot key see fewer than two reads for each node and period (`base/collections/recent-reads.ts`).
+ * results, so the replicas of a hot key see fewer than two reads for each node and period
+ * (`base/collections/recent-reads.ts`).
  */
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import {
