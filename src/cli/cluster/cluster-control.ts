@@ -13,6 +13,7 @@ const SOCKET = "cluster.sock";
 /** The system limits the path of a socket to 108 bytes, including the final zero. */
 const PATH_BYTES_MAX = 107;
 const ORDER_BYTES_MAX = 1024;
+const LAST_RESPONSE_MS_MAX = 1000;
 /** Removes all permissions of group and others, and the owner's execute permission. */
 const UMASK = 0o177;
 
@@ -47,7 +48,9 @@ export function serveControl(dataDir: string, handle: Handler): { close(): void 
   const server = listenPrivately(path, handle);
   return {
     close(): void {
-      void server.stop(true);
+      // An order may have ended the cluster, and still needs its response.
+      void server.stop();
+      setTimeout(() => void server.stop(true), LAST_RESPONSE_MS_MAX).unref();
       rmSync(path, { force: true });
     },
   };

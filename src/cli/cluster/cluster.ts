@@ -112,7 +112,7 @@ async function runUntilStopped(
   let control: ReturnType<typeof serveControl>;
   void cluster.up.then(() => {
     control = serveControl(dataDir, async (wanted, tell) => {
-      if ("kill" in wanted) cluster.kill(wanted.kill);
+      if ("kill" in wanted) await cluster.kill(wanted.kill);
       else if ("start" in wanted) await cluster.startAgain(wanted.start);
       else if (!("nodes" in wanted))
         throw new HutchError(

@@ -45,6 +45,9 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
   readonly plan: Plan;
   readonly #crew: Crew<Plan>;
   #child: Child | undefined;
+  /** Settles when the end of the current process has been reported. */
+  #watched: Promise<void> = Promise.resolve();
+  #isKilled = false;
   /** Whether the current process is ready. */
   isReady = false;
   /** Whether the node was asked to stop. */
@@ -75,14 +78,22 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
     this.#child = child;
     this.isReady = false;
     this.isAsked = false;
+    this.#isKilled = false;
     const { promise, resolve } = Promise.withResolvers<NodeEnd | undefined>();
-    void this.#watch(child, resolve);
+    this.#watched = this.#watch(child, resolve);
     return promise;
   }
 
   /** Does nothing if the node is not running. */
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
+  }
+
+  /** Sends `kill -9` at the user's request, and settles when the node is down. */
+  kill(): Promise<void> {
+    this.#isKilled = true;
+    this.signal("SIGKILL");
+    return this.#watched;
   }
 
   /** Requests a graceful shutdown; a second request ends the node at once. A paused node is resumed first. */
@@ -117,6 +128,7 @@ export class ChildNode<Plan extends ChildPlan = NodePlan> {
     // The node was stopped before it had installed its signal handlers, so nothing is lost.
     const isEarly = signalCode === "SIGTERM" && this.isAsked && !this.isReady;
     if (exitCode === 0 || isEarly) return { exitCode: EXIT.ok, how: "has stopped" };
+    if (this.#isKilled && this.isAsked) return { exitCode: EXIT.ok, how: howItEnded(child) };
     return { exitCode: exitCode ?? EXIT.io, how: howItEnded(child) };
   }
 }

@@ -89,10 +89,10 @@ export class LocalCluster extends Crew {
   }
 
   /** `kill -9`: the node cannot shut down gracefully. */
-  kill(id: string): void {
-    const { pid } = this.named(id);
-    if (pid === undefined) throw new HutchError("unavailable", `Cannot kill ${id}: it is down`);
-    process.kill(pid, "SIGKILL");
+  async kill(id: string): Promise<void> {
+    const node = this.named(id);
+    if (!node.isRunning) throw new HutchError("unavailable", `Cannot kill ${id}: it is down`);
+    await node.kill();
   }
 
   /** Settles when it is ready. */

@@ -309,3 +309,16 @@ describe("hutch cluster", () => {
     });
   });
 });
+
+test("`--kill` of the last node succeeds, although the cluster ends with it", () =>
+  withDirectory(async (directory) => {
+    const command = start(directory, freePort(), freePort(), "--nodes", "1");
+    try {
+      await command.until(SHOWN);
+      const order = await hutch(["cluster", "--data-dir", directory, "--kill", "n1"]);
+      expect(order).toMatchObject({ exitCode: 0 });
+      await command.exited;
+    } finally {
+      await command.end("SIGKILL");
+    }
+  }));
