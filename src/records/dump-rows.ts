@@ -4,7 +4,7 @@ import { utf8Text } from "../base/bytes.ts";
 import { rfc3339 } from "../base/text/dates.ts";
 import { HutchError } from "../base/errors.ts";
 import { bytesOfText } from "../redis/byte-text.ts";
-import { type DumpedKey, dumpedKeys } from "../redis/dump/rdb.ts";
+import { type DumpedKey, TrailingDataError, dumpedKeys } from "../redis/dump/rdb.ts";
 import { encodeValue } from "../redis/values/typed-value.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { Chunks } from "./text.ts";
@@ -51,10 +51,26 @@ export async function* dumpRows(
     }
   } catch (cause) {
     if (!(cause instanceof DecodeError)) throw cause;
-    yield rows;
+    if (!(cause instanceof TrailingDataError)) yield rows;
     throw new HutchError("bad-request", cause.message, { cause });
   }
   yield rows;
+}
+
+/**
+ * Skips through a dump. Damage passes, because an import saves the keys before it and then reports it.
+ *
+ * @throws HutchError `bad-request` if data follows the dump
+ */
+export async function checkDumpEnd(chunks: Chunks): Promise<void> {
+  try {
+    const keys = dumpedKeys(chunks, 0);
+    while ((await keys.next()).done !== true);
+  } catch (cause) {
+    if (cause instanceof TrailingDataError)
+      throw new HutchError("bad-request", cause.message, { cause });
+    if (!(cause instanceof DecodeError || cause instanceof HutchError)) throw cause;
+  }
 }
 
 function otherDatabaseRow({ key, database }: DumpedKey, line: number, isUnselected: boolean): Row {

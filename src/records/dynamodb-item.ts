@@ -10,9 +10,18 @@ const NUMBER = /^(?:\+|(-))?(?=\.?\d)(\d*)(?:\.(\d*))?([Ee][+-]?\d+)?$/;
 
 /** @returns `undefined` for a row that is no such line */
 export function dynamoDbItem(row: unknown): string | undefined {
-  if (typeof row !== "object" || row === null || !("Item" in row)) return undefined;
-  const isAlone = typeof row.Item === "object" && Object.keys(row).length === 1;
-  return isAlone ? attempt(TypeError, () => mapJson(row.Item)) : undefined;
+  return isObject(row) && "Item" in row && Object.keys(row).length === 1
+    ? plainItem(row["Item"])
+    : undefined;
+}
+
+/** @returns `undefined` unless all members are attribute values */
+export function plainItem(typed: unknown): string | undefined {
+  return isObject(typed) ? attempt(TypeError, () => mapJson(typed)) : undefined;
+}
+
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** @throws TypeError where a member is no attribute value */
@@ -31,7 +40,6 @@ function attributeJson(typed: unknown): string {
     case "B":
       return JSON.stringify(stringOf(value));
     case "SS":
-    case "NS":
     case "BS":
       return JSON.stringify((value as unknown[]).map(stringOf));
     case "BOOL":
@@ -39,6 +47,8 @@ function attributeJson(typed: unknown): string {
       return String(value);
     case "N":
       return numberJson(stringOf(value));
+    case "NS":
+      return `[${(value as unknown[]).map(stringOf).map(numberJson).join(",")}]`;
     case "NULL":
       return "null";
     case "L":

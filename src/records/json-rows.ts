@@ -1,13 +1,15 @@
 /**
  * Records out of JSON text that comes in pieces: one object per line, objects over several lines,
  * arrays of them, and pages of a listing, hutch's own `{"keys":[...],"cursor":""}` and etcd's
- * `{"header":{},"kvs":[...]}`. Each record is emitted verbatim.
+ * `{"header":{},"kvs":[...]}`. Each record is emitted verbatim. A scan of DynamoDB becomes a row
+ * `{"Item":...}` for each item, as in an export, and then the page without its items.
  *
  * Only strings and brackets are looked at, once for each character; the reader of an object
  * validates its JSON. An unterminated record is refused where the next begins: at a `{` in the same
  * column as its own that cannot belong to it.
  */
 import { type RestCode, attempt } from "../base/errors.ts";
+import { dynamoDbResponse, firstItemOffset } from "./dynamodb-response.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 
 /** The maximum nesting depth of one record. */
@@ -39,8 +41,8 @@ const PAGE =
 const PAGE_LENGTH_MAX = 1024;
 /** etcd leaves out an empty list. */
 const EMPTY_PAGE = /^\{\s*"header"\s*:\s*\{\s*"cluster_id"[^{}[\]]*"raft_term"[^{}[\]]*\}\s*\}$/;
-/** Such a page without its keys, up to what follows them. */
-const PAGE_REST = '{"keys":[]';
+/** Each kind of page without its records, up to what follows them. */
+const PAGE_RESTS = { listing: '{"keys":[]', scan: '{"Items":[]' } as const;
 /** The metadata of a listing: its last line, and the members around the keys of a page. */
 const ABOUT_LISTING = /^\{\s*"(?:cursor|keys)"\s*:/;
 /** All members of that metadata, including etcd's. An object with any other member is a record. */
@@ -56,10 +58,12 @@ const LISTING_MEMBERS: readonly string[] = [
 /** The prefixes of a page may be a thousand long keys. */
 const ABOUT_LENGTH_MAX = 2 * 1024 * 1024;
 
+type PageKind = "listing" | "scan";
+
 /** A list whose elements are records. */
 interface OuterList {
   readonly line: number;
-  readonly isPage: boolean;
+  readonly page?: PageKind;
 }
 
 /** Text that has begun between two records. It becomes the next record, or turns out to be invalid. */
@@ -74,7 +78,9 @@ class Candidate {
   isBroken = false;
   isInString = false;
   /** It is the rest of a page, after the records. */
-  isPageRest = false;
+  restOf: PageKind | undefined = undefined;
+  /** An object in one of its lists has ended. Only the first can show that it is a scan. */
+  hasElement = false;
   /** More than a bracket stands on its first line; `undefined` on that line. */
   isCompact: boolean | undefined = undefined;
   /** The brackets that it lacks, the next one last. */
@@ -94,6 +100,11 @@ class Candidate {
 
   get depth(): number {
     return this.#ends.length;
+  }
+
+  /** It is directly in a list that is one of its own members. */
+  get isInOwnList(): boolean {
+    return this.#ends.length === 2 && this.#ends[1] === LIST_END;
   }
 
   /** True where JSON lets an object begin. */
@@ -145,6 +156,7 @@ class Candidate {
 
 export class JsonRows implements RowReader {
   readonly #lengthMax: number;
+  readonly #splitsScans: boolean;
   readonly #lists: OuterList[] = [];
   #rows: Row[] = [];
   #candidate: Candidate | undefined;
@@ -159,7 +171,8 @@ export class JsonRows implements RowReader {
   /** Where the latest page says that more keys follow; 0 where it does not. */
   #moreLine = 0;
 
-  constructor(lengthMax: number) {
+  constructor(lengthMax: number, splitsScans = false) {
+    this.#splitsScans = splitsScans;
     this.#lengthMax = lengthMax;
   }
 
@@ -204,13 +217,14 @@ export class JsonRows implements RowReader {
     for (let at = from; at < text.length; at++) {
       const character = text.charCodeAt(at);
       if (character === NEWLINE || character === RETURN) this.#endLine(text, at);
-      else if (character === LIST) this.#lists.push({ line: this.#line, isPage: false });
+      else if (character === LIST) this.#lists.push({ line: this.#line });
       else if (character === LIST_END && this.#lists.length > 0) {
-        if (!this.#lists.pop()!.isPage) continue;
+        const { page } = this.#lists.pop()!;
+        if (page === undefined) continue;
         this.#candidate = new Candidate(this.#line, at - this.#lineStart);
         this.#candidate.take(OBJECT);
-        this.#candidate.text = PAGE_REST;
-        this.#candidate.isPageRest = true;
+        this.#candidate.text = PAGE_RESTS[page];
+        this.#candidate.restOf = page;
         return at + 1;
       } else if (!SPACES.includes(character)) {
         this.#candidate = new Candidate(this.#line, at - this.#lineStart);
@@ -248,6 +262,7 @@ export class JsonRows implements RowReader {
         this.#beginsPage(candidate, text, from, at)
       )
         return at + 1;
+      if (character === OBJECT_END && this.#beginsScan(candidate, text, from, at)) return at + 1;
     }
     this.#keep(candidate, text.slice(from));
     return text.length;
@@ -276,7 +291,22 @@ export class JsonRows implements RowReader {
   #beginsPage(candidate: Candidate, text: string, from: number, at: number): boolean {
     if (candidate.text.length + at - from > PAGE_LENGTH_MAX) return false;
     if (!PAGE.test(candidate.text + text.slice(from, at))) return false;
-    this.#lists.push({ line: candidate.line, isPage: true });
+    this.#lists.push({ line: candidate.line, page: "listing" });
+    this.#candidate = undefined;
+    return true;
+  }
+
+  /** A user's own row may begin with `Items` too, so the types in the first item decide. */
+  #beginsScan(candidate: Candidate, text: string, from: number, at: number): boolean {
+    if (!this.#splitsScans || candidate.hasElement || !candidate.isInOwnList) return false;
+    candidate.hasElement = true;
+    if (candidate.length + at - from >= this.#lengthMax) return false;
+    const start = candidate.text + text.slice(from, at + 1);
+    const offset = firstItemOffset(start);
+    if (offset < 0) return false;
+    this.#lists.push({ line: candidate.line, page: "scan" });
+    const lineEndCount = start.slice(0, offset).match(/\r\n?|\n/g)?.length ?? 0;
+    this.#takeItem(candidate.line + lineEndCount, start.slice(offset));
     this.#candidate = undefined;
     return true;
   }
@@ -297,13 +327,25 @@ export class JsonRows implements RowReader {
       this.#refuse(line, "value-too-large", `it is longer than ${this.#lengthMax} characters`);
     else if (depth > 0) this.#refuse(line, "bad-json", `${shown(json)} has no end`);
     else if (isBroken) this.#refuse(line, "bad-json", `${shown(json)} is no JSON object`);
+    else if (candidate.restOf === "scan") this.#takeScanRest(line, json);
+    else if (this.#lists.at(-1)?.page === "scan") this.#takeItem(line, json);
     else this.#takeObject(candidate, json);
   }
 
-  #takeObject({ line, isPageRest }: Candidate, json: string): void {
+  #takeItem(line: number, json: string): void {
+    this.#rows.push({ line, json: `{"Item":${json}}`, refusal: undefined });
+  }
+
+  #takeScanRest(line: number, json: string): void {
+    if (dynamoDbResponse(attempt(SyntaxError, (): unknown => JSON.parse(json))) === undefined)
+      this.#refuse(line, "unknown-field", `${shown(json)} is not how a scan of DynamoDB ends`);
+    else this.#rows.push({ line, json, refusal: undefined });
+  }
+
+  #takeObject({ line, restOf }: Candidate, json: string): void {
     const about = aboutListing(json);
     if (about === undefined) {
-      if (!isPageRest) this.#rows.push({ line, json, refusal: undefined });
+      if (restOf === undefined) this.#rows.push({ line, json, refusal: undefined });
       else
         this.#refuse(line, "unknown-field", `${shown(json)} is not how a page of a listing ends`);
       return;

@@ -7,9 +7,12 @@
  *
  * A field may be spelled otherwise in the row, as `User ID` for `user_id`, if only one of its fields fits.
  * A row whose key an earlier row had is refused, because it would overwrite that row.
+ * A row without the key may still be an item of DynamoDB, or a response with several (`dynamodb-response.ts`).
  */
 import { HutchError, attempt } from "../base/errors.ts";
-import { dynamoDbItem } from "./dynamodb-item.ts";
+import { parseInstant, rfc3339 } from "../base/text/dates.ts";
+import { dynamoDbItem, isObject, plainItem } from "./dynamodb-item.ts";
+import { dynamoDbAdvice, dynamoDbResponse } from "./dynamodb-response.ts";
 import { literalAt, numberText } from "./number-text.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { SeenKeys } from "./seen-keys.ts";
@@ -21,32 +24,117 @@ const FIELDS_SHOWN_MAX = 8;
 const FIELDS_COMPARED_MAX = 4096;
 /** A leading one is part of the name, because MongoDB's `_id` is not `id`. */
 const WORD_SEPARATOR = /(?!^)[\s_-]/g;
+/** From 1973 to 5138. A shorter number is rather a duration, and a longer one has milliseconds. */
+const UNIX_SECONDS = /^\d{9,11}(?:\.\d+)?$/;
+/** The usual ways to say that a row never expires. */
+const NEVER: readonly unknown[] = [undefined, null, "", 0, "0", -1, "-1"];
 
-/** @param fields one, or several with commas between them */
-export function keyedRow(row: Row, fields: string, seenKeys: SeenKeys): Row {
-  if (row.refusal !== undefined) return row;
-  const given: unknown = attempt(Error, () => JSON.parse(row.json));
-  // The reader of its members reports the error.
-  if (given === undefined) return row;
-  const item = dynamoDbItem(given);
-  const json = item ?? row.json;
-  const parsed: unknown = item === undefined ? given : JSON.parse(item);
+/** A field of the key that holds neither a text nor a number. */
+interface MissingKey {
+  readonly field: string;
+  readonly found: unknown;
+}
+
+export class KeyedRows {
+  readonly #fields: string;
+  readonly #expiryField: string;
+  readonly #seenKeys: SeenKeys;
+  /** The line of the latest record; 0 before the first. */
+  #lastLine = 0;
+  #hasFoundExpiry = false;
+  /** The failure to report if no further response follows. */
+  #unfinished: Row | undefined;
+
+  /**
+   * @param fields one, or several with commas between them
+   * @param expiryField "" for none
+   */
+  constructor(fields: string, expiryField: string, seenKeys: SeenKeys) {
+    this.#fields = fields;
+    this.#expiryField = expiryField;
+    this.#seenKeys = seenKeys;
+  }
+
+  recordsOf(row: Row): Row[] {
+    const { line, json, refusal } = row;
+    if (refusal !== undefined) return [row];
+    const given: unknown = attempt(Error, () => JSON.parse(json));
+    // The reader of its members reports the error.
+    if (given === undefined) return [row];
+    const item = dynamoDbItem(given);
+    if (item !== undefined) return [this.#ofItem(line, item)];
+    const key = keyIn(json, given, this.#fields);
+    if (typeof key === "string") return [this.#record(line, key, json, given)];
+    const items = this.#itemsIn(line, given);
+    return items?.map((each) => this.#ofItem(line, each)) ?? [withoutKey(line, key, given)];
+  }
+
+  /** The failures that only the end of the input shows. */
+  end(): Row[] {
+    const rows = this.#unfinished === undefined ? [] : [this.#unfinished];
+    if (this.#expiryField === "" || this.#hasFoundExpiry || this.#lastLine === 0) return rows;
+    const why = `no row has the field ${shown(this.#expiryField)}, so none got an expiry; check its name`;
+    return [...rows, refusedRow(this.#lastLine, "bad-request", why)];
+  }
+
+  #itemsIn(line: number, given: unknown): readonly string[] | undefined {
+    const response = dynamoDbResponse(given);
+    if (response === undefined) {
+      const item = plainItem(given);
+      return item === undefined ? undefined : [item];
+    }
+    const { items, continuation } = response;
+    this.#unfinished = continuation === undefined ? undefined : unfinished(line, continuation);
+    return items;
+  }
+
+  #ofItem(line: number, json: string): Row {
+    const item: unknown = JSON.parse(json);
+    const key = keyIn(json, item, this.#fields);
+    return typeof key === "string"
+      ? this.#record(line, key, json, item)
+      : withoutKey(line, key, item);
+  }
+
+  #record(line: number, key: string, value: string, parsed: unknown): Row {
+    if (!this.#seenKeys.add(key)) return repeated(line, key, this.#fields);
+    const field = this.#expiryField;
+    const expiry = field === "" ? undefined : pathOf(field, parsed).reduce(memberOf, parsed);
+    this.#lastLine = line;
+    this.#hasFoundExpiry ||= expiry !== undefined;
+    const member = expiryMember(unwrapped(memberOf(expiry, "$date") ?? expiry));
+    if (member === undefined)
+      return refusedRow(
+        line,
+        "bad-ttl",
+        `${shown(field)} holds ${shown(expiry)}: want a time in Unix seconds or RFC 3339`,
+      );
+    return {
+      line,
+      json: `{"key":${JSON.stringify(key)},"value":${value}${member}}`,
+      refusal: undefined,
+    };
+  }
+}
+
+function keyIn(json: string, row: unknown, fields: string): string | MissingKey {
   const parts: string[] = [];
-  for (const field of namesIn(fields, ",", parsed)) {
-    const path = spelledPath(parsed, namesIn(field, ".", parsed));
-    const found = path.reduce(memberOf, parsed);
+  for (const field of namesIn(fields, ",", row)) {
+    const path = pathOf(field, row);
+    const found = path.reduce(memberOf, row);
     const part = typeof found === "number" ? numberAt(json, path) : unwrapped(found);
-    if (typeof part !== "string") return withoutKey(row, field, found, parsed);
+    if (typeof part !== "string") return { field, found };
     parts.push(part);
   }
-  const key = parts.join("/");
-  if (seenKeys.add(key)) return { ...row, json: `{"key":${JSON.stringify(key)},"value":${json}}` };
-  return refusedRow(
-    row.line,
-    "bad-request",
-    `an earlier row has the key ${JSON.stringify(key.slice(0, SHOWN_MAX))} too; name all fields ` +
-      `that tell the rows apart, as in --key ${fields},FIELD (in a request ?key=)`,
-  );
+  return parts.join("/");
+}
+
+/** The JSON to append to a record; `undefined` if `expiry` is no time. */
+function expiryMember(expiry: unknown): string | undefined {
+  if (NEVER.includes(expiry)) return "";
+  const text = typeof expiry === "string" ? expiry.trim() : JSON.stringify(expiry);
+  const atMs = UNIX_SECONDS.test(text) ? Math.round(Number(text) * 1000) : parseInstant(text);
+  return atMs === undefined ? undefined : `,"expiresAt":"${rfc3339(atMs)}"`;
 }
 
 /** The name of a member may itself have the separator in it. */
@@ -56,9 +144,9 @@ function namesIn(text: string, separator: string, row: unknown): readonly string
     : [text];
 }
 
-function spelledPath(row: unknown, path: readonly string[]): readonly string[] {
+function pathOf(field: string, row: unknown): readonly string[] {
   let value = row;
-  return path.map((given) => {
+  return namesIn(field, ".", row).map((given) => {
     const name = spelledName(value, given);
     value = memberOf(value, name);
     return name;
@@ -80,9 +168,7 @@ function folded(name: string): string {
 }
 
 function fieldsOf(value: unknown): readonly string[] {
-  return typeof value !== "object" || value === null || Array.isArray(value)
-    ? []
-    : Object.keys(value);
+  return isObject(value) ? Object.keys(value) : [];
 }
 
 function memberOf(value: unknown, name: string): unknown {
@@ -101,16 +187,39 @@ function numberAt(json: string, path: readonly string[]): string | undefined {
   return literal === undefined ? undefined : numberText(literal);
 }
 
-function withoutKey({ line }: Row, field: string, found: unknown, row: unknown): Row {
+function withoutKey(line: number, { field, found }: MissingKey, row: unknown): Row {
   const fields = fieldsOf(row);
-  const shown = fields
+  const names = fields
     .slice(0, FIELDS_SHOWN_MAX)
     .map((name) => JSON.stringify(name.slice(0, SHOWN_MAX)));
-  if (fields.length > shown.length) shown.push("...");
-  const others = shown.length === 0 ? "" : `; its fields are ${shown.join(", ")}`;
-  const why =
-    found === undefined
-      ? `it has none${others}`
-      : `it holds ${JSON.stringify(found).slice(0, SHOWN_MAX)}`;
-  return refusedRow(line, "bad-request", `no key in ${JSON.stringify(field)}: ${why}`);
+  if (fields.length > names.length) names.push("...");
+  const others = names.length === 0 ? "" : `; its fields are ${names.join(", ")}`;
+  const why = found === undefined ? `it has none${others}` : `it holds ${shown(found)}`;
+  return refusedRow(
+    line,
+    "bad-request",
+    `no key in ${JSON.stringify(field)}: ${why}${dynamoDbAdvice(row)}`,
+  );
+}
+
+function repeated(line: number, key: string, fields: string): Row {
+  return refusedRow(
+    line,
+    "bad-request",
+    `an earlier row has the key ${JSON.stringify(key.slice(0, SHOWN_MAX))} too; name all fields ` +
+      `that tell the rows apart, as in --key ${fields},FIELD (in a request ?key=)`,
+  );
+}
+
+function unfinished(line: number, continuation: string): Row {
+  return refusedRow(
+    line,
+    "bad-request",
+    `the last page has "${continuation}", so items may be missing; append the further pages, ` +
+      "or scan without a limit",
+  );
+}
+
+function shown(value: unknown): string {
+  return JSON.stringify(value).slice(0, SHOWN_MAX);
 }

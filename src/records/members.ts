@@ -128,6 +128,13 @@ function take(members: Members, name: string, text: string, string: string | und
     case "patch":
       members.patch = string ?? text;
       return;
+    case "Item":
+    case "Items":
+    case "Responses":
+      throw refusal(
+        "unknown-field",
+        `unknown field "${name}"; for items of DynamoDB, name their key, as in --key id (in a request ?key=id)`,
+      );
     default:
       throw refusal("unknown-field", `unknown field ${JSON.stringify(name.slice(0, SHOWN_MAX))}`);
   }

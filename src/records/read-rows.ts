@@ -3,16 +3,17 @@
  * compressed or not.
  */
 import { HutchError } from "../base/errors.ts";
+import { manifestEntries } from "../redis/dump/append-only.ts";
 import { isDump } from "../redis/dump/rdb.ts";
-import { dumpRows } from "./dump-rows.ts";
+import { checkDumpEnd, dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
-import { EscapedRows } from "./escaped-rows.ts";
+import { type Escape, EscapedRows } from "./escaped-rows.ts";
 import { JsonRows } from "./json-rows.ts";
-import { keyedRow } from "./keyed-rows.ts";
+import { KeyedRows } from "./keyed-rows.ts";
 import { ROW_LENGTH_MAX, type Row, type RowReader } from "./row.ts";
 import { SeenKeys } from "./seen-keys.ts";
 import { TableRows } from "./table-rows.ts";
-import { type Chunks, type Headed, openBytes, readText } from "./text.ts";
+import { type Chunks, type Headed, appendOnlyRefusal, openBytes, readText } from "./text.ts";
 
 export interface RowOptions {
   /**
@@ -22,12 +23,14 @@ export interface RowOptions {
   readonly format?: "" | "csv" | "ndjson";
   /** Label of the character set of a text without a byte-order mark; "" for UTF-8. */
   readonly encoding?: string;
-  /** A table escapes with backslashes. */
-  readonly isEscaped?: boolean;
+  /** A table escapes with backslashes, in one layer or in two. */
+  readonly escape?: Escape | undefined;
   /** Columns of a table to leave out. */
   readonly skipColumns?: readonly string[];
   /** Where a row has its key, such as `id` or `_id.$oid` or `user,day`; "" where it has one of its own. */
   readonly keyField?: string;
+  /** Where such a row has the time of its expiry; "" for none. */
+  readonly expiryField?: string;
   /** Remembers the keys that `keyField` finds; `requestKeys()` unless given. */
   readonly seenKeys?: SeenKeys;
   /** Characters of one record; above: it is refused. */
@@ -54,13 +57,35 @@ export async function* readRows(
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
   const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity, database } = options;
-  if (isDump(bytes.head))
-    return yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax, database);
+  if (options.expiryField && (!options.keyField || isDump(bytes.head)))
+    throw new HutchError(
+      "bad-request",
+      "Cannot take the expiry from a field: that needs JSON or CSV, and --key (in a request ?key=)",
+    );
+  if (isDump(bytes.head)) yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax, database);
+  else yield* withKeys(textRows(bytes, options), options);
+}
+
+/** Makes records of the rows of a text, if the options name the field with their key. */
+export async function* withKeys(
+  batches: AsyncIterable<readonly Row[]>,
+  { keyField = "", expiryField = "", seenKeys = requestKeys(), database }: RowOptions,
+): AsyncGenerator<readonly Row[]> {
   if (database !== undefined)
     throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
-  const { keyField = "", seenKeys = requestKeys() } = options;
-  for await (const rows of textRows(bytes, options))
-    yield keyField === "" ? rows : rows.map((row) => keyedRow(row, keyField, seenKeys));
+  if (keyField === "") return yield* batches;
+  const keyed = new KeyedRows(keyField, expiryField, seenKeys);
+  for await (const rows of batches) yield rows.flatMap((row) => keyed.recordsOf(row));
+  yield keyed.end();
+}
+
+/** Reads all of the input, and throws where `readRows` would find only late that it is of another kind. */
+export async function checkInput(chunks: Chunks, options: RowOptions): Promise<void> {
+  const bytes = await openBytes(chunks);
+  if (isDump(bytes.head)) return checkDumpEnd(bytes.chunks());
+  const pieces =
+    options.escape === "twice" ? textRows(bytes, options) : readText(bytes, options.encoding ?? "");
+  while ((await pieces.next()).done !== true);
 }
 
 async function* textRows(bytes: Headed, options: RowOptions): AsyncGenerator<readonly Row[]> {
@@ -75,21 +100,17 @@ async function* textRows(bytes: Headed, options: RowOptions): AsyncGenerator<rea
 
 function readerFor(
   text: string,
-  {
-    format = "",
-    skipColumns = [],
-    lengthMax = ROW_LENGTH_MAX,
-    keyField = "",
-    isEscaped,
-  }: RowOptions,
+  { format = "", skipColumns = [], lengthMax = ROW_LENGTH_MAX, keyField = "", escape }: RowOptions,
 ): RowReader {
   const [line = ""] = text.trimStart().split(/[\r\n]/, 1);
+  if (manifestEntries(line).length > 0) throw appendOnlyRefusal();
   // Text without JSON on any line is a table that lacks its heading, and is refused as such.
   const isTable =
     format === "csv"
       ? !/^[{[]/.test(line)
       : format === "" && line !== "" && (beginsTable(line) || !/^[ \t,\ufeff]*[{[]/m.test(text));
-  if (!isTable) return new JsonRows(lengthMax);
+  // A key such as `Items.0.id.S` asks for each page of DynamoDB as one value.
+  if (!isTable) return new JsonRows(lengthMax, keyField !== "" && !/^items\./i.test(keyField));
   const table = new TableRows(skipColumns, lengthMax, keyField !== "");
-  return isEscaped === true ? new EscapedRows(table) : table;
+  return escape === undefined ? table : new EscapedRows(table, escape);
 }

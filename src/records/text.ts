@@ -13,7 +13,8 @@ import { encodingByMark } from "../base/encoding/byte-order-mark.ts";
 import { concatBytes } from "../base/bytes.ts";
 import { HutchError, messageOf } from "../base/errors.ts";
 import { byteText } from "../redis/byte-text.ts";
-import { isDump } from "../redis/dump/rdb.ts";
+import { APPEND_ONLY, MAKE_A_DUMP, beginsCommands } from "../redis/dump/append-only.ts";
+import { EXPORT_IN_FULL } from "./dynamodb-response.ts";
 
 const AHEAD_CHARACTERS = 128 * 1024;
 /** A longer chunk is passed on in pieces, so that its reader can yield between them. */
@@ -43,14 +44,6 @@ export async function* readText(bytes: Headed, encoding: string): AsyncGenerator
     if (!isAhead) yield ahead;
   }
   if (isAhead) yield ahead;
-}
-
-/** Throws as `readText` would, but discards the text. A Redis dump does not count as text. */
-export async function checkText(chunks: Chunks, encoding: string): Promise<void> {
-  const bytes = await openBytes(chunks);
-  if (isDump(bytes.head)) return;
-  const pieces = readText(bytes, encoding);
-  while ((await pieces.next()).done !== true);
 }
 
 /** Chunks whose first bytes are known. */
@@ -117,8 +110,13 @@ const FOREIGN: readonly (readonly [signature: string, what: string, way: string]
   ["\xfd7zXZ", "packed by xz", "unpack it, or pack it with gzip"],
   ["7z\xbc\xaf", "a 7z archive", "unpack it"],
   ["PAR1\x15", "a Parquet file", "save it as CSV or as lines of JSON"],
+  ["$ion_1_0", "Amazon Ion", EXPORT_IN_FULL],
   ["%PDF-", "a PDF", "save the table in it as CSV"],
 ];
+
+export function appendOnlyRefusal(): HutchError {
+  return refusal(`this belongs to ${APPEND_ONLY}; ${MAKE_A_DUMP}`);
+}
 
 function refusal(why: string): HutchError {
   return new HutchError("bad-request", `Cannot read the records: ${why}`);
@@ -127,6 +125,7 @@ function refusal(why: string): HutchError {
 async function* decoded(bytes: Headed, encoding: string): AsyncGenerator<string> {
   const foreign = FOREIGN.find(([signature]) => bytes.startsWith(signature));
   if (foreign !== undefined) throw refusal(`this is ${foreign[1]}; ${foreign[2]}`);
+  if (beginsCommands(byteText(bytes.head.subarray(0, HEAD_BYTES)))) throw appendOnlyRefusal();
   const decoder = new StrictDecoder(encodingOf(bytes, encoding));
   for await (const chunk of bytes.chunks())
     for (let at = 0; at < chunk.length; at += PIECE_BYTES)

@@ -24,7 +24,9 @@ import { percentEncode } from "../support/models/percent-encode.ts";
 import { Query } from "../../src/http/text/query.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { readMembers } from "../../src/records/members.ts";
-import { readRows } from "../../src/records/read-rows.ts";
+import { parseManifestRecord } from "../../src/records/dynamodb-manifest.ts";
+import { type RowOptions, readRows } from "../../src/records/read-rows.ts";
+import { CQLSH, TEMPLATE_ENTRIES } from "../records/samples.ts";
 import { consistencyFor, parseConsistency } from "../../src/quorum/parse-consistency.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../src/quorum/operation.ts";
 import { type Decoder, decoder, REFUSED, settled } from "./decoder.ts";
@@ -215,6 +217,13 @@ const paths: readonly Decoder[] = [
     refusals: ["bad-request"],
   }),
   decoder({
+    name: "dump of Redis with hash templates",
+    covers: ["redis/dump/hash-templates.ts"],
+    valid: fc.constant(Buffer.from(`REDIS0015${TEMPLATE_ENTRIES}\xff${"\0".repeat(8)}`, "latin1")),
+    decode: (input) => (input[0] === 0x1f ? REFUSED : membersIn(input, 7)),
+    refusals: ["bad-request"],
+  }),
+  decoder({
     name: "dump of Redis",
     covers: ["redis/dump/rdb.ts dumpedKeys", "redis/dump/packed-lists.ts listpackItems"],
     valid: fc.constant(DUMP),
@@ -349,23 +358,47 @@ const files: readonly Decoder[] = [
     },
     refusals: ["bad-request"],
   }),
+  ...(["backslash", "twice"] as const).map((escape) =>
+    decoder({
+      name: `table with the escapes "${escape}"`,
+      covers: ["records/escaped-rows.ts"],
+      valid: oneOf(CQLSH[escape]),
+      decode: (input) => (input[0] === 0x1f ? REFUSED : membersIn(input, 64, { escape })),
+      refusals: ["bad-request"],
+    }),
+  ),
+  decoder({
+    name: "manifest of a DynamoDB export",
+    covers: ["records/dynamodb-manifest.ts parseManifestRecord"],
+    valid: oneOf(
+      '{"itemCount":8,"outputFormat":"ION","exportType":"FULL_EXPORT"}',
+      '{"itemCount":0,"etag":"a-1","dataFileS3Key":"data/a.json.gz"}',
+    ),
+    decode: (input) => parseManifestRecord(new TextDecoder().decode(input)) ?? REFUSED,
+    refusals: [],
+  }),
   decoder({
     name: "rows with their key among their fields",
-    covers: ["records/keyed-rows.ts", "records/number-text.ts"],
+    covers: ["records/keyed-rows.ts", "records/number-text.ts", "records/dynamodb-response.ts"],
     valid: oneOf(
       '{"id":9007199254740993,"at":[{"day":1.5}]}\n{"id":"a","at":[{"day":"b"}]}\n',
       '{"Item":{"id":{"N":"+.5"},"at":{"L":[{"M":{"day":{"S":"b"},"on":{"BOOL":true}}}]}}}',
+      '{"Items":[{"id":{"S":"a"},"at.0.day":{"N":"1"},"ttl":{"N":"1900000000"}},{"n":{"NS":["1"]}}],"NextToken":"a"}',
+      '{"Responses":{"t":[{"id":{"S":"a"}}]},"UnprocessedKeys":{}}{"Responses":[{"Item":{}},{}]}',
       "id,at.0.day\na,1\na,1\n",
     ),
-    decode: (input) => (input[0] === 0x1f ? REFUSED : membersIn(input, 64, "id,at.0.day")),
+    decode: (input) =>
+      input[0] === 0x1f
+        ? REFUSED
+        : membersIn(input, 64, { keyField: "id,at.0.day", expiryField: "ttl" }),
     refusals: ["bad-request"],
   }),
 ];
 
 /** What each record says, or the code of its refusal. */
-function membersIn(input: Uint8Array, pieceBytes: number, keyField = ""): unknown[] {
+function membersIn(input: Uint8Array, pieceBytes: number, options: RowOptions = {}): unknown[] {
   return settled(
-    Array.fromAsync(readRows(piecesOf(input, pieceBytes), { keyField }), (rows) =>
+    Array.fromAsync(readRows(piecesOf(input, pieceBytes), options), (rows) =>
       rows.map(({ line, json, refusal }) => [line, refusal?.code ?? membersOf(json)]),
     ),
   ).flat();

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readRows } from "../../src/records/read-rows.ts";
+import { TEMPLATE_ENTRIES } from "./samples.ts";
 
 const DUMPS = join(import.meta.dir, "dumps");
 const dumpOf = (name: string): Promise<Uint8Array> => Bun.file(join(DUMPS, name)).bytes();
@@ -95,7 +96,7 @@ test("a value that is too long is skipped, not unpacked or collected", async () 
 });
 
 test("a later version, and a type that only the other server has, end the dump", async () => {
-  await expect(keysIn(dumpWith("REDIS0015"))).rejects.toThrow("its version is 15, want 14");
+  await expect(keysIn(dumpWith("REDIS0016"))).rejects.toThrow("its version is 16, want 15");
   await expect(keysIn(dumpWith("VALKEY081"))).rejects.toThrow("its version is 81, want 80");
   await expect(keysIn(dumpWith("VALKEY080", "\x18\x01a"))).rejects.toThrow('"a" is of type 24');
 });
@@ -104,4 +105,37 @@ test("a table whose heading begins with the name of a server is no dump", async 
   const table = piecesOf(Buffer.from("REDIS_URL,id\nx,1\n"), 100);
   const rows = (await Array.fromAsync(readRows(table, { keyField: "id" }))).flat();
   expect(rows.map(({ json }) => JSON.parse(json).key)).toEqual(["1"]);
+});
+
+test("hashes with templates are read in all four forms, or skipped if their names are too long", async () => {
+  const dump = () => dumpWith("REDIS0015", TEMPLATE_ENTRIES);
+  const each = (value: unknown) => ({ a: value, b: value, c: value, d: value, e: value, z: "1" });
+  expect(await keysIn(dump())).toEqual(each({ n: "7", ["f".repeat(40)]: "x" }));
+  expect(await keysIn(dump(), 40)).toEqual(each("is longer than 40 characters"));
+});
+
+test.each([
+  ["\x21\x01a", '"a" is of type 33'],
+  ["\x20\x01a\x09", "template 9 is missing"],
+  ["\x1f\x01a\x02", "field names of form 2"],
+  ["\xf2\0\x01\x01n\x1e\x01a\x09\x09\0\0\0\x01\0\0\x01\xff", "0 values for 1 fields"],
+  ["\xf2\0\x01\xc3\x01\x80\x10\0\0\0x", "templates take more than"],
+])("the entry %j of version 15 ends the dump", async (entry, why) => {
+  await expect(keysIn(dumpWith("REDIS0015", entry))).rejects.toThrow(why);
+});
+
+test("only the mark of a transfer and padding may follow a dump", async () => {
+  const [dump, mark] = ["REDIS0004\0\x01z\x011\xff", "0a".repeat(20)];
+  for (const pieceBytes of [1, 1000]) {
+    const read = (rest: string) => keysIn(piecesOf(Buffer.from(dump + rest, "latin1"), pieceBytes));
+    for (const rest of [mark, `${mark}\n`, "\0".repeat(200)])
+      expect(await read(rest)).toEqual({ z: "1" });
+    for (const [rest, why] of [
+      ["*2\r\n$3\r\nDEL\r\n$20\r\n" + "k".repeat(20) + "\r\n", "append-only"], // as long as a mark
+      ["*2", "redis-cli --rdb"],
+      [mark + dump, "another dump"],
+      [`${"\0".repeat(200)}x`, "unknown data"],
+    ])
+      await expect(read(rest)).rejects.toThrow(why);
+  }
 });

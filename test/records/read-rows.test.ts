@@ -577,7 +577,7 @@ f,last\ `.trimEnd();
       '6 e=one\ntwo "',
       "7 f=last\\",
     ];
-    await expectRead(table, expected, { isEscaped: true });
+    await expectRead(table, expected, { escape: "backslash" });
   });
 
   test("is refused without it, and the refusal names it", async () => {

@@ -9,7 +9,7 @@ import { CHANGES_MAX } from "../../../src/causality/change.ts";
 import * as doctor from "../../../src/cli/admin/doctor-report.ts";
 import { LOCAL_NODES_MAX } from "../../../src/cli/cluster/cluster-plan.ts";
 import { MACHINES_MAX } from "../../../src/cli/init/machines.ts";
-import { FILE_BYTES_MAX } from "../../../src/cli/keys/import.ts";
+import { FILE_BYTES_MAX } from "../../../src/cli/keys/import-folder.ts";
 import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
 import { DECODED_BYTES_MAX } from "../../../src/client/values/content-encoding.ts";
 import * as lease from "../../../src/client/operations/lease.ts";

@@ -184,14 +184,17 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "import <BUCKET> <FILE>", "load a file into a bucket")
       .description(
         "Loads CSV, NDJSON, JSON arrays, exports or listings into a bucket, also gzipped. Also " +
-          "reads dumps of Redis, etcd, Consul and Workers KV, and a folder of files. `-` is " +
+          "reads dumps of Redis, DynamoDB, etcd, Consul and Workers KV, and a folder of files. `-` is " +
           "standard input. An interrupted import resumes from FILE.hutch-progress.",
       )
       .addOption(formatOption())
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
-      .option("--escape", "the CSV escapes with backslashes, as cqlsh writes it")
+      .option("--escape", "the CSV escapes with backslashes")
+      .option("--escape-twice", "for cqlsh on Python 3.10 or later")
       .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas", withCommas)
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
+      .option("--expiry-field <FIELD>", "the field with the expiry")
+      .option("--as-files", "store any folder file by file")
       .option("--database <NUMBER>", "the database of a Redis dump (default: 0)")
       .addOption(
         new Option("--mode <MODE>", "merge: only exported records; write: only values")

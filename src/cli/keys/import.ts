@@ -1,40 +1,39 @@
 /**
  * `hutch import`: the records of a file into a bucket, through `transfer/pipeline.ts`, resumable.
  *
- * A file is read twice: first to see that all of it is text, so that one in another character set
- * changes nothing. Then, after each page that the node has acknowledged, FILE.hutch-progress says
+ * A file is read twice: first to check it, so that one in another character set, or an append-only
+ * file of Redis, changes nothing.
+ * Then, after each page that the node has acknowledged, FILE.hutch-progress says
  * which record comes next. A page whose response was lost is sent again; importing a record is
  * idempotent, unless it increments a counter.
  * That position is valid only for the same cluster, bucket and file, read in this way;
  * for any other the import begins anew.
  */
-import { type Stats, readFileSync, readdirSync, statSync } from "node:fs";
-import { join, sep } from "node:path";
 import { fromBase64url, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import { bucketPath } from "../../client/wire/wire.ts";
+import { isStillEscaped } from "../../records/escaped-rows.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
-import { type RowOptions, readRows } from "../../records/read-rows.ts";
-import { type Row, refusedRow } from "../../records/row.ts";
+import type { RowOptions } from "../../records/read-rows.ts";
+import type { Row } from "../../records/row.ts";
 import { SeenKeys } from "../../records/seen-keys.ts";
-import { checkText } from "../../records/text.ts";
 import { checkBucket } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
-import { note, visible } from "../console/terminal.ts";
-import { withReason } from "../console/with-reason.ts";
+import { note } from "../console/terminal.ts";
 import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
 import { Coordinators } from "../transfer/coordinators.ts";
 import type { Line, Page, PageAnswer } from "../transfer/page.ts";
 import { Pipeline, type Sink } from "../transfer/pipeline.ts";
-import { FAILURES_SHOWN_MAX, Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
+import { Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
 import type { RestoreCounts } from "../../administration/restore.ts";
 import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
-import { systemReason } from "../../base/machine/system-reason.ts";
+import { sourceAt } from "./import-path.ts";
+import type { ImportSource } from "./import-source.ts";
 
 /** The usual start of a record, which gives its key without parsing. */
 const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;
@@ -64,10 +63,10 @@ interface Place {
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
   const nodes = Coordinators.of(options);
-  const source = new ImportSource(file);
   const reading = rowOptionsOf(file, options);
-  await checkDatabase(bucket, source, reading);
-  if (source.stats !== undefined) await checkText(source.chunks(), reading.encoding);
+  const source = await sourceAt(file, reading, options["asFiles"] === true);
+  if (DUMP_NAME.test(file)) await checkDatabase(bucket, source, reading);
+  await source.check?.(reading);
   const bookmark = await bookmarkOf(nodes.given, bucket, source, options);
   const place = placeOf(bookmark, options);
   if (place.line > 1) note(`resuming at line ${place.line}`);
@@ -82,6 +81,10 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (otherDatabases > 0) note(`left out ${counted(otherDatabases, "key")} of other databases`);
   if (sink.hasConsulRecords)
     note('read the records with "flags" as those of Consul, and decoded their values from base64');
+  if (reading.escape === "backslash" && sink.hasEscapes)
+    note(
+      "hutch: warning: some texts still look escaped; cqlsh on Python 3.10 or later needs --escape-twice",
+    );
   const { uncheckedCount } = reading.seenKeys;
   if (uncheckedCount > 0)
     note(
@@ -100,7 +103,7 @@ async function checkDatabase(
   reading: RowOptions,
 ): Promise<void> {
   const [, named] = /\.db([1-9]\d*)$/.exec(bucket) ?? [];
-  if (named === undefined || reading.database !== undefined || !DUMP_NAME.test(source.path)) return;
+  if (named === undefined || reading.database !== undefined) return;
   if (await hasKeysOf(source, { ...reading, database: Number(named) }))
     throw new HutchError(
       "usage",
@@ -111,7 +114,7 @@ async function checkDatabase(
 }
 
 async function hasKeysOf(source: ImportSource, reading: RowOptions): Promise<boolean> {
-  if (source.stats === undefined) return false;
+  if (source.fingerprint === undefined) return false;
   try {
     for await (const rows of source.rows(reading))
       if (rows.some(({ dumped }) => dumped?.isUnselected !== true)) return true;
@@ -130,14 +133,15 @@ function rowOptionsOf(
   file: string,
   options: Options,
 ): Required<Omit<RowOptions, "lengthMax" | "valueBytesMax">> {
-  const { format, encoding, escape, skipColumns, key } = options;
+  const { format, encoding, escape, escapeTwice, skipColumns, key, expiryField } = options;
   const isTable = format === "csv" || (format === undefined && TABLE_NAME.test(file));
   return {
     format: isTable ? "csv" : format === "ndjson" ? "ndjson" : "",
     encoding: String(encoding ?? ""),
-    isEscaped: escape === true,
+    escape: escapeTwice === true ? "twice" : escape === true ? "backslash" : undefined,
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
+    expiryField: String(expiryField ?? ""),
     database: numberIfGiven(options, "database", undefined, 0),
     seenKeys: new SeenKeys(SEEN_KEYS_BYTES_MAX),
   };
@@ -147,18 +151,20 @@ function rowOptionsOf(
 async function bookmarkOf(
   client: Client,
   bucket: string,
-  { path, stats }: ImportSource,
-  { format, mode, encoding, escape, skipColumns, key, database }: Options,
+  { fingerprint }: ImportSource,
+  { format, mode, encoding, escape, escapeTwice, skipColumns, key, expiryField, database }: Options,
 ): Promise<Bookmark> {
-  if (stats === undefined)
+  if (fingerprint === undefined)
     return new Bookmark(
       "",
       "a pipe cannot be read again, and the files of a folder may have changed",
     );
-  const further = [database, escape && "escape"].filter(Boolean);
+  const further = [database, escape && "escape", escapeTwice && "twice", expiryField].filter(
+    Boolean,
+  );
   const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
-  // The ctime also changes with the content, and cannot be set by a user.
-  const work = { import: bucket, size: stats.size, ctimeMs: stats.ctimeMs, way };
+  const { path, size, ctimeMs } = fingerprint;
+  const work = { import: bucket, size, ctimeMs, way };
   return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
 }
 
@@ -205,6 +211,7 @@ function keyOf({ json, refusal }: Row): string | undefined {
 class ImportSink implements Sink<ImportLine> {
   readonly fatal: readonly string[] = [];
   readonly leftOut = new LeftOut();
+  hasEscapes = false;
   hasConsulRecords = false;
   readonly #report = new Report();
   readonly #progress = new Progress();
@@ -260,6 +267,7 @@ class ImportSink implements Sink<ImportLine> {
     this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
     this.#unnamedCount += unlistedCount;
     this.leftOut.expired += expiredCount;
+    this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
   }
 
@@ -267,8 +275,7 @@ class ImportSink implements Sink<ImportLine> {
     const { failed, leftOut } = this;
     const { counts } = this.#report;
     this.#bookmark.save({ record, line, failed, leftOut, counts } satisfies Place);
-    const { bytesRead, stats } = this.#source;
-    this.#progress.counted(bytesRead / (stats?.size ?? NaN), line, "lines");
+    this.#progress.counted(this.#source.share, line, "lines");
   }
 
   /** An imported record may have changed nothing, so any other outcome than `restored` is shown. */
@@ -278,111 +285,4 @@ class ImportSink implements Sink<ImportLine> {
     if (Object.values({ ...counts, restored: 0 }).some(Boolean)) note(countsText(counts, false));
     for (const advice of adviceOn(counts, "--mode write", "--mode write")) note(advice);
   }
-}
-
-/** The source of an import: a file or a folder, which can be read twice, or a pipe, which cannot. */
-class ImportSource {
-  /** Set for a plain file, otherwise `undefined`. */
-  readonly stats: Stats | undefined;
-  readonly path: string;
-  readonly isFolder: boolean = false;
-  bytesRead = 0;
-  readonly #file: Bun.BunFile;
-  /** For a folder, the paths below it, in order. Each stands for a line. */
-  #paths: readonly string[] = [];
-
-  /** @param path `-` for standard input */
-  constructor(path: string) {
-    this.path = path;
-    const isInput = path === "-" || path === "/dev/stdin";
-    this.#file = isInput ? Bun.stdin : Bun.file(path);
-    if (isInput) return;
-    const stats = withReason("usage", `Cannot read "${visible(path)}"`, () => statSync(path));
-    this.isFolder = stats.isDirectory();
-    if (stats.isFile()) this.stats = stats;
-  }
-
-  rows(options: RowOptions): AsyncIterable<readonly Row[]> {
-    return this.isFolder ? this.#folderRows() : readRows(this.chunks(), options);
-  }
-
-  /** Where a person finds the record that begins at `line`. */
-  nameOf(line: number): string {
-    return this.#paths[line - 1] ?? `line ${line}`;
-  }
-
-  /**
-   * The files below a folder as records, linked ones too; those that begin with a dot are left out, and so are linked
-   * folders, which may lead back. A note names them.
-   */
-  async *#folderRows(): AsyncGenerator<readonly Row[]> {
-    const { files, leftOut } = filesBelow(this.path);
-    this.#paths = files;
-    if (leftOut.length > 0) {
-      const shown = visible(leftOut.slice(0, FAILURES_SHOWN_MAX).join(", "));
-      note(`left out ${leftOut.length} (hidden, linked folders or special files): ${shown}`);
-    }
-    for (const [at, path] of this.#paths.entries()) yield [rowOf(this.path, path, at + 1)];
-  }
-
-  async *chunks(): AsyncGenerator<Uint8Array> {
-    this.bytesRead = 0;
-    for await (const chunk of this.#file.stream()) {
-      this.bytesRead += chunk.length;
-      yield chunk;
-    }
-  }
-}
-
-/** Paths from `folder`, in order. */
-function filesBelow(folder: string): { files: string[]; leftOut: string[] } {
-  const files: string[] = [];
-  const leftOut: string[] = [];
-  const folders = [""];
-  for (const parent of folders) {
-    const entries = withReason("usage", `Cannot read "${visible(join(folder, parent))}"`, () =>
-      readdirSync(join(folder, parent), { withFileTypes: true }),
-    );
-    for (const entry of entries) {
-      const path = join(parent, entry.name);
-      if (entry.name.startsWith(".")) leftOut.push(path);
-      else if (entry.isDirectory()) folders.push(path);
-      else (isFileOrLost(join(folder, path)) ? files : leftOut).push(path);
-    }
-  }
-  return { files: files.sort(), leftOut: leftOut.sort() };
-}
-
-/** A dangling or circular link is reported by name, like an unreadable file. */
-function isFileOrLost(path: string): boolean {
-  return attempt(Error, () => statSync(path))?.isFile() !== false;
-}
-
-/** No record has a longer value. */
-export const FILE_BYTES_MAX = 16 * 1024 * 1024;
-/** The type that the runtime gives a file with an unknown extension. */
-const UNKNOWN_TYPE = "application/octet-stream";
-
-/** A file as a record. One that is gone by now, or that may not be read, is refused alone. */
-function rowOf(folder: string, path: string, line: number): Row {
-  const whole = join(folder, path);
-  try {
-    const { size } = statSync(whole);
-    if (size > FILE_BYTES_MAX)
-      return refusedRow(line, "value-too-large", `it has ${size} bytes; use \`hutch put --file\``);
-    return recordOf(whole, path, line);
-  } catch (error) {
-    return refusedRow(line, "bad-request", systemReason(error));
-  }
-}
-
-/** The path is the key, with slashes on every system. */
-function recordOf(whole: string, path: string, line: number): Row {
-  const key = path.split(sep).join("/");
-  const bytes = readFileSync(whole);
-  const text = utf8Text(bytes);
-  const value = text === undefined ? { valueB64: bytes.toString("base64") } : { value: text };
-  const { type } = Bun.file(whole);
-  const record = { key, ...value, ...(type !== UNKNOWN_TYPE && { contentType: type }) };
-  return { line, json: JSON.stringify(record), refusal: undefined };
 }

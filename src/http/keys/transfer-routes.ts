@@ -29,6 +29,7 @@ import {
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
+import { ESCAPES } from "../../records/escaped-rows.ts";
 import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
 import { mediaTypeOf, requireType } from "../text/accept.ts";
@@ -67,7 +68,6 @@ export const EXPORT_QUERY = z.object({
 });
 
 const MODES = ["merge", "write"] as const;
-const ESCAPES = ["backslash"] as const;
 const FORMATS = ["csv", "ndjson"] as const;
 
 export const IMPORT_QUERY = z.object({
@@ -88,7 +88,8 @@ export const IMPORT_QUERY = z.object({
     .string()
     .optional()
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
-  escape: z.enum(ESCAPES).optional().describe("CSV escapes with backslashes, as cqlsh writes it"),
+  "expiry-field": z.string().optional().describe("with `key`, the field with the expiry"),
+  escape: z.enum(ESCAPES).optional().describe("the CSV escapes of cqlsh: `backslash` or `twice`"),
   "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
   database: z
     .string()
@@ -386,8 +387,9 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     format: format ?? (isTable ? "csv" : ""),
     encoding: named("encoding") || (charset ?? ""),
     skipColumns: named("skip-columns").split(","),
-    isEscaped: exchange.query.word("escape", ESCAPES) !== undefined,
+    escape: exchange.query.word("escape", ESCAPES),
     keyField: named("key"),
+    expiryField: named("expiry-field"),
     database: databaseOf(named("database")),
     lengthMax: exchange.services.limits.importLineBytesMax,
   };

@@ -42,6 +42,11 @@ export class DumpInput {
     this.#bytesLeft = bytes;
   }
 
+  /** The part of the allowance that is unused. */
+  get bytesLeft(): number {
+    return this.#bytesLeft;
+  }
+
   /** True once a string was skipped since `allow`. */
   get hasSkipped(): boolean {
     return this.#bytesLeft < 0;
@@ -184,6 +189,12 @@ export class DumpInput {
     }
     if (to !== length) throw damaged("a packed text is not as long as it says");
     return bytes;
+  }
+
+  /** All bytes that have not been read. Nothing can be read after them. */
+  async *rest(): AsyncGenerator<Uint8Array> {
+    yield this.#held.subarray(this.#at);
+    yield* { [Symbol.asyncIterator]: () => this.#chunks };
   }
 
   /** A checksum of 0 is none: Redis was told to save the time. */
