@@ -5,7 +5,8 @@
  *   --only A,B        these steps only            --seed N    the seed of all other steps, instead of a fresh one
  *
  * The simulations run in virtual time, so they take whatever CPU time the real processes beside them leave. Each step
- * writes to a log in `build/nightly`. A drill that this machine cannot run is listed as skipped, with its reason.
+ * writes to a log in `build/nightly`. A drill that this machine cannot run is listed as skipped, with its reason,
+ * or fails if `TEST_SKIPS` does not accept that reason. The last line counts the steps, and adds their skipped tests.
  */
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -13,6 +14,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { parseDurationMs } from "../src/base/text/spellings.ts";
 import { inParallel } from "./in-parallel.ts";
+import { isExcused, refusal, skipPolicy, type SkipPolicy } from "../test/harness/excuses.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const LOGS = join(ROOT, "build", "nightly");
@@ -20,6 +22,7 @@ const LOGS = join(ROOT, "build", "nightly");
 const CANNOT_RUN = 69;
 /** A step that takes this much longer than `--for` is stopped, and fails. */
 const OVERRUN_MS_MAX = 3 * 60 * 60_000;
+const SKIPS = skipPolicy();
 const FAILURE_LINES = 30;
 /** Small memtables end the warm-up early, and bring flushes and compactions into the few minutes. */
 const SHORT_SOAK = [
@@ -46,6 +49,7 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
     { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
     { words: ["fuzz", ...tenth, ...seeded] },
     drill("drill:porcupine", ...seeded),
+    { words: ["test:system"] },
     { words: ["test:long"] },
     {
       words: [
@@ -71,13 +75,23 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
 }
 
 /** `hutch sim` also exits with 69, for a run that has proved nothing, and that is a failure. */
-export function verdictOf({ needsMachine }: Step, exitCode: number): Verdict {
+export function verdictOf(
+  { needsMachine }: Step,
+  exitCode: number,
+  lastLine: string,
+  policy: SkipPolicy,
+): Verdict {
   if (exitCode === 0) return "passed";
-  return needsMachine === true && exitCode === CANNOT_RUN ? "skipped" : "failed";
+  const cannotStart = needsMachine === true && exitCode === CANNOT_RUN;
+  return cannotStart && isExcused(lastLine, policy) ? "skipped" : "failed";
 }
 
 /** Prints one line when the step has ended, with the end of its log unless it has passed. */
-async function runStep(step: Step, seed: number, timeoutMs: number): Promise<Verdict> {
+async function runStep(
+  step: Step,
+  seed: number,
+  timeoutMs: number,
+): Promise<{ verdict: Verdict; skipCount: number }> {
   const path = join(LOGS, `${step.words[0]!.replace(":", "-")}.log`);
   const log = openSync(path, "w");
   const startMs = performance.now();
@@ -89,13 +103,27 @@ async function runStep(step: Step, seed: number, timeoutMs: number): Promise<Ver
     timeout: timeoutMs,
   });
   closeSync(log);
-  const verdict = verdictOf(step, await child.exited);
+  const exitCode = await child.exited;
+  const lines = readFileSync(path, "utf8").trimEnd().split("\n");
+  const verdict = verdictOf(step, exitCode, lines.at(-1)!, SKIPS);
+  if (step.needsMachine === true && exitCode === CANNOT_RUN && verdict === "failed")
+    lines.push(refusal(SKIPS));
+  const skippedTests = skippedTestsIn(lines);
   const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
   console.log(`${verdict.padEnd(7)} ${minutes.padStart(5)} min  bun run ${step.words.join(" ")}`);
-  const lines = readFileSync(path, "utf8").trimEnd().split("\n");
-  const shown = { passed: [], skipped: lines.slice(-1), failed: lines.slice(-FAILURE_LINES) };
+  const shown = {
+    passed: skippedTests,
+    skipped: lines.slice(-1),
+    failed: lines.slice(-FAILURE_LINES),
+  };
   for (const line of shown[verdict]) console.log(`    ${line}`);
-  return verdict;
+  return { verdict, skipCount: skippedTests.length };
+}
+
+/** Reads the list with which the test runner closes. */
+export function skippedTestsIn(lines: readonly string[]): string[] {
+  const heading = lines.lastIndexOf("Skipped:");
+  return heading < 0 ? [] : lines.slice(heading + 1, lines.indexOf("", heading));
 }
 
 function usage(wanted: string): never {
@@ -126,8 +154,9 @@ if (import.meta.main) {
   await Promise.all(
     lanes.map((lane) =>
       inParallel(lane, 1, async (step) => {
-        const verdict = await runStep(step, seed, seedsMs + OVERRUN_MS_MAX);
+        const { verdict, skipCount } = await runStep(step, seed, seedsMs + OVERRUN_MS_MAX);
         counts[verdict]++;
+        counts.skipped += skipCount;
       }),
     ),
   );

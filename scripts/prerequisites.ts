@@ -8,7 +8,14 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { folderOf, FOR_TESTS, pathOf, type PrerequisiteName, PREREQUISITES, type Source } from "../test/harness/prerequisites.ts";
+import {
+  folderOf,
+  FOR_TESTS,
+  pathOf,
+  type PrerequisiteName,
+  PREREQUISITES,
+  type Source,
+} from "../test/harness/prerequisites.ts";
 
 /** The pause before each round. */
 const PAUSES_MS = [0, 5_000, 30_000];
@@ -17,7 +24,15 @@ const COMMAND_MS_MAX = 5 * 60_000;
 /** No command starts after this time. */
 const INSTALLATION_MS_MAX = 15 * 60_000;
 const ERROR_LINES = 5;
-const APT = ["apt-get", "-qq", "--no-install-recommends", "-o", "Acquire::Retries=3", "-o", "DPkg::Lock::Timeout=120"];
+const APT = [
+  "apt-get",
+  "-qq",
+  "--no-install-recommends",
+  "-o",
+  "Acquire::Retries=3",
+  "-o",
+  "DPkg::Lock::Timeout=120",
+];
 
 /** A failure that another round cannot mend. */
 class Hopeless extends Error {}
@@ -31,7 +46,8 @@ export class Installer {
   install(names: readonly PrerequisiteName[], pausesMs: readonly number[] = PAUSES_MS): string[] {
     let failures: string[] = [];
     for (const pauseMs of pausesMs) {
-      if (failures.length > 0) console.log(`${failures.join("\n")}\nTrying again in ${pauseMs / 1000} s.`);
+      if (failures.length > 0)
+        console.log(`${failures.join("\n")}\nTrying again in ${pauseMs / 1000} s.`);
       Bun.sleepSync(pauseMs);
       this.#isAptPrepared = false;
       this.#mayRetry = false;
@@ -67,7 +83,18 @@ export class Installer {
     rmSync(folder, { recursive: true, force: true });
     if (kind === "debian") this.#changeSystem("install", packages);
     else if (kind === "unpacked") this.#unpack(packages, folder);
-    else this.#run(["micromamba", "create", "-q", "-y", "-p", folder, "-c", "conda-forge", ...packages]);
+    else
+      this.#run([
+        "micromamba",
+        "create",
+        "-q",
+        "-y",
+        "-p",
+        folder,
+        "-c",
+        "conda-forge",
+        ...packages,
+      ]);
   }
 
   /** Only the shared libraries of the package go into the system. */
@@ -96,7 +123,10 @@ export class Installer {
   #prepareApt(): void {
     if (this.#isAptPrepared || process.getuid?.() !== 0) return;
     this.#isAptPrepared = true;
-    for (const words of [["dpkg", "--configure", "--pending"], [...APT, "update"]]) {
+    for (const words of [
+      ["dpkg", "--configure", "--pending"],
+      [...APT, "update"],
+    ]) {
       try {
         this.#run(words);
       } catch (thrown) {
@@ -109,7 +139,8 @@ export class Installer {
   /** Returns the standard output. */
   #run(words: readonly string[], cwd = "/"): string {
     if (Bun.which(words[0]!) === null) throw new Hopeless(`${words[0]} is not on the PATH`);
-    if (performance.now() > this.#endMs) throw new Hopeless(`the limit of ${INSTALLATION_MS_MAX / 60_000} minutes has passed`);
+    if (performance.now() > this.#endMs)
+      throw new Hopeless(`the limit of ${INSTALLATION_MS_MAX / 60_000} minutes has passed`);
     const { success, exitCode, signalCode, stdout, stderr } = Bun.spawnSync([...words], {
       cwd,
       env: { ...process.env, DEBIAN_FRONTEND: "noninteractive" },
@@ -131,16 +162,21 @@ if (import.meta.main) {
     allowPositionals: true,
     options: { nightly: { type: "boolean" }, check: { type: "boolean" } },
   });
-  const names = positionals.length > 0 ? positionals : Object.keys(values.nightly ? PREREQUISITES : FOR_TESTS);
+  const names =
+    positionals.length > 0 ? positionals : Object.keys(values.nightly ? PREREQUISITES : FOR_TESTS);
   if (!names.every(isKnown)) {
-    console.error(`Cannot install ${names.join(", ")}: want some of ${Object.keys(PREREQUISITES).join(", ")}`);
+    process.stderr.write(
+      `Cannot install ${names.join(", ")}: want some of ${Object.keys(PREREQUISITES).join(", ")}\n`,
+    );
     process.exit(64);
   }
   const failures = values.check
     ? names.filter((name) => pathOf(name) === undefined).map((name) => `${name} is missing`)
     : new Installer().install(names);
-  for (const failure of failures) console.error(failure);
+  for (const failure of failures) process.stderr.write(`${failure}\n`);
   const seconds = Math.round(performance.now() / 1000);
-  console.log(`${names.length - failures.length} of ${names.length} prerequisites are present after ${seconds} s.`);
+  console.log(
+    `${names.length - failures.length} of ${names.length} prerequisites are present after ${seconds} s.`,
+  );
   process.exitCode = failures.length === 0 ? 0 : 69;
 }

@@ -1,5 +1,5 @@
 /**
- * Runs a tier of the tests (docs/testing.md), and ends with the lines `N skipped` and `N passed, N failed`.
+ * Runs a tier of the tests (docs/testing.md), and ends with the line `N passed, N failed, N skipped`.
  *
  *   bun scripts/test.ts [--tier core|system|all|quick|long] [--measure] [PART-OF-A-PATH...]
  *
@@ -13,6 +13,7 @@ import { batchesOf } from "./test-run/batches.ts";
 import { runTests } from "./test-run/test-run.ts";
 import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
 import { readTimings, UNMEASURED, writeTimings } from "./test-run/timings.ts";
+import { skipPolicy } from "../test/harness/excuses.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const TIMINGS = join(import.meta.dir, "test-run", "timings.json");
@@ -64,6 +65,7 @@ const outcome = await runTests({
   batches: batchesOf(all.filter(filters.length > 0 ? isNamed : isInTier), timings),
   hasChecks: values.tier !== "system" && values.tier !== "long",
   isMeasured: values.measure,
+  skips: skipPolicy(),
   prepare,
 });
 if (values.measure) {

@@ -29,12 +29,14 @@ import {
   LINE_COLUMNS_MAX,
   longFunctions,
   orderComplaints,
+  skipComplaints,
   strayNotes,
   subjectComplaints,
   SUBJECTS,
   unfinishedComplaints,
   wideLines,
 } from "./support/tidy-rules.ts";
+import { testUnless } from "./harness/skips.ts";
 
 const root = new URL("..", import.meta.url).pathname;
 
@@ -138,6 +140,10 @@ describe("tidy", () => {
     const files = everything.filter(({ path }) => !ABOUT_TIDINESS.has(path));
     expectNone(files.flatMap(unfinishedComplaints));
   });
+
+  test("only the harness skips tests and looks for programs", () => {
+    expectNone(everything.flatMap(skipComplaints));
+  });
 });
 
 describe("bugs that are planted to see that they are found (test/planted/bugs.ts)", () => {
@@ -207,11 +213,16 @@ describe("what is built and committed, for those who install from git", () => {
     );
   };
 
-  test("is what the sources give now: `bun run build:plain`, `bun run setup`", async () => {
+  test("is what the sources give now: `bun run build:plain`, `bun run setup`", () => {
     const current = { wasm: isWasmCurrent(), ui: isUiCurrent(), plain: isPlainCurrent() };
     expect(current).toEqual({ wasm: true, ui: true, plain: true });
-    // Another version of the bundler writes other bytes.
-    if (manifest.packageManager !== `bun@${Bun.version}`) return;
+  });
+
+  // Another version of the bundler writes other bytes.
+  const { packageManager } = manifest;
+  const otherBundler =
+    packageManager === `bun@${Bun.version}` ? undefined : `needs ${packageManager}`;
+  testUnless(otherBundler)("has the bytes of a new build of the client", async () => {
     const folder = fs.mkdtempSync(join(tmpdir(), "hutch-plain-"));
     await buildPlain(folder);
     expect(textsIn(PLAIN)).toEqual(textsIn(folder));
@@ -457,11 +468,20 @@ describe("tidy bites", () => {
     expect(unfinishedComplaints(plant("test/a.test.ts", line))).toHaveLength(1);
   });
 
+  test.each([
+    "describe.skipIf(a)(x);",
+    "test.concurrent.skip(x);",
+    "test.if(isLinux)(x);",
+    'if (!Bun.which("zsh")) return;',
+  ])("on a skip that bypasses the harness: %s", (line) => {
+    expect(skipComplaints(plant("test/a.test.ts", line))).toHaveLength(1);
+  });
+
   test("not on honest code that sounds alike", () => {
     const quiet = plant(
       "test/a.test.ts",
       "iterator.skip(3);",
-      "test.if(isLinux)(x);",
+      "testUnless(lackingProc())(x);",
       "const method = 1; // methodology",
     );
     expect(unfinishedComplaints(quiet)).toEqual([]);

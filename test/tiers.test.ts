@@ -1,11 +1,12 @@
 /** Every test file has one tier, and the runner groups and counts files as it promises. */
 import { expect, test } from "bun:test";
-import { nightlySteps, verdictOf } from "../scripts/nightly.ts";
+import { nightlySteps, skippedTestsIn, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
 import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
 import { isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
 import { pageText, ROOT } from "./harness/pages.ts";
+import { EXCUSES, skipPolicy } from "./harness/excuses.ts";
 
 const files = testFiles(ROOT);
 
@@ -70,10 +71,34 @@ test("the nightly run calls scripts that exist, and every drill among them", () 
 });
 
 test("only a drill can be skipped in the nightly run", () => {
-  expect([0, 1, 69].map((code) => verdictOf({ words: [], needsMachine: true }, code))).toEqual([
-    "passed",
-    "failed",
-    "skipped",
-  ]);
-  expect(verdictOf({ words: [] }, 69)).toBe("failed");
+  expect(
+    [0, 1, 69].map((code) => verdictOf({ words: [], needsMachine: true }, code, "", "any")),
+  ).toEqual(["passed", "failed", "skipped"]);
+  expect(verdictOf({ words: [] }, 69, "", "any")).toBe("failed");
+});
+
+test.each([
+  ["needs go", "failed", "failed"],
+  [`${EXCUSES.mounts}: this user is not root`, "skipped", "failed"],
+  [`needs ffmpeg) > plays (skipped: ${EXCUSES.screenshots}`, "failed", "failed"],
+  [EXCUSES.screenshots, "skipped", "skipped"],
+])("a skip that %s counts as %s in CI, and as %s in a hosted workflow", (reason, ...verdicts) => {
+  const under = (policy) =>
+    verdictOf({ words: [], needsMachine: true }, 69, `skipped: ${reason}`, policy);
+  expect([under("listed"), under("optional")]).toEqual(verdicts);
+});
+
+test("the nightly run finds the skipped tests of a step", () => {
+  expect(skippedTestsIn(["", "Skipped:", "a", "b", "", "Failed:", "c"])).toEqual(["a", "b"]);
+  expect(skippedTestsIn(["", "The run took 0:01."])).toEqual([]);
+});
+
+test("CI installs the prerequisites and limits the skips, and a hosted workflow excuses no privilege", () => {
+  for (const script of ["run", "nightly"])
+    expect(pageText(`.ci/${script}`)).toMatch(/^export TEST_SKIPS=.*listed[^]* run prerequisites/m);
+  for (const workflow of ["test", "nightly"])
+    expect(pageText(`.github/workflows/${workflow}.yml`)).toMatch(
+      /setup-micromamba[^]*run: sudo .*TEST_SKIPS=optional \.ci/,
+    );
+  expect(() => skipPolicy("none")).toThrow("want any, listed, optional");
 });

@@ -17,9 +17,9 @@ jobs:
         with:
           # The tests run the released programs from their commits.
           fetch-depth: 0
-      - run: .ci/run
-        env:
-          HUTCH_REQUIRE_BROWSER: "1"
+      - uses: mamba-org/setup-micromamba@v2
+      # Root installs the prerequisites, and has the privileges of every test.
+      - run: sudo env "PATH=$PATH" CI=true TEST_SKIPS=optional .ci/run
 
   # The README's commands on the other platforms. The system tier needs Linux and its servers.
   core:

@@ -1,7 +1,8 @@
 /** Root file systems of Debian 12, which are built once and kept in the user's cache. */
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CACHE, run } from "./programs.ts";
+import { run } from "./programs.ts";
+import { CACHE } from "../../test/harness/prerequisites.ts";
 
 /** Returns the path of a minimal root with `packages`. The first call for a `name` takes minutes. */
 export async function debianRoot(name: string, packages: readonly string[] = []): Promise<string> {

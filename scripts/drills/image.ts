@@ -12,16 +12,16 @@ import { join } from "node:path";
 import { debianRoot } from "./debian-root.ts";
 import { Container, type ImageConfig } from "./image/container.ts";
 import { DOCKERFILE, instructions } from "./image/dockerfile.ts";
-import { cannotRun, condaPrograms, ROOT, run } from "./programs.ts";
+import { cannotRun, condaPrograms, needs, ROOT, run } from "./programs.ts";
 import { eventually } from "../../test/harness/until.ts";
+import { EXCUSES } from "../../test/harness/excuses.ts";
 
-const missing = ["buildah", "runc", "debootstrap"].filter((name) => Bun.which(name) === null);
-if (missing.length > 0) cannotRun(`it needs \`apt-get install ${missing.join(" ")}\``);
-if (process.getuid?.() !== 0) cannotRun("it needs root, for namespaces and mounts");
+needs("buildah", "runc", "debootstrap", "unshare");
+if (process.getuid?.() !== 0) cannotRun(`${EXCUSES.namespaces}: this user is not root`);
 if (Bun.spawnSync(["unshare", "--mount", "--pid", "--net", "--fork", "true"]).exitCode !== 0)
-  cannotRun("it needs the privilege to create namespaces (CAP_SYS_ADMIN)");
+  cannotRun(`${EXCUSES.namespaces}: CAP_SYS_ADMIN is missing`);
 
-const compose = await condaPrograms("compose", ["docker-compose"], ["docker-compose"]);
+const compose = condaPrograms("docker-compose");
 const directory = mkdtempSync(join(tmpdir(), "hutch-image-"));
 /** vfs works on every file system, and leaves no mount behind. */
 const STORAGE = [

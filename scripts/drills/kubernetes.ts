@@ -18,18 +18,14 @@ import { join } from "node:path";
 import type { PodSpec } from "kubernetes-types/core/v1.d.ts";
 import { StatefulSet } from "../../src/cli/scale/kubernetes-api.ts";
 import { ControlPlane } from "./kubernetes/control-plane.ts";
-import { cannotRun, condaPrograms, ROOT, run } from "./programs.ts";
+import { condaPrograms, needs, ROOT, run } from "./programs.ts";
 import { eventually } from "../../test/harness/until.ts";
 
 /** Of the nodes, the backup and the autoscaler. */
 const POD_COUNT = 5;
 
-if (Bun.which("openssl") === null) cannotRun("it needs openssl");
-const programs = await condaPrograms(
-  "kubernetes",
-  ["kubernetes-server=1.34", "kubernetes-client=1.34", "etcd"],
-  ["kube-apiserver", "kube-controller-manager", "kubectl", "etcd"],
-);
+needs("openssl");
+const programs = condaPrograms("kubernetes");
 const directory = mkdtempSync(join(tmpdir(), "hutch-kubernetes-"));
 const at = (path: string): string => join(directory, path);
 const plane = new ControlPlane(programs, directory);

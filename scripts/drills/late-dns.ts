@@ -19,8 +19,9 @@ import {
   nodeOf,
 } from "../../test/harness/nemesis/namespaces.ts";
 import { POD_COUNT, Pods, ROOT } from "./late-dns-pods.ts";
-import { cannotRun } from "./programs.ts";
+import { cannotRun, needs } from "./programs.ts";
 import { until } from "../../test/harness/until.ts";
+import { excused } from "../../test/harness/excuses.ts";
 
 const REQUEST_EVERY_MS = 100;
 const REQUEST_MS_MAX = 10_000;
@@ -176,8 +177,9 @@ async function runInside(prefix: string): Promise<number> {
 /** Makes the namespaces, runs this program again in the one that routes between them, and removes them. */
 async function runOutside(): Promise<number> {
   if (!(lateMs >= 0)) throw new Error(`--late wants seconds, not "${options.late}"`);
+  needs("unshare", "ip");
   const trial = await attempt(["unshare", "--net", "--mount", "ip", "link", "set", "lo", "up"]);
-  if (!trial.isOk) cannotRun(`it needs root, iproute2 and util-linux: ${trial.stderr}`);
+  if (!trial.isOk) cannotRun(excused("namespaces", trial.stderr)!);
   const prefix = `hutch-dns-${process.pid}`;
   const slots = Array.from({ length: 2 * POD_COUNT }, (_, slot) => nodeOf(prefix, slot));
   try {

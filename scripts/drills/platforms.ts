@@ -12,7 +12,8 @@ import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import { freePort } from "../../test/harness/free-port.ts";
 import { withDirectory } from "../../test/harness/node-process.ts";
 import { until } from "../../test/harness/until.ts";
-import { CACHE, cannotRun, ROOT, run } from "./programs.ts";
+import { cannotRun, needs, ROOT, run } from "./programs.ts";
+import { CACHE, type PrerequisiteName, required } from "../../test/harness/prerequisites.ts";
 
 const WRITERS = 8;
 const WRITES = 100;
@@ -23,20 +24,19 @@ const START_POLL_MS = 500;
 const ARM_ROOT = "/usr/aarch64-linux-gnu";
 
 interface Platform {
-  /** The files and programs that it needs, by their Debian package. */
-  readonly needs: Readonly<Record<string, string>>;
+  readonly needs: readonly PrerequisiteName[];
   /** Returns the command that starts `hutch`. */
   prepare(folder: string): Promise<string[]>;
 }
 
 const PLATFORMS: Readonly<Record<string, Platform>> = {
   musl: {
-    needs: { musl: "/lib/ld-musl-x86_64.so.1", "g++": "g++", busybox: "busybox", npm: "npm" },
+    needs: ["musl", "g++", "busybox", "npm"],
     async prepare(folder) {
       const bun = await fetchBun("linux-x64-musl", folder);
       await linkCppLibrary(bun, folder);
       // As on Alpine, the launcher has only the programs of BusyBox.
-      await run([Bun.which("busybox")!, "--install", "-s", folder]);
+      await run([required("busybox"), "--install", "-s", folder]);
       const path = `PATH=${join(bun, "..")}:${folder}`;
       return [
         "env",
@@ -49,11 +49,7 @@ const PLATFORMS: Readonly<Record<string, Platform>> = {
     },
   },
   arm64: {
-    needs: {
-      "qemu-user": "qemu-aarch64",
-      "libc6-arm64-cross": `${ARM_ROOT}/lib/libc.so.6`,
-      npm: "npm",
-    },
+    needs: ["qemu-aarch64", "libc6-arm64-cross", "npm"],
     async prepare(folder) {
       const bun = await fetchBun("linux-aarch64", folder);
       // Without these the node would execute itself again, which leaves the emulator.
@@ -161,8 +157,5 @@ async function drill(hutch: readonly string[], dataDir: string): Promise<void> {
 const platform = PLATFORMS[process.argv[2] ?? ""];
 assert(platform !== undefined, `want one of ${Object.keys(PLATFORMS).join(", ")}`);
 if (process.platform !== "linux" || process.arch !== "x64") cannotRun("it needs Linux on x86-64");
-const missing = Object.entries(platform.needs).filter(
-  ([, file]) => !existsSync(Bun.which(file) ?? file),
-);
-if (missing.length > 0) cannotRun(`it needs Debian's ${missing.map(([name]) => name).join(", ")}`);
+needs(...platform.needs);
 await withDirectory(async (folder) => drill(await platform.prepare(folder), join(folder, "node")));

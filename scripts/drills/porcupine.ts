@@ -18,6 +18,8 @@ import { historyFromLines } from "../../test/harness/nemesis/history-lines.ts";
 import { linearize } from "../../src/checkers/linearizable.ts";
 import { type RegisterCall, registersOf } from "../../src/checkers/register.ts";
 import { hasOrder, randomRegister } from "../../test/harness/inputs/random-registers.ts";
+import { EXCUSES } from "../../test/harness/excuses.ts";
+import { cannotRun, needs } from "./programs.ts";
 
 const { values } = parseArgs({
   options: {
@@ -38,15 +40,11 @@ const DOWNLOAD_MS_MAX = 120_000;
 /** Name of the register -> its calls. */
 type Registers = ReadonlyMap<string, readonly RegisterCall[]>;
 
-function skip(why: string): never {
-  console.log(`skipped: ${why}`);
-  process.exit(69);
-}
-
 function recorded(file: string): { registers: Registers; lines: readonly string[] } {
   const lines = readFileSync(file, "utf8").trimEnd().split("\n");
   const { registers, violations } = registersOf(historyFromLines(lines));
-  if (violations.length > 0) skip(`${violations.length} reads show more than a register holds`);
+  if (violations.length > 0)
+    cannotRun(`${violations.length} reads show more than a register holds`);
   return { registers, lines };
 }
 
@@ -96,7 +94,10 @@ function downloaded(): string {
     timeout: DOWNLOAD_MS_MAX,
   });
   // The nightly run shows one line as the reason.
-  if (!success) skip(`Go cannot download ${MODULE}: ${stderr}${stdout}`.replace(/\s+/g, " "));
+  if (!success)
+    cannotRun(
+      `${EXCUSES.registry}: Go cannot download ${MODULE}: ${stderr}${stdout}`.replace(/\s+/g, " "),
+    );
   return (JSON.parse(stdout.toString()) as { Dir: string }).Dir;
 }
 
@@ -132,10 +133,10 @@ function askPorcupine(source: string, lines: readonly string[]): Map<string, boo
   }
 }
 
-if (Bun.which("go") === null) skip("there is no Go on this machine");
+needs("go");
 const source = values.source ?? downloaded();
 if (!existsSync(join(source, "go.mod")))
-  skip("want --source with a checkout of github.com/anishathalye/porcupine");
+  cannotRun("want --source with a checkout of github.com/anishathalye/porcupine");
 
 const { registers, lines } =
   values.registers !== undefined

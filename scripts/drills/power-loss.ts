@@ -16,6 +16,7 @@ import { SyncFaults } from "../../test/harness/nemesis/sync-faults.ts";
 import { powerLossClusterRun } from "../../test/harness/drills/power-loss-cluster-run.ts";
 import { powerLossRun } from "../../test/harness/drills/power-loss-run.ts";
 import { type SyncFaultRunResult, syncFaultRun } from "../../test/harness/drills/sync-fault-run.ts";
+import { cannotRun } from "./programs.ts";
 
 const { values } = parseArgs({
   options: {
@@ -27,7 +28,6 @@ const { values } = parseArgs({
   },
 });
 
-const UNAVAILABLE_EXIT_CODE = 69;
 const rounds = Number(values.rounds);
 const nodes = Number(values.nodes);
 const syncFaults = Number(values["sync-faults"]);
@@ -94,10 +94,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const)
   });
 
 const whyNot = PowerLossDisk.available() ?? (syncFaults > 0 ? SyncFaults.available() : undefined);
-if (whyNot !== undefined) {
-  log(`power-loss: this machine cannot: ${whyNot}`);
-  process.exit(UNAVAILABLE_EXIT_CODE);
-}
+if (whyNot !== undefined) cannotRun(whyNot);
 sweepPowerLossDisks();
 const startedMs = performance.now();
 try {

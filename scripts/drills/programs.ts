@@ -1,13 +1,9 @@
 /** Runs and installs the programs of the drills. */
-import { existsSync } from "node:fs";
-import { homedir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { Installer } from "../prerequisites.ts";
+import { lacking, type PrerequisiteName, required } from "../../test/harness/prerequisites.ts";
 
 export const ROOT: string = join(import.meta.dir, "..", "..");
-export const CACHE: string = join(
-  process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"),
-  "hutch",
-);
 /** `EX_UNAVAILABLE`, which tells a drill that could not run from one that failed. */
 const CANNOT_RUN = 69;
 const RUN_MS_MAX = 20 * 60_000;
@@ -17,8 +13,16 @@ export interface RunOptions {
   readonly env?: Readonly<Record<string, string | undefined>>;
 }
 
+/** Ends the drill unless all of `names` are present. */
+export function needs(...names: readonly PrerequisiteName[]): void {
+  const missing = lacking(...names);
+  if (missing !== undefined)
+    cannotRun(`${missing}; run \`bun run prerequisites ${names.join(" ")}\``);
+}
+
+/** The nightly run compares `reason`, which is one line, with `test/harness/excuses.ts`. */
 export function cannotRun(reason: string): never {
-  process.stderr.write(`The drill did not run: ${reason}\n`);
+  process.stderr.write(`The drill is skipped: ${reason}\n`);
   process.exit(CANNOT_RUN);
 }
 
@@ -37,18 +41,9 @@ export async function run(words: readonly string[], options: RunOptions = {}): P
   );
 }
 
-/** Installs packages of conda-forge into the user's cache unless `programs` are there, and returns their folder. */
-export async function condaPrograms(
-  name: string,
-  packages: readonly string[],
-  programs: readonly string[],
-): Promise<string> {
-  const prefix = join(CACHE, name);
-  const folder = join(prefix, "bin");
-  if (programs.every((program) => existsSync(join(folder, program)))) return folder;
-  if (Bun.which("micromamba") === null)
-    cannotRun(`it needs micromamba, to install ${packages.join(", ")} from conda-forge`);
-  console.log(`installing ${packages.join(", ")} into ${prefix}`);
-  await run(["micromamba", "create", "-q", "-y", "-p", prefix, "-c", "conda-forge", ...packages]);
-  return folder;
+/** Installs a row of conda-forge into the user's cache unless it is there, and returns the folder of its programs. */
+export function condaPrograms(name: PrerequisiteName): string {
+  for (const failure of new Installer().install([name])) process.stderr.write(`${failure}\n`);
+  needs(name);
+  return dirname(required(name));
 }

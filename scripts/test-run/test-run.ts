@@ -1,6 +1,6 @@
 /**
  * Runs checks and batches of tests side by side, prints a line for each that ends, and closes with what
- * was skipped, what failed, and the line `N passed, N failed`.
+ * was skipped, what failed, and the line `N passed, N failed, N skipped`.
  *
  * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes
  * take the batches that compute, the longest first. One more lane takes those that mostly wait. A batch
@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { type Results, runBatch } from "./batch-run.ts";
 import type { Batch } from "./batches.ts";
 import type { Timing } from "./timings.ts";
+import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.ts";
 
 const LANES_MIN = 2;
 /** The lanes divide one range of ports, and each needs enough of them for a cluster. */
@@ -28,6 +29,8 @@ export interface TestRun {
   readonly batches: readonly Batch[];
   readonly hasChecks: boolean;
   readonly isMeasured: boolean;
+  /** A skip that this does not accept counts as a failure. */
+  readonly skips: SkipPolicy;
   /** Builds what the tests share into `folder`, and returns the variables that tell them of it. */
   readonly prepare?: (folder: string) => Promise<Readonly<Record<string, string>>>;
 }
@@ -91,7 +94,7 @@ async function runBatches(
     for (let batch = next(); batch !== undefined; batch = next()) {
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
       const results = await runBatch(batch.files, { directory, scratch, environment, isMeasured });
-      progress.add(nameOf(batch), results, batch.seconds);
+      progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
   };
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
@@ -100,6 +103,14 @@ async function runBatches(
   await Promise.all([checks, ...sideBySide]);
   const alone = batches.filter(({ isAlone }) => isAlone);
   await runLane(0, () => alone.shift());
+}
+
+function judged(results: Results, policy: SkipPolicy): Results {
+  const skipped = results.skipped.filter((name) => isExcused(name, policy));
+  const refused = results.skipped
+    .filter((name) => !isExcused(name, policy))
+    .map((name) => `${name}: ${refusal(policy)}`);
+  return { ...results, skipped, failed: [...results.failed, ...refused] };
 }
 
 function nameOf({ files }: Batch): string {
@@ -138,8 +149,7 @@ class Progress {
       if (names.length > 0)
         console.log(`\n${heading}:\n${names.map((name) => `  ${name}`).join("\n")}`);
     console.log(`\nThe run took ${this.#elapsed()}.`);
-    console.log(`${skipped.length} skipped`);
-    console.log(`${passed} passed, ${failed.length} failed`);
+    console.log(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
     const timings = new Map(this.#results.flatMap((results) => results.timings));
     return { exitCode: failed.length === 0 ? 0 : 1, timings };
   }

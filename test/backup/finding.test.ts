@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { HAS_S3_SERVER } from "../harness/s3-server.ts";
+import { WHY_NO_S3 } from "../harness/s3-server.ts";
 import {
   backupsIn,
   counts,
@@ -14,6 +14,7 @@ import {
 } from "./fixture.ts";
 import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
+import { testUnless } from "../harness/skips.ts";
 
 setDefaultTimeout(120_000);
 
@@ -28,41 +29,44 @@ afterAll(() => site[Symbol.asyncDispose]());
 const typeOf = (headers: Headers) => ({ "Content-Type": headers.get("Content-Type") ?? "" });
 const snapshot = (...args: readonly string[]) => store.run("snapshot", ...args);
 
-test("the commands' own output leads to a key that was deleted three backups ago", async () => {
-  const s3 = HAS_S3_SERVER ? await site.s3() : undefined;
-  const user = store.with(s3?.environment ?? {});
-  const place = s3 === undefined ? site.path("nightly") : "s3://backups/nightly";
-  const follow = (text: string, pattern: RegExp, ...more: readonly string[]) => {
-    const command = pattern.exec(text)?.[1];
-    expect(command, text).toBeDefined();
-    const words = command!.replace("PLACE", place).replace("BUCKET/KEY", "users/bob").split(" ");
-    return user.run(...words, ...more);
-  };
-  await user.put("users/bob", "Bob");
-  await user.put("users/bobby", "Bobby");
-  await user.save(place, "--keep", "4");
-  await user.delete("users/bob");
-  await user.delete("users/bobby");
-  for (let night = 0; night < 3; night++) await user.save(place, "--keep", "4");
+testUnless(WHY_NO_S3)(
+  "the commands' own output leads to a key that was deleted three backups ago",
+  async () => {
+    const s3 = await site.s3();
+    const user = store.with(s3.environment);
+    const place = "s3://backups/nightly";
+    const follow = (text: string, pattern: RegExp, ...more: readonly string[]) => {
+      const command = pattern.exec(text)?.[1];
+      expect(command, text).toBeDefined();
+      const words = command!.replace("PLACE", place).replace("BUCKET/KEY", "users/bob").split(" ");
+      return user.run(...words, ...more);
+    };
+    await user.put("users/bob", "Bob");
+    await user.put("users/bobby", "Bobby");
+    await user.save(place, "--keep", "4");
+    await user.delete("users/bob");
+    await user.delete("users/bobby");
+    for (let night = 0; night < 3; night++) await user.save(place, "--keep", "4");
 
-  const guess = await user.run("undelete");
-  const unconfirmed = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/);
-  expect(expectExit(unconfirmed, 0).stdout).toStartWith("restored 0 keys");
-  expect(unconfirmed.stderr).toContain("older backups may have");
-  const whole = await user.run("snapshot", "restore", place, "--undelete");
-  expect(whole.stderr).toMatch(/older backups may have.*Write 0 keys/s);
-  const merging = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/);
-  expect(merging.stderr).toContain('Restore key "users/bob" of');
-  const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
-  expect(newest.stdout).toStartWith("restored 0 keys");
-  const found = expectExit(await follow(newest.stderr, /`hutch (snapshot ls .*)`/), 0);
-  expect(found.stdout.match(/ (deleted|value) {2}/g)?.map((state) => state.trim())).toEqual([
-    ...["deleted", "deleted", "deleted", "value"],
-  ]);
-  expectFailure(await follow(found.stdout, /hutch (snapshot restore .*)/), "Write 1 key");
-  expectExit(await follow(found.stdout, /hutch (snapshot restore .*)/, "--yes"), 0);
-  expect(await user.bodies("users")).toEqual({ bob: "Bob" });
-});
+    const guess = await user.run("undelete");
+    const unconfirmed = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/);
+    expect(expectExit(unconfirmed, 0).stdout).toStartWith("restored 0 keys");
+    expect(unconfirmed.stderr).toContain("older backups may have");
+    const whole = await user.run("snapshot", "restore", place, "--undelete");
+    expect(whole.stderr).toMatch(/older backups may have.*Write 0 keys/s);
+    const merging = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/);
+    expect(merging.stderr).toContain('Restore key "users/bob" of');
+    const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
+    expect(newest.stdout).toStartWith("restored 0 keys");
+    const found = expectExit(await follow(newest.stderr, /`hutch (snapshot ls .*)`/), 0);
+    expect(found.stdout.match(/ (deleted|value) {2}/g)?.map((state) => state.trim())).toEqual([
+      ...["deleted", "deleted", "deleted", "value"],
+    ]);
+    expectFailure(await follow(found.stdout, /hutch (snapshot restore .*)/), "Write 1 key");
+    expectExit(await follow(found.stdout, /hutch (snapshot restore .*)/, "--yes"), 0);
+    expect(await user.bodies("users")).toEqual({ bob: "Bob" });
+  },
+);
 
 test("`ls --from` lists complete, unfinished and damaged backups, and `rm` takes their names", async () => {
   const place = site.path("series");

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sliced } from "../support/long-run.ts";
-import { HAS_S3_SERVER, WHY_NO_S3 } from "../harness/s3-server.ts";
+import { WHY_NO_S3 } from "../harness/s3-server.ts";
 import {
   counts,
   expectExit,
@@ -155,50 +155,53 @@ test("an empty cluster can be saved, verified and restored", async () => {
 const INTERRUPTED = [
   // The save with --keep also goes to a directory.
   ...sliced([{ title: "to a directory", isS3: false, args: [] }], []),
-  { title: "to S3 (needs rclone)", isS3: true, args: [] },
+  { title: "to S3", isS3: true, args: [] },
   { title: "with --keep", isS3: false, args: ["--keep", "2"] },
 ];
 
 for (const { title, isS3, args } of INTERRUPTED)
-  test.concurrent.skipIf(isS3 && !HAS_S3_SERVER)(`a killed save ${title} goes on`, async () => {
-    await using site = new Site();
-    const source = await site.node();
-    const s3 = isS3 ? await site.s3() : undefined;
-    const environment = s3?.environment ?? {};
-    const folder = join(s3?.objects ?? site.path(), "backup");
-    const place = s3 === undefined ? folder : "s3://backups/backup";
-    const digestsOf = (name: string): string[] =>
-      Object.entries(filesIn(folder)).flatMap(([path, sum]) =>
-        basename(path) === name ? [sum] : [],
-      );
-    await source.fill("users", 4000, { bytes: 1000 });
-    const [gated, gate] = await site.gated(source);
+  testUnless(isS3 ? WHY_NO_S3 : undefined, test.concurrent)(
+    `a killed save ${title} goes on`,
+    async () => {
+      await using site = new Site();
+      const source = await site.node();
+      const s3 = isS3 ? await site.s3() : undefined;
+      const environment = s3?.environment ?? {};
+      const folder = join(s3?.objects ?? site.path(), "backup");
+      const place = s3 === undefined ? folder : "s3://backups/backup";
+      const digestsOf = (name: string): string[] =>
+        Object.entries(filesIn(folder)).flatMap(([path, sum]) =>
+          basename(path) === name ? [sum] : [],
+        );
+      await source.fill("users", 4000, { bytes: 1000 });
+      const [gated, gate] = await site.gated(source);
 
-    // The export has about 4.6 MB. It stalls until a checkpoint is due, and is killed after that checkpoint.
-    const stalled = gate.closeAfter(1_500_000);
-    const save = gated.with(environment).start("snapshot", "save", place, ...args);
-    site.defer(() => save.end("SIGKILL"));
-    await midway(stalled, save.exited);
-    const [first] = digestsOf(PROGRESS);
-    await Bun.sleep(CHECKPOINT_MS);
-    gate.open();
-    await midway(gate.closeAfter(2_000_000), save.exited);
-    await until("a checkpoint is saved", () => digestsOf(PROGRESS).some((sum) => sum !== first));
-    await save.end("SIGKILL");
-    gate.reset();
-    expect(digestsOf(MANIFEST)).toEqual([]);
-    expectFailure(await verify(place, environment), MANIFEST);
+      // The export has about 4.6 MB. It stalls until a checkpoint is due, and is killed after that checkpoint.
+      const stalled = gate.closeAfter(1_500_000);
+      const save = gated.with(environment).start("snapshot", "save", place, ...args);
+      site.defer(() => save.end("SIGKILL"));
+      await midway(stalled, save.exited);
+      const [first] = digestsOf(PROGRESS);
+      await Bun.sleep(CHECKPOINT_MS);
+      gate.open();
+      await midway(gate.closeAfter(2_000_000), save.exited);
+      await until("a checkpoint is saved", () => digestsOf(PROGRESS).some((sum) => sum !== first));
+      await save.end("SIGKILL");
+      gate.reset();
+      expect(digestsOf(MANIFEST)).toEqual([]);
+      expectFailure(await verify(place, environment), MANIFEST);
 
-    const bytesBefore = gate.bytes;
-    await gated.with(environment).save(place, ...args);
-    expect(gate.bytes - bytesBefore).toBeLessThan(4_000_000);
-    expect(digestsOf(PROGRESS)).toEqual([]);
-    const copied = await source
-      .with(environment)
-      .restore(place, ["--bucket", "users", "--as", "copy"]);
-    expect(copied.counts).toEqual(counts({ restored: 4000 }));
-    expect(await source.listed("copy")).toEqual(await source.listed("users"));
-  });
+      const bytesBefore = gate.bytes;
+      await gated.with(environment).save(place, ...args);
+      expect(gate.bytes - bytesBefore).toBeLessThan(4_000_000);
+      expect(digestsOf(PROGRESS)).toEqual([]);
+      const copied = await source
+        .with(environment)
+        .restore(place, ["--bucket", "users", "--as", "copy"]);
+      expect(copied.counts).toEqual(counts({ restored: 4000 }));
+      expect(await source.listed("copy")).toEqual(await source.listed("users"));
+    },
+  );
 
 // Beside the saves above, the nodes of this cluster stall on two cores and refuse its first writes.
 test("three nodes give a whole backup or none after a pause, and a whole one with a dead node", async () => {

@@ -13,13 +13,13 @@ import {
   storedNamesOf,
   writeSavedFile,
 } from "../../src/cli/backup/saved-file.ts";
-import { HAS_S3_SERVER, S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
+import { S3Server, WHY_NO_S3 } from "../harness/s3-server.ts";
 import { describeUnless } from "../harness/skips.ts";
 
 const directory = fs.mkdtempSync(join(tmpdir(), "hutch-places-"));
 let s3;
 beforeAll(async () => {
-  if (HAS_S3_SERVER) s3 = await S3Server.start();
+  if (WHY_NO_S3 === undefined) s3 = await S3Server.start();
 });
 afterAll(async () => {
   await s3?.stop();

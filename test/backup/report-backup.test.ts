@@ -10,8 +10,9 @@ import type { Options } from "../../src/cli/console/option-values.ts";
 import type { BackupKind } from "../../src/administration/reports.ts";
 import { freePort } from "../harness/free-port.ts";
 import { hutch, NodeProcess, withCluster, withDirectory } from "../harness/node-process.ts";
-import { checkOut, hasHistoryOf } from "../released/program.ts";
+import { checkOut, lackingHistory } from "../released/program.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { testUnless } from "../harness/skips.ts";
 
 /** A release that does not record backups. */
 const RELEASE = "1f0a7ed";
@@ -84,8 +85,8 @@ describe("reportBackup()", () => {
     expect(await warningsOf("export", { url })).toContain("no node has recorded its time");
   });
 
-  test.skipIf(!hasHistoryOf(RELEASE))(
-    "leaves data that an older version opens, and warns of that version (needs the repository's history)",
+  testUnless(lackingHistory(RELEASE))(
+    "leaves data that an older version opens, and warns of that version",
     () =>
       withDirectory(async (directory) => {
         const checkout = await checkOut(RELEASE, join(directory, "released"));

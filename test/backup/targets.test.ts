@@ -16,10 +16,10 @@ import {
   verify,
 } from "./fixture.ts";
 import { midway } from "./gate.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
+import { EXCUSES } from "../harness/excuses.ts";
 
-const succeeds = (...words: string[]): boolean =>
-  Bun.which(words[0]!) !== null && Bun.spawnSync(words).success;
+const succeeds = (...words: string[]): boolean => Bun.spawnSync(words).success;
 const mountSmall = (directory: string): boolean =>
   succeeds("mount", "-t", "tmpfs", "-o", "size=512k", "tmpfs", directory);
 
@@ -30,7 +30,7 @@ function canMount(): boolean {
   return isPossible;
 }
 
-const WHY_NO_MOUNT = canMount() ? undefined : "needs the right to mount a tmpfs";
+const WHY_NO_MOUNT = lacking("mount") ?? (canMount() ? undefined : EXCUSES.mounts);
 
 /** A file system of 512 KiB that is unmounted with the site. */
 function smallPlaceIn(own: Site): string {

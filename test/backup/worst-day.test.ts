@@ -1,12 +1,13 @@
 /** A cluster is backed up under load and loses all disks. More than `gc-delay` later a new cluster gets every key back. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { rmSync } from "node:fs";
 import { jsonBody } from "../released/cluster.ts";
 import { writeKinds } from "../released/kinds.ts";
 import { sliced } from "../support/long-run.ts";
-import { HAS_S3_SERVER } from "../harness/s3-server.ts";
+import { WHY_NO_S3 } from "../harness/s3-server.ts";
 import { COLLECTING, expectExit, large, Site, type Store, verify } from "./fixture.ts";
 import { until } from "../harness/until.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const USERS = sliced(3000, 1100);
 const SESSIONS = 300;
@@ -133,56 +134,58 @@ async function expectUsable(store: Store): Promise<void> {
   await expect(store.ask("GET /v1/kv/cache/key")).rejects.toThrow("key-not-found");
 }
 
-const MEDIUM = HAS_S3_SERVER ? "S3" : "a directory, since S3 needs rclone";
+testUnless(WHY_NO_S3)(
+  "every kind of bucket and value survives the loss of all disks in S3",
+  async () => {
+    await using site = new Site();
+    const [lost, partner, s3] = await Promise.all([
+      site.cluster("lost", COLLECTING),
+      site.node(["--cluster", "partner"]),
+      site.s3(),
+    ]);
+    const place = "s3://backups/nightly";
+    const { environment } = s3;
+    const old = lost.urls.map((url) => site.storeAt(url).with(environment));
+    await writeKinds(old[0]!.ask);
+    await writePlainValues(old[1]!);
+    await writeSiblings(old[2]!);
+    await writeOtherBuckets(old[0]!, partner);
+    await old[0]!.setBucket("busy-strong", { strong: true });
+    await old[1]!.fill("users", USERS);
+    const before = await stateOf(old[0]!);
+    expect(before.properties["linked"]).not.toMatchObject({ links: [] });
+    expect(Object.keys(before.users)).toHaveLength(USERS);
 
-test(`every kind of bucket and value survives the loss of all disks in ${MEDIUM}`, async () => {
-  await using site = new Site();
-  const [lost, partner, s3] = await Promise.all([
-    site.cluster("lost", COLLECTING),
-    site.node(["--cluster", "partner"]),
-    HAS_S3_SERVER ? site.s3() : undefined,
-  ]);
-  const place = s3 === undefined ? site.path("backups") : "s3://backups/nightly";
-  const environment = s3?.environment ?? {};
-  const old = lost.urls.map((url) => site.storeAt(url).with(environment));
-  await writeKinds(old[0]!.ask);
-  await writePlainValues(old[1]!);
-  await writeSiblings(old[2]!);
-  await writeOtherBuckets(old[0]!, partner);
-  await old[0]!.setBucket("busy-strong", { strong: true });
-  await old[1]!.fill("users", USERS);
-  const before = await stateOf(old[0]!);
-  expect(before.properties["linked"]).not.toMatchObject({ links: [] });
-  expect(Object.keys(before.users)).toHaveLength(USERS);
+    const load = new Load(old);
+    site.defer(() => load.stop());
+    await until("every key under load is written", () => load.isWarm);
+    await old[2]!.fill("sessions", SESSIONS, { ttl: 3 });
+    const acknowledged = new Map(load.acknowledged);
+    await old[0]!.save(place, "--keep", "2");
+    await load.stop();
+    expect(load.acknowledged).not.toEqual(acknowledged);
+    await lost.stop();
+    rmSync(lost.directory, { recursive: true });
 
-  const load = new Load(old);
-  site.defer(() => load.stop());
-  await until("every key under load is written", () => load.isWarm);
-  await old[2]!.fill("sessions", SESSIONS, { ttl: 3 });
-  const acknowledged = new Map(load.acknowledged);
-  await old[0]!.save(place, "--keep", "2");
-  await load.stop();
-  expect(load.acknowledged).not.toEqual(acknowledged);
-  await lost.stop();
-  rmSync(lost.directory, { recursive: true });
+    // These keys expire after the backup, so their collection also proves that `gc-delay` has passed.
+    const rebuilt = await site.cluster("rebuilt", COLLECTING);
+    const fresh = rebuilt.urls.map((url) => site.storeAt(url).with(environment));
+    await fresh[0]!.fill("scratch", SCRATCH_KEYS, { ttl: 1 });
+    expectExit(await verify(place, environment), 0);
+    await fresh[0]!.untilCollected("scratch");
 
-  // These keys expire after the backup, so their collection also proves that `gc-delay` has passed.
-  const rebuilt = await site.cluster("rebuilt", COLLECTING);
-  const fresh = rebuilt.urls.map((url) => site.storeAt(url).with(environment));
-  await fresh[0]!.fill("scratch", SCRATCH_KEYS, { ttl: 1 });
-  expectExit(await verify(place, environment), 0);
-  await fresh[0]!.untilCollected("scratch");
-
-  const { counts } = await fresh[1]!.restore(place);
-  expect(counts).toMatchObject({ newer: 0, deleted: 0, maybeDeleted: 0, overwritten: 0 });
-  expect(counts.restored).toBeGreaterThan(USERS);
-  const linked = { ...before.properties["linked"], links: [] };
-  const expected = { ...before, properties: { ...before.properties, linked } };
-  expect(await stateOf(fresh[2]!)).toEqual(expected);
-  expect(await fresh[2]!.listed("sessions")).toEqual({});
-  for (const [path, version] of acknowledged) {
-    const restored = Number(await (await fresh[0]!.ask(`GET /v1/kv/${path}`)).text());
-    expect(restored, path).toBeGreaterThanOrEqual(version);
-  }
-  await expectUsable(fresh[0]!);
-}, 180_000);
+    const { counts } = await fresh[1]!.restore(place);
+    expect(counts).toMatchObject({ newer: 0, deleted: 0, maybeDeleted: 0, overwritten: 0 });
+    expect(counts.restored).toBeGreaterThan(USERS);
+    const linked = { ...before.properties["linked"], links: [] };
+    const expected = { ...before, properties: { ...before.properties, linked } };
+    expect(await stateOf(fresh[2]!)).toEqual(expected);
+    expect(await fresh[2]!.listed("sessions")).toEqual({});
+    for (const [path, version] of acknowledged) {
+      const restored = Number(await (await fresh[0]!.ask(`GET /v1/kv/${path}`)).text());
+      expect(restored, path).toBeGreaterThanOrEqual(version);
+    }
+    await expectUsable(fresh[0]!);
+  },
+  180_000,
+);

@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { diskErrorOf } from "../../src/bun/disk/disk-errors.ts";
 import { syncCallsOf } from "../../src/bun/disk/durable-sync.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
+import { required } from "../harness/prerequisites.ts";
 
 /** Every other call is interrupted. */
 const SUBSTITUTE = `
@@ -22,13 +23,12 @@ const NOT_OPEN = 999_999;
 
 const folder = fs.mkdtempSync(join(tmpdir(), "hutch-full-sync-"));
 afterAll(() => fs.rmSync(folder, { recursive: true }));
-const compiler = ["cc", "gcc", "clang"].find((name) => Bun.which(name) !== null);
-const testWithCompiler = testUnless(compiler === undefined ? "needs a C compiler" : undefined);
+const testWithCompiler = testUnless(lacking("cc"));
 
 function callsOfMacOs() {
   const library = join(folder, "substitute.so");
   if (!fs.existsSync(library)) {
-    const command = [compiler!, "-shared", "-fPIC", "-xc", "-o", library, "-"];
+    const command = [required("cc"), "-shared", "-fPIC", "-xc", "-o", library, "-"];
     expect(Bun.spawnSync(command, { stdin: Buffer.from(SUBSTITUTE) }).exitCode).toBe(0);
   }
   return syncCallsOf("darwin", library);

@@ -8,6 +8,7 @@ import { withDirectory } from "../harness/node-process.ts";
 import { type WhyNot, lacking, lackingProc, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 import { SCHED_IDLE, SCHED_OTHER, Spinner } from "./spin-job.ts";
+import { EXCUSES } from "../harness/excuses.ts";
 
 /** Both the limit and the capability are taken away. Only root has the capability, and may drop it. */
 const WITHOUT_PERMISSION = [
@@ -24,13 +25,13 @@ const succeeds = (words: readonly string[]): boolean => Bun.spawnSync([...words]
 const cannotYield: WhyNot =
   lackingProc() ??
   lacking("chrt") ??
-  (succeeds(LEAVE_IDLE) ? undefined : "needs RLIMIT_NICE of 20, or CAP_SYS_NICE");
+  (succeeds(LEAVE_IDLE) ? undefined : `${EXCUSES.scheduling}, or RLIMIT_NICE of 20`);
 const cannotDrop: WhyNot =
   lackingProc() ??
   lacking("chrt", "prlimit", "setpriv") ??
   (succeeds([...WITHOUT_PERMISSION, "true"]) && !succeeds([...WITHOUT_PERMISSION, ...LEAVE_IDLE])
     ? undefined
-    : "needs a way to drop CAP_SYS_NICE");
+    : EXCUSES.scheduling);
 
 /** A job cannot starve within two checks, so these steps do not depend on the load of the machine. */
 testUnless(cannotYield)("a worker is in SCHED_IDLE only during a job that is not urgent", () =>

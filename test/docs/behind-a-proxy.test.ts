@@ -2,7 +2,7 @@
  * The configurations of docs/behind-a-proxy.md as they stand there, in front of three nodes: only ports, certificates and the addresses of the nodes are
  * others. A proxy that is not installed is named on standard error (`apt-get install nginx haproxy caddy`).
  */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,8 +14,9 @@ import { freePort } from "../harness/free-port.ts";
 import { until } from "../harness/until.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
-import { lacking, testUnless } from "../harness/skips.ts";
-import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
+import { describeUnless, lacking, testUnless } from "../harness/skips.ts";
+import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
+import { required } from "../harness/prerequisites.ts";
 
 const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
@@ -74,14 +75,14 @@ test("the page has a block for every proxy", () => {
 });
 
 // The tests below run with the proxies that are installed. Each missing one is listed as a skip.
-for (const name of names.filter((each) => Bun.which(each) === null))
+for (const name of names.filter((each) => lacking(each) !== undefined))
   testUnless(lacking(name))(`through ${name} as on the page`, () => undefined);
 
 type Send = (url: string, init?: RequestInit) => Promise<Response>;
-const installed = names.filter((name) => Bun.which(name) !== null);
+const installed = names.filter((name) => lacking(name) === undefined);
 
-describe.skipIf(installed.length === 0)(
-  "through a proxy as on the page (needs nginx, haproxy or caddy)",
+describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
+  "through a proxy as on the page",
   () => {
     let directory: string;
     let cluster: ClusterProcess;
@@ -103,7 +104,7 @@ describe.skipIf(installed.length === 0)(
       const home = join(directory, name);
       mkdirSync(home);
       writeFileSync(join(home, "site"), siteOf(name, home, cluster));
-      return Bun.spawn([Bun.which(name)!, ...PROXIES[name](home)], {
+      return Bun.spawn([required(name), ...PROXIES[name](home)], {
         env: { ...process.env, HOME: home },
         stdio: ["ignore", "ignore", Bun.file(join(home, "log"))],
       });
@@ -250,8 +251,8 @@ describe.skipIf(installed.length === 0)(
       });
     });
 
-    test.if(installed.includes("nginx"))(
-      "nginx passes a refusal on before the upload has arrived (needs nginx)",
+    testUnless(lacking("nginx"))(
+      "nginx passes a refusal on before the upload has arrived",
       async () => {
         const socket = connect({
           host: "127.0.0.1",
@@ -270,27 +271,24 @@ describe.skipIf(installed.length === 0)(
       },
     );
 
-    test.if(installed.includes("nginx"))(
-      "nginx sends few requests to a node that hangs (needs nginx)",
-      async () => {
-        const { child } = cluster.node(2);
-        const reads: Promise<unknown>[] = [];
-        let hangingCount = 0;
-        child.kill("SIGSTOP");
-        try {
-          for (let at = 0; at < 30; at++) {
-            const read = sendTo("nginx")("/healthz").then((response) => response.text());
-            reads.push(read);
-            if ((await Promise.race([read, Bun.sleep(700)])) === undefined) hangingCount++;
-          }
-        } finally {
-          child.kill("SIGCONT");
+    testUnless(lacking("nginx"))("nginx sends few requests to a node that hangs", async () => {
+      const { child } = cluster.node(2);
+      const reads: Promise<unknown>[] = [];
+      let hangingCount = 0;
+      child.kill("SIGSTOP");
+      try {
+        for (let at = 0; at < 30; at++) {
+          const read = sendTo("nginx")("/healthz").then((response) => response.text());
+          reads.push(read);
+          if ((await Promise.race([read, Bun.sleep(700)])) === undefined) hangingCount++;
         }
-        await Promise.all(reads);
-        await untilAllUp(cluster);
-        expect(hangingCount).toBeLessThan(4);
-      },
-    );
+      } finally {
+        child.kill("SIGCONT");
+      }
+      await Promise.all(reads);
+      await untilAllUp(cluster);
+      expect(hangingCount).toBeLessThan(4);
+    });
 
     test("a session goes on while a node dies and comes back", async () => {
       const sessions = new Map(
@@ -314,37 +312,31 @@ describe.skipIf(installed.length === 0)(
       await steps(60, 90);
     });
 
-    test.skipIf(browserPath === undefined)(
-      "the dashboard is live, and can write (needs Chromium)",
-      async () => {
-        const rules = [
-          `--host-resolver-rules=MAP ${NAME} 127.0.0.1`,
-          "--ignore-certificate-errors",
-        ];
-        const browser = await startBrowser(rules);
-        try {
-          await throughEach(async (name, send) => {
-            const { page, troubles } = await watchedPage(browser, [originOf(name)]);
-            const events = page.waitForResponse(/\/v1\/admin\/live$/);
-            await page.goto(`${originOf(name)}/ui`);
-            expect((await events).status()).toBe(200);
-            for (const id of ["n1", "n2", "n3"])
-              await page.getByText(id, { exact: true }).first().waitFor();
-            const path = `/v1/kv/${name}/note`;
-            await send(path, { method: "PUT", body: "before" });
-            await page.goto(`${originOf(name)}/ui#/keys/${name}?key=note`);
-            const panel = page.getByRole("region", { name: "Key", exact: true });
-            await panel.getByRole("button", { name: "Edit" }).click();
-            await panel.getByLabel("Value", { exact: true }).last().fill(`by ${name}`);
-            await panel.getByRole("button", { name: "Save" }).click();
-            await panel.getByText("Saved: ").waitFor();
-            expect(await (await send(path)).text()).toBe(`by ${name}`);
-            expect(troubles).toEqual([]);
-          });
-        } finally {
-          await browser.close();
-        }
-      },
-    );
+    testUnless(noBrowser)("the dashboard is live, and can write", async () => {
+      const rules = [`--host-resolver-rules=MAP ${NAME} 127.0.0.1`, "--ignore-certificate-errors"];
+      const browser = await startBrowser(rules);
+      try {
+        await throughEach(async (name, send) => {
+          const { page, troubles } = await watchedPage(browser, [originOf(name)]);
+          const events = page.waitForResponse(/\/v1\/admin\/live$/);
+          await page.goto(`${originOf(name)}/ui`);
+          expect((await events).status()).toBe(200);
+          for (const id of ["n1", "n2", "n3"])
+            await page.getByText(id, { exact: true }).first().waitFor();
+          const path = `/v1/kv/${name}/note`;
+          await send(path, { method: "PUT", body: "before" });
+          await page.goto(`${originOf(name)}/ui#/keys/${name}?key=note`);
+          const panel = page.getByRole("region", { name: "Key", exact: true });
+          await panel.getByRole("button", { name: "Edit" }).click();
+          await panel.getByLabel("Value", { exact: true }).last().fill(`by ${name}`);
+          await panel.getByRole("button", { name: "Save" }).click();
+          await panel.getByText("Saved: ").waitFor();
+          expect(await (await send(path)).text()).toBe(`by ${name}`);
+          expect(troubles).toEqual([]);
+        });
+      } finally {
+        await browser.close();
+      }
+    });
   },
 );

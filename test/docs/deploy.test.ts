@@ -17,7 +17,7 @@ import { directoryOf, makeDirectory, removeRun, runNameOf } from "../harness/nem
 import { deployCommands } from "../harness/drills/deploy-page.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
 import { makeMachines } from "../support/fakes/stand-in-machines.ts";
-import { testUnless } from "../harness/skips.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 
 const WAIT_MS = 45_000;
@@ -122,16 +122,13 @@ test("the backup service makes a backup that verifies", async () => {
   expect(readdirSync(on(0, "var/backups/hutch"))).toHaveLength(1);
 });
 
-test.skipIf(Bun.which("systemd-analyze") === null)(
-  "systemd accepts the installed units (needs systemd-analyze)",
-  async () => {
-    // systemd looks for the executable outside the machine's root.
-    const copy = `sed 's#/usr/local/bin/hutch#${on(0, "usr/local/bin/hutch")}#' "$unit" > "\${unit##*/}"`;
-    const script = `mkdir units; cd units; for unit in ${on(0, "etc/systemd/system")}/*; do ${copy}; done
+testUnless(lacking("systemd-analyze"))("systemd accepts the installed units", async () => {
+  // systemd looks for the executable outside the machine's root.
+  const copy = `sed 's#/usr/local/bin/hutch#${on(0, "usr/local/bin/hutch")}#' "$unit" > "\${unit##*/}"`;
+  const script = `mkdir units; cd units; for unit in ${on(0, "etc/systemd/system")}/*; do ${copy}; done
       ls | wc -l; systemd-analyze verify --man=no ./*`;
-    expect(await tryScript(script)).toEqual({ isOk: true, stdout: "3\n", stderr: "" });
-  },
-);
+  expect(await tryScript(script)).toEqual({ isOk: true, stdout: "3\n", stderr: "" });
+});
 
 test("recovery points replace the nightly backup, and give way to it again", async () => {
   const every = (time: string) =>

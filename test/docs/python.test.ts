@@ -3,10 +3,8 @@ import { expect } from "bun:test";
 import { freePort } from "../harness/free-port.ts";
 import { withCluster } from "../harness/node-process.ts";
 import { blocksOf, pageText } from "../harness/pages.ts";
-import { testUnless } from "../harness/skips.ts";
-
-const python = Bun.which(process.env["HUTCH_PYTHON"] ?? "python3");
-const canRun = python !== null && Bun.spawnSync([python, "-c", "import requests"]).success;
+import { lacking, testUnless } from "../harness/skips.ts";
+import { required } from "../harness/prerequisites.ts";
 
 /** Forwards each request to a node, and closes the connection instead of returning the response. */
 function losingProxy(nodeUrl: string) {
@@ -41,7 +39,7 @@ function losingProxy(nodeUrl: string) {
   };
 }
 
-testUnless(canRun ? undefined : "needs python3 with requests")(
+testUnless(lacking("python3-requests"))(
   "docs/python.md prints what it says, although one node is down and another loses its responses",
   async () => {
     await withCluster(3, async (cluster) => {
@@ -53,7 +51,7 @@ testUnless(canRun ? undefined : "needs python3 with requests")(
         .replace("http://127.0.0.1:7002", proxy.url)
         .replace("http://127.0.0.1:7003", cluster.url(1));
       const said = [...program.matchAll(/^print\(.*  # (.+)$/gm)].map(([, line]) => line);
-      const child = Bun.spawn([python!, "-c", program], {
+      const child = Bun.spawn([required("python3-requests"), "-c", program], {
         stderr: "pipe",
         env: { ...process.env, no_proxy: "127.0.0.1" },
       });

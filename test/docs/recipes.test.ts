@@ -14,7 +14,8 @@ import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { hutch } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
-import { browserPath, startBrowser, watchedPage } from "../ui/browser.ts";
+import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
+import { describeUnless } from "../harness/skips.ts";
 
 const text = pageText("docs/recipes.md");
 /** The paragraph above a block begins with the name of its file. */
@@ -276,7 +277,7 @@ describe("the index", () => {
   });
 });
 
-describe.skipIf(browserPath === undefined)("in a browser (needs Chromium)", () => {
+describeUnless(noBrowser)("in a browser", () => {
   let browser: Browser;
   beforeAll(async () => void (browser = await startBrowser()));
   afterAll(() => browser?.close());

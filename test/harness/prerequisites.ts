@@ -8,7 +8,10 @@ import { existsSync } from "node:fs";
 import { homedir, machine } from "node:os";
 import { isAbsolute, join } from "node:path";
 
-export const CACHE: string = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "hutch");
+export const CACHE: string = join(
+  process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"),
+  "hutch",
+);
 
 export interface Source {
   readonly kind: "debian" | "unpacked" | "conda";
@@ -32,7 +35,12 @@ const debian = (...packages: string[]): Source => ({ kind: "debian", packages })
 const unpacked = (name: string): Source => ({ kind: "unpacked", packages: [name] });
 const conda = (...packages: string[]): Source => ({ kind: "conda", packages });
 
-const LIBRARY_FOLDERS = [`/usr/lib/${machine().replace("arm64", "aarch64")}-linux-gnu`, "/usr/lib", "/usr/lib64", "/usr/local/lib"];
+const LIBRARY_FOLDERS = [
+  `/usr/lib/${machine().replace("arm64", "aarch64")}-linux-gnu`,
+  "/usr/lib",
+  "/usr/lib64",
+  "/usr/local/lib",
+];
 const TRIAL_MS_MAX = 60_000;
 
 export const FOR_TESTS = {
@@ -41,7 +49,12 @@ export const FOR_TESTS = {
   cc: { sources: [debian("gcc", "libc6-dev")], files: ["cc", "gcc", "clang"] },
   chromium: {
     sources: [debian("chromium")],
-    files: ["chromium", "chromium-browser", "google-chrome", "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"],
+    files: [
+      "chromium",
+      "chromium-browser",
+      "google-chrome",
+      "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
+    ],
     variable: "HUTCH_CHROMIUM",
   },
   chrt: { sources: [debian("util-linux")] },
@@ -53,7 +66,9 @@ export const FOR_TESTS = {
   kubectl: { sources: [conda("kubernetes-client=1.34")] },
   libfaketime: {
     sources: [debian("libfaketime")],
-    files: LIBRARY_FOLDERS.flatMap((folder) => ["faketime", ""].map((below) => join(folder, below, "libfaketime.so.1"))),
+    files: LIBRARY_FOLDERS.flatMap((folder) =>
+      ["faketime", ""].map((below) => join(folder, below, "libfaketime.so.1")),
+    ),
   },
   "mkfs.ext4": { sources: [debian("e2fsprogs")] },
   mount: { sources: [debian("mount")] },
@@ -74,7 +89,12 @@ export const FOR_TESTS = {
     trial: ["-c", "import requests"],
   },
   // Debian's version precedes 1.65, which brought the S3 server.
-  rclone: { sources: [conda("rclone=1.73"), conda("rclone")], variable: "HUTCH_RCLONE", trial: ["serve", "s3", "--help"], shows: "--auth-key" },
+  rclone: {
+    sources: [conda("rclone=1.73"), conda("rclone")],
+    variable: "HUTCH_RCLONE",
+    trial: ["serve", "s3", "--help"],
+    shows: "--auth-key",
+  },
   "redis-server": { sources: [debian("redis-server"), conda("redis-server=7.2")] },
   seaweedfs: { sources: [conda("seaweedfs=4.18")], files: ["weed"], variable: "HUTCH_WEED" },
   setpriv: { sources: [debian("util-linux")] },
@@ -89,15 +109,28 @@ export const FOR_TESTS = {
 /** The nightly run adds the rows of the drills. */
 export const PREREQUISITES = {
   ...FOR_TESTS,
-  buildah: { sources: [debian("buildah")] },
+  // Its network backend is only a recommended package.
+  buildah: { sources: [debian("--install-recommends", "buildah")] },
   busybox: { sources: [debian("busybox")] },
-  "debian-archive-keyring": { sources: [debian("debian-archive-keyring")], files: ["/usr/share/keyrings/debian-archive-keyring.gpg"] },
+  "debian-archive-keyring": {
+    sources: [debian("debian-archive-keyring")],
+    files: ["/usr/share/keyrings/debian-archive-keyring.gpg"],
+  },
   debootstrap: { sources: [debian("debootstrap")] },
-  "docker-compose": { sources: [conda("docker-compose")], files: [join(folderOf("docker-compose"), "bin", "docker-compose")] },
+  "docker-compose": {
+    sources: [conda("docker-compose")],
+    files: [join(folderOf("docker-compose"), "bin", "docker-compose")],
+  },
   "g++": { sources: [debian("g++")] },
   go: { sources: [debian("golang-go")] },
-  kubernetes: { sources: [conda("kubernetes-server=1.34", "kubernetes-client=1.34", "etcd")], files: [join(folderOf("kubernetes"), "bin", "kube-apiserver")] },
-  "libc6-arm64-cross": { sources: [debian("libc6-arm64-cross")], files: ["/usr/aarch64-linux-gnu/lib/libc.so.6"] },
+  kubernetes: {
+    sources: [conda("kubernetes-server=1.34", "kubernetes-client=1.34", "etcd")],
+    files: [join(folderOf("kubernetes"), "bin", "kube-apiserver")],
+  },
+  "libc6-arm64-cross": {
+    sources: [debian("libc6-arm64-cross")],
+    files: ["/usr/aarch64-linux-gnu/lib/libc.so.6"],
+  },
   musl: { sources: [debian("musl")], files: ["/lib/ld-musl-x86_64.so.1"] },
   "qemu-aarch64": { sources: [debian("qemu-user")] },
   runc: { sources: [debian("runc")] },
@@ -116,18 +149,26 @@ export function lacking(...names: readonly PrerequisiteName[]): string | undefin
 /** @throws Error if it is missing */
 export function required(name: PrerequisiteName): string {
   const path = pathOf(name);
-  if (path === undefined) throw new Error(`Cannot find ${name}: \`bun run prerequisites ${name}\` installs it`);
+  if (path === undefined)
+    throw new Error(`Cannot find ${name}: \`bun run prerequisites ${name}\` installs it`);
   return path;
 }
 
 /** Looks on the `PATH`, and then in the cache. */
 export function pathOf(name: PrerequisiteName): string | undefined {
   const row: Prerequisite | undefined = PREREQUISITES[name];
-  if (row === undefined) throw new Error(`Cannot look for "${name}": add its row to ${import.meta.path}`);
+  if (row === undefined)
+    throw new Error(`Cannot look for "${name}": add its row to ${import.meta.path}`);
   const chosen = row.variable && process.env[row.variable];
-  const folders = ["bin", "sbin", "usr/bin", "usr/sbin"].map((below) => join(folderOf(name), below));
+  const folders = ["bin", "sbin", "usr/bin", "usr/sbin"].map((below) =>
+    join(folderOf(name), below),
+  );
+  // Debian leaves this off the `PATH` of an ordinary user.
+  folders.push("/usr/sbin");
   const placesOf = (file: string): string[] =>
-    isAbsolute(file) ? [file] : [Bun.which(file) ?? "", ...folders.map((folder) => join(folder, file))];
+    isAbsolute(file)
+      ? [file]
+      : [Bun.which(file) ?? "", ...folders.map((folder) => join(folder, file))];
   const files = chosen ? [chosen] : (row.files ?? [name]);
   return files.flatMap(placesOf).find((path) => existsSync(path) && isUsable(path, row));
 }

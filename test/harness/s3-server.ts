@@ -4,14 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "./free-port.ts";
 import type { WhyNot } from "./skips.ts";
+import { lacking, pathOf } from "./prerequisites.ts";
 
-const RCLONE = Bun.which(process.env["HUTCH_RCLONE"] ?? "rclone");
+const RCLONE = pathOf("rclone");
 const START_MS_MAX = 20_000;
 
-/** Versions before 1.65 lack the server. */
-export const HAS_S3_SERVER =
-  RCLONE !== null && Bun.spawnSync([RCLONE, "serve", "s3", "--help"]).stdout.includes("--auth-key");
-export const WHY_NO_S3: WhyNot = HAS_S3_SERVER ? undefined : "needs rclone 1.65 or later";
+export const WHY_NO_S3: WhyNot = lacking("rclone");
 
 export class S3Server {
   /** The directory that holds the objects of the bucket `backups`. */

@@ -1,25 +1,25 @@
-/** A test that cannot run on a machine is skipped, and its title says why. The runner lists these titles at its end. */
+/**
+ * A test that cannot run on a machine is skipped, and its title says why. No other file may skip a test. The runner
+ * lists these titles at its end, and in CI fails those whose reason is not in `excuses.ts`.
+ */
 import { describe, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { attempt } from "../../src/base/errors.ts";
 
+export { lacking } from "./prerequisites.ts";
+
 /** The reason why a test cannot run here, or `undefined` if it can. */
 export type WhyNot = string | undefined;
 
-export function testUnless(whyNot: WhyNot) {
+/** @param declare such as `test.concurrent` */
+export function testUnless(whyNot: WhyNot, declare: typeof test = test) {
   return (title: string, body: () => void | Promise<unknown>, timeoutMs?: number): void =>
-    test.skipIf(whyNot !== undefined)(withReason(title, whyNot), body, timeoutMs);
+    declare.skipIf(whyNot !== undefined)(withReason(title, whyNot), body, timeoutMs);
 }
 
 export function describeUnless(whyNot: WhyNot) {
   return (title: string, body: () => void): void =>
     describe.skipIf(whyNot !== undefined)(withReason(title, whyNot), body);
-}
-
-/** Names those of `programs` that are not on the path. */
-export function lacking(...programs: readonly string[]): WhyNot {
-  const missing = programs.filter((program) => Bun.which(program) === null);
-  return missing.length === 0 ? undefined : `needs ${missing.join(", ")}`;
 }
 
 export function lackingProc(): WhyNot {

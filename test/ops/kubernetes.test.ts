@@ -16,6 +16,7 @@ import { YAML } from "bun";
 import { buildProgram } from "../../src/cli/program.ts";
 import { settingValues } from "../support/serve-arguments.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
+import { required } from "../harness/prerequisites.ts";
 
 const repository = join(import.meta.dir, "..", "..");
 const folder = join(repository, "ops", "kubernetes");
@@ -284,7 +285,7 @@ describe("the Kubernetes manifests", () => {
   });
 
   testUnless(lacking("kubectl"))("kubectl builds the same", () => {
-    const { stdout } = Bun.spawnSync(["kubectl", "kustomize", folder]);
+    const { stdout } = Bun.spawnSync([required("kubectl"), "kustomize", folder]);
     const built = YAML.parse(stdout.toString()) as Manifest[];
     const kinds = (list: readonly Manifest[]) =>
       list

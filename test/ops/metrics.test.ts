@@ -8,6 +8,7 @@ import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { parseOpenMetrics } from "../support/models/openmetrics-parser.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
+import { required } from "../harness/prerequisites.ts";
 
 const root = join(import.meta.dir, "..", "..");
 const fileOf = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -107,7 +108,11 @@ describe("metrics of a node", () => {
   testUnless(lacking("promtool"))("promtool takes rules and metrics", async () => {
     const check = async (args: string[], input: string): Promise<string> => {
       const stdin = new TextEncoder().encode(input);
-      const child = Bun.spawn(["promtool", ...args], { stdin, stdout: "pipe", stderr: "pipe" });
+      const child = Bun.spawn([required("promtool"), ...args], {
+        stdin,
+        stdout: "pipe",
+        stderr: "pipe",
+      });
       const printed = (await child.stdout.text()) + (await child.stderr.text());
       return (await child.exited) === 0 ? "" : printed;
     };

@@ -7,6 +7,7 @@ import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
+import { required } from "../harness/prerequisites.ts";
 
 const RULES = join(ROOT, "ops/prometheus/rules.yml");
 const rules = readFileSync(RULES, "utf8");
@@ -200,7 +201,7 @@ testUnless(lacking("promtool"))(
         file,
         JSON.stringify({ rule_files: [RULES], evaluation_interval: "1m", tests }),
       );
-      const child = Bun.spawn(["promtool", "test", "rules", file], {
+      const child = Bun.spawn([required("promtool"), "test", "rules", file], {
         stdout: "pipe",
         stderr: "pipe",
       });

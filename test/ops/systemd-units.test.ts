@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
+import { lacking, testUnless } from "../harness/skips.ts";
 
 const read = (name: string): string => readFileSync(join(ROOT, "ops", "systemd", name), "utf8");
 const UNITS = ["hutch-backup.service", "hutch-points.service", "hutch-backup.timer"];
@@ -30,8 +31,8 @@ test("the template sets every variable that the service expands", () => {
   for (const [, name] of expanded) expect(set).toContain(name);
 });
 
-test.skipIf(Bun.which("systemd-analyze") === null)(
-  "systemd accepts the units of the backup and rates the service as little exposed (needs systemd-analyze)",
+testUnless(lacking("systemd-analyze"))(
+  "systemd accepts the units of the backup and rates the service as little exposed",
   () =>
     withDirectory(async (directory) => {
       const files = UNITS.map((name) => join(directory, name));

@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "../support/resp-text.ts";
+import { pathOf } from "../harness/prerequisites.ts";
 
 const DEADLINE_MS = 60_000;
 
@@ -17,8 +18,8 @@ export class RedisServer {
   }
 
   /** `undefined` where none is installed. @param more options, which win over those here */
-  static async start(program = Bun.which("redis-server"), more = []) {
-    if (program === null) return undefined;
+  static async start(program = pathOf("redis-server"), more = []) {
+    if (program === undefined) return undefined;
     const folder = fs.mkdtempSync(join(tmpdir(), "hutch-redis-"));
     const path = join(folder, "socket");
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--dir", folder];

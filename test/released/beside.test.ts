@@ -2,13 +2,14 @@
  * A released program beside this one in a cluster, as in an upgrade node by node: the program itself, out of the repository's history. It would take what it does not know
  * for damage, and "heal" it; so it is never shown any.
  */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 import { RELEASES } from "./releases.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const OLD = 2;
 const MARKED_KEYS = 16;
@@ -23,8 +24,8 @@ const ask = async (url: string, init: RequestInit = {}): Promise<string> => {
 };
 
 for (const release of releases)
-  test.skipIf(!hasHistoryOf(release))(
-    `release ${release} works beside new nodes, and is never shown what it does not know (needs the repository's history)`,
+  testUnless(lackingHistory(release))(
+    `release ${release} works beside new nodes, and is never shown what it does not know`,
     () =>
       withDirectory(async (directory) => {
         const released = await checkOut(release, join(directory, "released"));

@@ -1,16 +1,17 @@
 /** Release 1f0a7ed beside this program in one cluster: the two exchange their bucket tables. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const RELEASE = "1f0a7ed";
 const [NEW, OLD] = [0, 1];
 
-test.skipIf(!hasHistoryOf(RELEASE))(
-  `release ${RELEASE} and this program learn of the buckets that they have missed (needs the repository's history)`,
+testUnless(lackingHistory(RELEASE))(
+  `release ${RELEASE} and this program learn of the buckets that they have missed`,
   () =>
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));

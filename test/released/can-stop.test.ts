@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { type ClusterProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
 import { testUnless } from "../harness/skips.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 
 const RELEASE = "7176083";
 
@@ -29,7 +29,7 @@ async function check(cluster: ClusterProcess): Promise<void> {
     expect(await run(index, "health --can-stop")).toMatch(/^69 .*Cannot spare.* n3/s);
 }
 
-testUnless(hasHistoryOf(RELEASE) ? undefined : "needs the repository's history")(
+testUnless(lackingHistory(RELEASE))(
   "health --can-stop and layout limit work beside nodes that do not know them",
   () =>
     withDirectory(async (directory) => {

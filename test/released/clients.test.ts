@@ -1,10 +1,11 @@
 /** The client of each release with a current node, and the current client with the node of each release. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
 import { NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 import { RELEASES } from "./releases.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const BEFORE_TOUCHES = ["97ae4f1", "1f0a7ed", "27fe801", "f7d7dc4", "63d81f5"];
 
@@ -28,8 +29,8 @@ async function useIt(client: HutchClient): Promise<void> {
 }
 
 for (const release of RELEASES.map((path) => basename(path)))
-  test.skipIf(!hasHistoryOf(release))(
-    `the client and the node of ${release} each work with the current one (needs the repository's history)`,
+  testUnless(lackingHistory(release))(
+    `the client and the node of ${release} each work with the current one`,
     () =>
       withDirectory(async (directory) => {
         const checkout = await checkOut(release, join(directory, "released"));

@@ -1,17 +1,18 @@
 /** Expired values in a cluster with a member of release 0.2.0, which neither trims them nor merges their tombstones. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import { until } from "../harness/until.ts";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const RELEASE = "f7d7dc4";
 const OLD = 2;
 
-test.skipIf(!hasHistoryOf(RELEASE))(
-  "beside a released node, listings work and a trimmed import leaves the replicas equal (needs the repository's history)",
+testUnless(lackingHistory(RELEASE))(
+  "beside a released node, listings work and a trimmed import leaves the replicas equal",
   () =>
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));

@@ -1,5 +1,5 @@
 /** An early release cannot read references in the log. It refuses the store before it takes their blob for an orphan. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import { SimDisk } from "../../src/simulated-world/disk.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
@@ -7,12 +7,13 @@ import type { recover } from "../../src/storage/recovery.ts";
 import type { StorePorts } from "../../src/storage/store.ts";
 import { withDirectory } from "../harness/node-process.ts";
 import { OPTIONS, streamingStore, worldOn } from "../storage/blobs/streaming-store.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 import { BEFORE_FORMAT_5 } from "./releases.ts";
+import { testUnless } from "../harness/skips.ts";
 
 for (const release of BEFORE_FORMAT_5)
-  test.skipIf(!hasHistoryOf(release))(
-    `${release} refuses a log with references, even without an SSTable (needs the repository's history)`,
+  testUnless(lackingHistory(release))(
+    `${release} refuses a log with references, even without an SSTable`,
     () =>
       withDirectory(async (directory) => {
         const checkout = await checkOut(release, join(directory, "released"));

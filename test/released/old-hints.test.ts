@@ -1,13 +1,14 @@
 /** A rolling upgrade from each release while one member is down for longer than `gc-delay`, and others hold its hints. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { basename, join } from "node:path";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { sliced } from "../support/long-run.ts";
 import { ROOT } from "../harness/pages.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 import { RELEASES } from "./releases.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const GC_DELAY_MS = 5000;
 const TIMES = { "request-timeout-max": "2s", "hint-ttl": "2s", "drift-max": "500ms" };
@@ -32,8 +33,8 @@ async function sumOf(cluster: ClusterProcess, nodes: readonly number[], metric: 
 const ALL_RELEASES = RELEASES.map((path) => basename(path));
 
 for (const release of sliced(ALL_RELEASES, ["27fe801"]))
-  test.skipIf(!hasHistoryOf(release))(
-    `the hints of ${release} arrive after an upgrade, and collection resumes (needs the repository's history)`,
+  testUnless(lackingHistory(release))(
+    `the hints of ${release} arrive after an upgrade, and collection resumes`,
     () =>
       withDirectory(async (directory) => {
         const programs = Array(4).fill(await checkOut(release, join(directory, "released")));

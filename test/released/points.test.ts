@@ -5,11 +5,11 @@ import { Site, expectExit, expectFailure } from "../backup/fixture.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { hutch, withCluster } from "../harness/node-process.ts";
 import { testUnless } from "../harness/skips.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 
 const RELEASE = "7176083";
 
-testUnless(hasHistoryOf(RELEASE) ? undefined : "needs the repository's history")(
+testUnless(lackingHistory(RELEASE))(
   "0.4.0 refuses a chain and a partial backup, and no point is taken beside it",
   async () => {
     await using site = new Site();

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
-import { hasHistoryOf } from "./program.ts";
+import { lackingHistory } from "./program.ts";
+import { isExcused } from "../harness/excuses.ts";
 
-test("a missing release fails under CI in a full clone, and is a skip elsewhere", () =>
+test("a clone that lacks a release skips its tests, and CI does not accept that", () =>
   withDirectory(async (directory) => {
     const git = (...args: string[]) =>
       expect(Bun.spawnSync(["git", ...args], { cwd: directory }).exitCode).toBe(0);
@@ -13,8 +14,10 @@ test("a missing release fails under CI in a full clone, and is a skip elsewhere"
       git("-C", "full", ...author, "commit", "--allow-empty", "--no-gpg-sign", "-m", message);
     const [full, shallow] = [join(directory, "full"), join(directory, "shallow")];
     git("clone", "--depth", "1", `file://${full}`, shallow);
-    expect(hasHistoryOf("HEAD", full, "true")).toBe(true);
-    expect(() => hasHistoryOf("27fe801", full, "true")).toThrow("fetch all history");
-    expect(hasHistoryOf("27fe801", full, "")).toBe(false);
-    expect(hasHistoryOf("27fe801", shallow, "true")).toBe(false);
+    expect(lackingHistory("HEAD", full)).toBeUndefined();
+    for (const clone of [full, shallow]) {
+      const whyNot = lackingHistory("27fe801", clone);
+      expect(whyNot).toContain("fetch all history");
+      expect(isExcused(`skipped: ${whyNot}`, "listed")).toBe(false);
+    }
   }));

@@ -5,18 +5,14 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../harness/pages.ts";
+import type { WhyNot } from "../harness/skips.ts";
 
 /** The releases whose WebAssembly kernels have to be built. Later ones have them in `src`. */
 const BUILDS_KERNELS: readonly string[] = ["97ae4f1", "1f0a7ed", "27fe801"];
 
-/** @throws Error where `CI` is set and a clone with history lacks the commit, because a skip would hide that */
-export function hasHistoryOf(commit: string, root = ROOT, ci = process.env["CI"] ?? ""): boolean {
-  const git = (...args: string[]) => Bun.spawnSync(["git", "-C", root, ...args]);
-  if (git("cat-file", "-e", `${commit}^{commit}`).exitCode === 0) return true;
-  const isFullClone = git("rev-parse", "--is-shallow-repository").stdout.toString() === "false\n";
-  if (ci !== "" && isFullClone)
-    throw new Error(`Cannot run release ${commit}: this clone lacks the commit; fetch all history`);
-  return false;
+export function lackingHistory(commit: string, root = ROOT): WhyNot {
+  const { success } = Bun.spawnSync(["git", "-C", root, "cat-file", "-e", `${commit}^{commit}`]);
+  return success ? undefined : `needs commit ${commit}; fetch all history`;
 }
 
 /**

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hutch, NodeProcess, withDirectory, withNode } from "../harness/node-process.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const RELEASE = "1f0a7ed";
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
@@ -56,8 +57,8 @@ test("the lowest redis-work-max refuses them, and the error names the setting", 
     ["--redis-work-max", "2500000"],
   ));
 
-test.skipIf(!hasHistoryOf(RELEASE))(
-  `${RELEASE} has the same results, and its backup of a current node is restored without a note (needs the repository's history)`,
+testUnless(lackingHistory(RELEASE))(
+  `${RELEASE} has the same results, and its backup of a current node is restored without a note`,
   () =>
     withDirectory(async (directory) => {
       const checkout = await checkOut(RELEASE, join(directory, "released"));

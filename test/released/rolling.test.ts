@@ -1,13 +1,14 @@
 /** A rolling upgrade from each release, with the released programs themselves and SSTables that they wrote. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
 import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 import { BEFORE_FORMAT_5, RELEASES } from "./releases.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const KEYS = 40;
 const VERSION_AT = 8;
@@ -62,8 +63,8 @@ async function compact(cluster, index) {
 }
 
 for (const release of RELEASES.map((path) => basename(path)))
-  test.skipIf(!hasHistoryOf(release))(
-    `a cluster of ${release} is upgraded node by node, and compaction upgrades its tables (needs the repository's history)`,
+  testUnless(lackingHistory(release))(
+    `a cluster of ${release} is upgraded node by node, and compaction upgrades its tables`,
     () =>
       withDirectory(async (directory) => {
         const released = await checkOut(release, join(directory, "released"));

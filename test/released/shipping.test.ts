@@ -1,17 +1,18 @@
 /** The last release fills a current node with shipped tables, and the reverse. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import { HutchClient } from "../../src/client/index.ts";
 import { freePort } from "../harness/free-port.ts";
 import { NodeProcess, withDirectory } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+import { testUnless } from "../harness/skips.ts";
 
 const RELEASE = "7176083";
 const VALUES = Array.from({ length: 1000 }, (_, key) => `${key} `.repeat(1500));
 
-test.skipIf(!hasHistoryOf(RELEASE))(
-  `${RELEASE} fills a current node, and is filled by one (needs the repository's history)`,
+testUnless(lackingHistory(RELEASE))(
+  `${RELEASE} fills a current node, and is filled by one`,
   () =>
     withDirectory(async (directory) => {
       const released = { checkout: await checkOut(RELEASE, join(directory, "released")) };

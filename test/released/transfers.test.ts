@@ -5,7 +5,7 @@ import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { hutch, withCluster } from "../harness/node-process.ts";
 import { ROOT } from "../harness/pages.ts";
 import { testUnless } from "../harness/skips.ts";
-import { checkOut, hasHistoryOf } from "./program.ts";
+import { checkOut, lackingHistory } from "./program.ts";
 
 const RELEASE = "7176083";
 const OLD = 2;
@@ -58,7 +58,7 @@ async function rollBack(place: string, newer: Store, older: Store): Promise<void
   expect(await contentsOf(older)).toEqual(saved);
 }
 
-testUnless(hasHistoryOf(RELEASE) ? undefined : "needs the repository's history")(
+testUnless(lackingHistory(RELEASE))(
   "keys are saved, deleted, restored and imported beside a node of 0.4.0, and by its commands",
   async () => {
     await using site = new Site();

@@ -5,21 +5,22 @@ import { join } from "node:path";
 import { freePort } from "../harness/free-port.ts";
 import { whyMissing } from "../e2e/install/other-machine.ts";
 import { ROOT } from "../harness/pages.ts";
+import type { WhyNot } from "../harness/skips.ts";
+import { lacking } from "../harness/prerequisites.ts";
+import { EXCUSES } from "../harness/excuses.ts";
 
 const READY_MS_MAX = 20_000;
 /** A process can have names of its own where it may mount files. */
 const OWN_MOUNTS = ["unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"]), "--mount"];
 
 function canMount(): boolean {
-  if (Bun.which("unshare") === null) return false;
   const probe = [...OWN_MOUNTS, "mount", "--bind", "/etc/hosts", "/etc/hosts"];
   return Bun.spawnSync(probe).exitCode === 0;
 }
 
 /** Why this machine cannot have the name, or nothing. */
-export const noNames = canMount()
-  ? ""
-  : " (skipped: names need mounts, which this user may not make)";
+export const noNames: WhyNot =
+  lacking("unshare", "mount") ?? (canMount() ? undefined : EXCUSES.mounts);
 
 /** A checkout of samples only, whose applications are installed as their lock files say. */
 export class Samples {
@@ -43,10 +44,10 @@ export class Samples {
   }
 
   /** Installs what the lock files of these folders name. Returns why that cannot be had, or nothing. */
-  async install(...folders: readonly string[]): Promise<string> {
+  async install(...folders: readonly string[]): Promise<WhyNot> {
     const install = [process.execPath, "install", "--frozen-lockfile", "--ignore-scripts"];
     const installed = folders.map(async (folder) => whyMissing(await this.run(folder, install)));
-    return (await Promise.all(installed)).find((why) => why !== "") ?? "";
+    return (await Promise.all(installed)).find((why) => why !== undefined);
   }
 
   /** Runs a command to its end. */

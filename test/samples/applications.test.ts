@@ -2,7 +2,7 @@
  * Applications that were written for other stores (`examples/`), on three nodes of which one is killed. Only their
  * variables are ours, and name all nodes as docs/from-redis.md says: by one name, or by several addresses.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { until } from "../harness/until.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { noNames, Samples } from "./application.ts";
 import { ChatUser } from "./chat.ts";
+import { describeUnless } from "../harness/skips.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -20,9 +21,9 @@ const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 
 const samples = new Samples(HOSTS);
 afterAll(() => samples.close());
-const missing = noNames || (await samples.install("nitro", "worker", "chat"));
+const missing = noNames ?? (await samples.install("nitro", "worker", "chat"));
 
-describe.skipIf(missing !== "")(`on three nodes with the name "hutch"${missing}`, () => {
+describeUnless(missing)('on three nodes with the name "hutch"', () => {
   const directory = mkdtempSync(join(tmpdir(), "hutch-samples-"));
   const redisPort = freePort();
   let cluster: ClusterProcess;

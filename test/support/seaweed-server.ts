@@ -6,9 +6,9 @@ import { AwsClient } from "aws4fetch";
 import { freePort } from "../harness/free-port.ts";
 import { until } from "../harness/until.ts";
 import type { WhyNot } from "../harness/skips.ts";
+import { lacking, required } from "../harness/prerequisites.ts";
 
-const WEED = Bun.which(process.env["HUTCH_WEED"] ?? "weed");
-export const WHY_NO_SEAWEED: WhyNot = WEED === null ? "needs weed of SeaweedFS 4" : undefined;
+export const WHY_NO_SEAWEED: WhyNot = lacking("seaweedfs");
 const ADMIN = { accessKey: "test-access", secretKey: "test-secret" };
 const START_MS_MAX = 60_000;
 
@@ -30,7 +30,10 @@ export async function startSeaweed() {
     ...["-s3.config=s3.json", "-s3.port.iceberg=0", "-master.telemetry=false"],
     ...["-master.volumeSizeLimitMB=64", "-volume.max=32"],
   ];
-  const child = Bun.spawn([WEED!, ...words], { cwd: root, stdio: ["ignore", "ignore", "ignore"] });
+  const child = Bun.spawn([required("seaweedfs"), ...words], {
+    cwd: root,
+    stdio: ["ignore", "ignore", "ignore"],
+  });
   const stop = async (): Promise<void> => {
     child.kill("SIGKILL");
     await child.exited;

@@ -108,6 +108,11 @@ const FILE_OF_DATES = "src/base/text/dates.ts";
 /** The same names inside a browser or a test would be fine; these two are fine nowhere in `src`. */
 const UNFINISHED = /\b(?:TODO|FIXME|XXX)\b/g;
 const NARROWED = /\b(?:test|describe|it)\s*\.\s*(?:only|skip|todo)\b/g;
+const CONDITIONAL =
+  /\b(?:skipIf|todoIf|failingIf|xtest|xit|xdescribe)\b|\.\s*(?:if\s*\(|(?:concurrent|serial)\s*\.\s*(?:skip|todo)\b)/g;
+const PROGRAM_SEARCH = /\bwhich\s*\(/g;
+/** The second one links the shell's tools into an empty `PATH`, and fails if one is missing. */
+const PROGRAM_SEARCHERS = ["test/harness/prerequisites.ts", "test/e2e/install/other-machine.ts"];
 
 /** `x` of `src/x/...`; files right in `src` have a rule of their own name or belong to the composition root. */
 export function folderOf(path: string): string {
@@ -286,6 +291,17 @@ export function globalComplaints(source: SourceText): string[] {
 export function unfinishedComplaints(source: SourceText): string[] {
   const words = hits(source.path, source.raw, UNFINISHED, "is marked as unfinished");
   return [...words, ...hits(source.path, source.code, NARROWED, "runs only a part of the tests")];
+}
+
+/** A test that skips or looks for a program by itself could pass unseen without that program. */
+export function skipComplaints({ path, code }: SourceText): string[] {
+  if (!path.startsWith("test/") || path === "test/harness/skips.ts") return [];
+  const skips = hits(path, code, CONDITIONAL, "skips by itself; use test/harness/skips.ts");
+  if (PROGRAM_SEARCHERS.includes(path)) return skips;
+  return [
+    ...skips,
+    ...hits(path, code, PROGRAM_SEARCH, "looks for a program; use test/harness/prerequisites.ts"),
+  ];
 }
 
 function hits(path: string, text: string, pattern: RegExp, what: string): string[] {

@@ -1,18 +1,11 @@
 /**
  * A real browser for tests of the dashboard: the machine's own Chromium, driven by playwright-core, which downloads none.
  *
- * Where no Chromium is, these tests cannot run. They say so, and with `HUTCH_REQUIRE_BROWSER=1` that is a failure.
- * Install it with `apt-get install chromium`, or name one with `HUTCH_CHROMIUM=/path/to/chromium`.
+ * `bun run prerequisites chromium` installs one, and `HUTCH_CHROMIUM` names another.
  */
-import { existsSync } from "node:fs";
 import { type Browser, type BrowserContext, type Page, chromium } from "playwright-core";
+import { lacking, required } from "../harness/prerequisites.ts";
 
-const CANDIDATES = [
-  "/usr/bin/chromium",
-  "/usr/bin/chromium-browser",
-  "/usr/bin/google-chrome",
-  "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
-];
 const ARGUMENTS = [
   "--no-sandbox",
   "--headless=new",
@@ -25,25 +18,12 @@ const ARGUMENTS = [
 /** Nobody waits longer for what a test expects of a page. */
 const WAIT_MS_MAX = 15_000;
 
-const named = process.env["HUTCH_CHROMIUM"] ?? "";
-
-/** The program, or `undefined` where there is none. */
-export const browserPath: string | undefined = (named === "" ? CANDIDATES : [named]).find((path) =>
-  existsSync(path),
-);
-
-export const isBrowserRequired = process.env["HUTCH_REQUIRE_BROWSER"] === "1";
-
-export const WHY_SKIPPED = `there is no browser at ${named || CANDIDATES.join(", ")}; install one with "apt-get install chromium", or name it with HUTCH_CHROMIUM`;
-
 /** The reason for the title of a test that is skipped, or `undefined` where there is a browser. */
-export const noBrowser: string | undefined =
-  browserPath === undefined ? "needs Chromium" : undefined;
+export const noBrowser: string | undefined = lacking("chromium");
 
 export function startBrowser(more: readonly string[] = []): Promise<Browser> {
-  if (browserPath === undefined) throw new Error(WHY_SKIPPED);
   const args = [...ARGUMENTS, ...more];
-  return chromium.launch({ executablePath: browserPath, headless: true, args });
+  return chromium.launch({ executablePath: required("chromium"), headless: true, args });
 }
 
 /** A page, and all that should not have happened on it. */

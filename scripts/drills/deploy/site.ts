@@ -16,22 +16,16 @@ import { entering, hubOf } from "../../../test/harness/nemesis/namespaces.ts";
 import { makeDirectory, removeRun } from "../../../test/harness/nemesis/scratch.ts";
 import { cgroupHierarchy, Machine } from "./machine.ts";
 import { eventually } from "../../../test/harness/until.ts";
-
-const PACKAGES_BY_PROGRAM = {
-  debootstrap: "debootstrap",
-  "systemd-nspawn": "systemd-container",
-  ssh: "openssh-client",
-  node: "nodejs",
-} as const;
+import { lacking } from "../../../test/harness/prerequisites.ts";
+import { EXCUSES } from "../../../test/harness/excuses.ts";
 
 /** Returns why this machine cannot run a site, or `undefined` if it can. */
 export async function whyNoSite(): Promise<string | undefined> {
   const why = await whyNoRoutedNamespaces();
   if (why !== undefined) return why;
-  const missing = Object.entries(PACKAGES_BY_PROGRAM).filter(([name]) => !Bun.which(name));
-  if (missing.length > 0)
-    return `programs are missing; run apt-get install ${missing.map(([, name]) => name).join(" ")}`;
-  return cgroupHierarchy() === undefined ? "no writable cgroup v2 hierarchy is mounted" : undefined;
+  const missing = lacking("debootstrap", "systemd-nspawn", "ssh", "node");
+  if (missing !== undefined) return missing;
+  return cgroupHierarchy() === undefined ? EXCUSES.cgroups : undefined;
 }
 
 export class Site implements AsyncDisposable {

@@ -14,17 +14,16 @@ import { put, untilAllUp } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
 import { describeUnless, testUnless } from "../../harness/skips.ts";
 import {
-  isBrowserRequired,
   noBrowser,
   overflowOf,
   startBrowser,
   type WatchedPage,
   watchedPage,
-  WHY_SKIPPED,
 } from "../../ui/browser.ts";
 import { takeScreenshots } from "../../ui/screenshots.ts";
 import { seedDashboard } from "../../ui/seed.ts";
 import { ClusterProcess, hutch, NodeProcess } from "../../harness/node-process.ts";
+import { EXCUSES } from "../../harness/excuses.ts";
 
 /** Whole programs start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -34,8 +33,6 @@ const SCREENSHOTS = process.env["HUTCH_SCREENSHOTS"] ?? "";
 const PARTITIONS = SCREENSHOTS === "" ? "16" : "64";
 const LARGE = randomBytes(1536 * 1024);
 const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
-
-if (isBrowserRequired && noBrowser !== undefined) throw new Error(WHY_SKIPPED);
 
 describeUnless(noBrowser)("the dashboard in a browser", () => {
   let directory: string;
@@ -683,7 +680,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     expect(watched.troubles).toEqual([]);
   });
 
-  testUnless(SCREENSHOTS === "" ? "needs HUTCH_SCREENSHOTS" : undefined)(
+  testUnless(SCREENSHOTS === "" ? EXCUSES.screenshots : undefined)(
     "the pictures of the README are taken, of a cluster with a dead node",
     async () => {
       await seedDashboard(cluster);

@@ -13,6 +13,7 @@ import { describeUnless, lacking } from "../../harness/skips.ts";
 import { noBrowser, startBrowser } from "../../ui/browser.ts";
 import { ClusterProcess, hutch } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs and a browser start here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -25,7 +26,17 @@ async function makeFilm(path) {
   const picture = `testsrc2=size=160x120:rate=6:duration=${FILM_SECONDS},noise=alls=40:allf=t`;
   const coder = "-c:v libvpx -b:v 1M -qmin 0 -qmax 10 -deadline realtime -cpu-used 8 -g 12";
   const made = Bun.spawn(
-    ["ffmpeg", "-loglevel", "error", "-f", "lavfi", "-i", picture, ...coder.split(" "), path],
+    [
+      required("ffmpeg"),
+      "-loglevel",
+      "error",
+      "-f",
+      "lavfi",
+      "-i",
+      picture,
+      ...coder.split(" "),
+      path,
+    ],
     { stdin: "ignore", stdout: "inherit", stderr: "inherit" },
   );
   expect(await made.exited).toBe(0);

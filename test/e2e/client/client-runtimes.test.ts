@@ -1,5 +1,5 @@
 /** One table of scenes on every runtime of the built client, and the pages of Next.js, whose builds are nightly. */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ import { sliced } from "../../support/long-run.ts";
 import { testAuthority } from "../../support/test-certificates.ts";
 import { sharedNode } from "./client-runner.ts";
 import { BUN, DENO, Host, NODE, type Runtime, WORKERD, nextJs } from "./runtimes/hosts.ts";
+import { describeUnless } from "../../harness/skips.ts";
 
 setDefaultTimeout(300_000);
 
@@ -134,7 +135,7 @@ for (const [title, { runtime, paths = ["/"], pages }] of Object.entries(sliced(A
   const missing = await host.install();
   const start = () => host.start({ HUTCH_URL: node.url, HUTCH_CA: authority });
 
-  describe.skipIf(missing !== "")(`on ${title}${missing}`, () => {
+  describeUnless(missing)(`on ${title}`, () => {
     beforeAll(() => store(1).then(start));
     afterAll(() => host.stop());
 

@@ -8,6 +8,7 @@ import { testTls } from "../../support/test-certificates.ts";
 import { sharedNode, testScenes } from "./client-runner.ts";
 import { NodeProcess } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 const node = sharedNode();
 const tls = testTls("127.0.0.1");
@@ -75,7 +76,7 @@ for (const [name, argumentsOf] of Object.entries(PROXIES))
     let proxy: Bun.Subprocess;
     beforeAll(async () => {
       proxy = Bun.spawn([
-        name,
+        required(name),
         ...argumentsOf(plain, secure, written("proxy.pem", tls.cert + tls.key)),
       ]);
       await until(

@@ -1,11 +1,12 @@
 /** The built client and `hutch/workers` on workerd, which drops the timers and fetches of a request that has ended. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Samples } from "../../samples/application.ts";
 import { until } from "../../harness/until.ts";
 import { sharedNode } from "./client-runner.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { describeUnless } from "../../harness/skips.ts";
 
 const CONFIG = `using Workerd = import "/workerd/workerd.capnp";
 const config :Workerd.Config = (
@@ -29,7 +30,7 @@ const samples = new Samples([]);
 afterAll(() => samples.close());
 const missing = await samples.install("worker");
 
-describe.skipIf(missing !== "")(`on workerd${missing}`, () => {
+describeUnless(missing)("on workerd", () => {
   const node = sharedNode();
   const address = `127.0.0.1:${freePort()}`;
   const ask = async (scene: string): Promise<string> =>

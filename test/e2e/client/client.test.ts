@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HutchClient } from "../../../src/client/index.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -38,8 +39,7 @@ async function runInNode(cluster: ClusterProcess): Promise<unknown> {
   const built = await Bun.build({ entrypoints: [ENTRY], target: "browser", minify: true });
   writeFileSync(join(cluster.directory, "client.mjs"), await built.outputs[0]!.text());
   writeFileSync(join(cluster.directory, "script.mjs"), SCRIPT);
-  const node = Bun.which("node");
-  if (node === null) throw new Error("node is not on the PATH");
+  const node = required("node");
   const command = [node, join(cluster.directory, "script.mjs"), JSON.stringify(cluster.urls)];
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [stdout, stderr] = await Promise.all([child.stdout.text(), child.stderr.text()]);

@@ -9,7 +9,7 @@ import { HutchClient } from "../../../src/client/index.ts";
 import { testAuthority } from "../../support/test-certificates.ts";
 import { NodeProcess, hutch } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
-import { testUnless } from "../../harness/skips.ts";
+import { lacking, testUnless } from "../../harness/skips.ts";
 
 const APPLICATION = join(import.meta.dir, "../../fixtures/tls-application.mjs");
 const directory = mkdtempSync(join(tmpdir(), "hutch-authority-"));
@@ -37,12 +37,12 @@ afterAll(async () => {
 });
 
 describe.each(["node", "bun"])("an application on %s", (name) => {
-  const runtime = name === "bun" ? process.execPath : Bun.which("node");
-  const onRuntime = testUnless(runtime === null ? "needs node" : undefined);
+  const runtime = name === "bun" ? process.execPath : "node";
+  const onRuntime = testUnless(name === "bun" ? undefined : lacking("node"));
 
   /** @param variables take precedence over those of `app.env` */
   async function run(scenes: string[], variables = {}): Promise<string> {
-    const words = [runtime!, `--env-file=${at("deploy/operator/app.env")}`, APPLICATION, ...scenes];
+    const words = [runtime, `--env-file=${at("deploy/operator/app.env")}`, APPLICATION, ...scenes];
     const env = { RIGHT_CA, REDIS_URL: `rediss://127.0.0.1:${redisPort}`, ...variables };
     const child = Bun.spawn(words, { env, stdout: "pipe", stderr: "pipe" });
     const [stdout, stderr] = await Promise.all([child.stdout.text(), child.stderr.text()]);

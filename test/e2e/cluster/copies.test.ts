@@ -1,11 +1,12 @@
 /** Copies of real nodes are started beside their running originals, one of which is a released version. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, setDefaultTimeout } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { checkOut, hasHistoryOf } from "../../released/program.ts";
+import { checkOut, lackingHistory } from "../../released/program.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { ClusterProcess, hutch, withDirectory } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 setDefaultTimeout(120_000);
 
@@ -27,54 +28,51 @@ function serve(
   return hutch(["serve", "--node-id", node, "--data-dir", dataDir, ...addresses, ...more]);
 }
 
-const without = hasHistoryOf(RELEASE)
-  ? ""
-  : " (without a released node, which needs the repository's history)";
+testUnless(lackingHistory(RELEASE))(
+  "copies end beside their originals, and run as a separate cluster with --fork-cluster",
+  () =>
+    withDirectory(async (directory) => {
+      const released = await checkOut(RELEASE, join(directory, "released"));
+      const original = await ClusterProcess.start(3, directory, {
+        args: ["--partitions", "16"],
+        checkoutOf: (index) => (index === 2 ? released : undefined),
+      });
+      let fork: ClusterProcess | undefined;
+      try {
+        await untilAllUp(original);
+        await textAt(original.key(0, "b", "k"), { method: "PUT", body: "saved" });
+        const environment = { HUTCH_URL: original.url(0) };
+        expect((await hutch(["snapshot", "take", "monday"], { environment })).exitCode).toBe(0);
+        const copies = join(directory, "copies");
+        for (const [index, node] of NODES.entries()) {
+          const snapshot = join(original.dataDir(index), "snapshots", "monday");
+          cpSync(snapshot, join(copies, node), { recursive: true });
+          const { exitCode, stderr } = await serve(node, join(copies, node));
+          expect([exitCode, stderr]).toEqual([
+            78,
+            expect.stringContaining(`its original is running at ${original.peerAddress(index)}`),
+          ]);
+        }
 
-test(`copies end beside their originals, and run as a separate cluster with --fork-cluster${without}`, () =>
-  withDirectory(async (directory) => {
-    const released = hasHistoryOf(RELEASE)
-      ? await checkOut(RELEASE, join(directory, "released"))
-      : undefined;
-    const original = await ClusterProcess.start(3, directory, {
-      args: ["--partitions", "16"],
-      checkoutOf: (index) => (index === 2 ? released : undefined),
-    });
-    let fork: ClusterProcess | undefined;
-    try {
-      await untilAllUp(original);
-      await textAt(original.key(0, "b", "k"), { method: "PUT", body: "saved" });
-      const environment = { HUTCH_URL: original.url(0) };
-      expect((await hutch(["snapshot", "take", "monday"], { environment })).exitCode).toBe(0);
-      const copies = join(directory, "copies");
-      for (const [index, node] of NODES.entries()) {
-        const snapshot = join(original.dataDir(index), "snapshots", "monday");
-        cpSync(snapshot, join(copies, node), { recursive: true });
-        const { exitCode, stderr } = await serve(node, join(copies, node));
-        expect([exitCode, stderr]).toEqual([
+        fork = await ClusterProcess.start(3, copies, { args: ["--fork-cluster", "drill"] });
+        await untilAllUp(fork);
+        expect(await textAt(fork.key(1, "b", "k"))).toBe("saved");
+        await textAt(fork.key(1, "b", "k"), { method: "PUT", body: "changed" });
+        expect(await textAt(fork.key(2, "b", "k"))).toBe("changed");
+        expect(await clusterIdAt(fork.url(0))).not.toBe(await clusterIdAt(original.url(0)));
+        expect(await textAt(original.key(2, "b", "k"))).toBe("saved");
+
+        await original.kill(0, "SIGTERM");
+        const refused = await serve("n1", original.dataDir(0), "--fork-cluster", "drill");
+        expect([refused.exitCode, refused.stderr]).toEqual([
           78,
-          expect.stringContaining(`its original is running at ${original.peerAddress(index)}`),
+          expect.stringContaining("not a fresh copy"),
         ]);
+        await original.restart(0);
+        await untilAllUp(original);
+      } finally {
+        await fork?.stop();
+        await original.stop();
       }
-
-      fork = await ClusterProcess.start(3, copies, { args: ["--fork-cluster", "drill"] });
-      await untilAllUp(fork);
-      expect(await textAt(fork.key(1, "b", "k"))).toBe("saved");
-      await textAt(fork.key(1, "b", "k"), { method: "PUT", body: "changed" });
-      expect(await textAt(fork.key(2, "b", "k"))).toBe("changed");
-      expect(await clusterIdAt(fork.url(0))).not.toBe(await clusterIdAt(original.url(0)));
-      expect(await textAt(original.key(2, "b", "k"))).toBe("saved");
-
-      await original.kill(0, "SIGTERM");
-      const refused = await serve("n1", original.dataDir(0), "--fork-cluster", "drill");
-      expect([refused.exitCode, refused.stderr]).toEqual([
-        78,
-        expect.stringContaining("not a fresh copy"),
-      ]);
-      await original.restart(0);
-      await untilAllUp(original);
-    } finally {
-      await fork?.stop();
-      await original.stop();
-    }
-  }));
+    }),
+);

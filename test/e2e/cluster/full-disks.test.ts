@@ -14,6 +14,7 @@ import {
   withCluster,
 } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { EXCUSES } from "../../harness/excuses.ts";
 
 setDefaultTimeout(240_000);
 
@@ -33,9 +34,7 @@ afterAll(() => {
     rmSync(path, { recursive: true, force: true });
   }
 });
-const test = testUnless(
-  disks.every(({ isMounted }) => isMounted) ? undefined : "needs the privilege to mount a tmpfs",
-);
+const test = testUnless(disks.every(({ isMounted }) => isMounted) ? undefined : EXCUSES.mounts);
 
 function onSmallDisks(flags: string, body: (cluster: ClusterProcess) => Promise<void>) {
   for (const { path } of disks)

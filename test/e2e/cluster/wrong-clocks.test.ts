@@ -3,18 +3,18 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "bun:test";
 import { writeKeyFile } from "../../../src/cli/console/key-file.ts";
-import { clockEnvironment, faketimePath } from "../../harness/nemesis/abilities.ts";
+import { clockEnvironment } from "../../harness/nemesis/abilities.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
-import { testUnless } from "../../harness/skips.ts";
+import { lacking, testUnless } from "../../harness/skips.ts";
 import { testTls } from "../../support/test-certificates.ts";
 import { ClusterProcess, hutch, withDirectory } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 const HOUR_MS = 3_600_000;
 const TIMEOUT_MS = 120_000;
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
-const faketime = faketimePath();
-const test = testUnless(faketime === undefined ? "needs libfaketime" : undefined);
+const test = testUnless(lacking("libfaketime"));
 
 /** Polls until the response of `url` matches. */
 async function untilMatches(url: string, pattern: RegExp): Promise<void> {
@@ -44,7 +44,7 @@ async function bootsWrong(offsetMs: number, offset: string, hasKey: boolean): Pr
     const cluster = await ClusterProcess.start(3, directory, {
       args: ["--partitions", "16", ...(hasKey ? ["--cluster-key-file", keyFile] : [])],
       environmentOf: (index) =>
-        index === 2 && isWrong ? clockEnvironment(faketime!, offsetMs) : {},
+        index === 2 && isWrong ? clockEnvironment(required("libfaketime"), offsetMs) : {},
     });
     try {
       await untilAllUp(cluster);
@@ -113,7 +113,8 @@ test(
       const cluster = await ClusterProcess.start(3, directory, {
         args: ["--partitions", "16", "--cluster-key-file", keyFile],
         argsOf: (index) => tlsArgs[index]!,
-        environmentOf: () => (isWrong ? clockEnvironment(faketime!, -2 * HOUR_MS) : {}),
+        environmentOf: () =>
+          isWrong ? clockEnvironment(required("libfaketime"), -2 * HOUR_MS) : {},
       });
       try {
         await untilAllUp(cluster);

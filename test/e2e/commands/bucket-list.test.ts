@@ -4,11 +4,12 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { allBuckets } from "../../../src/cli/backup/bucket-list.ts";
 import { unionOfNodeLists } from "../../../src/cli/backup/node-bucket-lists.ts";
-import { checkOut, hasHistoryOf } from "../../released/program.ts";
+import { checkOut, lackingHistory } from "../../released/program.ts";
 import { put, untilAllUp, untilSeen } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
 import { ROOT } from "../../harness/pages.ts";
 import { NodeProcess, hutch, withCluster, withDirectory } from "../../harness/node-process.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 setDefaultTimeout(120_000);
 
@@ -90,8 +91,8 @@ test("a flipped bit on a lone node fails the list, and after the repair it is co
     }
   }));
 
-test.skipIf(!hasHistoryOf(RELEASE))(
-  "with a node of a released version the list comes from the lists of the nodes (needs the repository's history)",
+testUnless(lackingHistory(RELEASE))(
+  "with a node of a released version the list comes from the lists of the nodes",
   () =>
     withDirectory(async (directory) => {
       const released = await checkOut(RELEASE, join(directory, "released"));

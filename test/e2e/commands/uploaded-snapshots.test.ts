@@ -14,9 +14,10 @@ import { writeKinds } from "../../released/kinds.ts";
 import { keysIn, readsOf, sendTo } from "../../released/reads.ts";
 import { until } from "../../harness/until.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
-import { HAS_S3_SERVER, S3Server } from "../../harness/s3-server.ts";
+import { S3Server, WHY_NO_S3 } from "../../harness/s3-server.ts";
 import { ClusterProcess, type Finished, hutch, startCommand } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 const NODES = ["n1", "n2", "n3"];
 /** Writes go on during an upload, but leave the processor to it. */
@@ -110,7 +111,7 @@ async function heldUpload(words: string, count: number, more: Record<string, str
 
 beforeAll(async () => {
   directory = fs.mkdtempSync(join(tmpdir(), "hutch-e2e-"));
-  if (HAS_S3_SERVER) s3 = await S3Server.start();
+  if (WHY_NO_S3 === undefined) s3 = await S3Server.start();
   // No compaction runs, so the tests know which files are new.
   const levels = ["--level0-trigger", "90", "--level0-slowdown", "100", "--level0-stop", "200"];
   cluster = await ClusterProcess.start(3, directory, {
@@ -249,8 +250,8 @@ describe("in a directory", () => {
   });
 });
 
-test.skipIf(!HAS_S3_SERVER)(
-  "object storage that is full, vanishes or refuses the credentials gets no manifest and keeps older snapshots (needs rclone)",
+testUnless(WHY_NO_S3)(
+  "object storage that is full, vanishes or refuses the credentials gets no manifest and keeps older snapshots",
   async () => {
     const place = "s3://backups/faults";
     await take(`good --to ${place}`);
@@ -279,61 +280,64 @@ test.skipIf(!HAS_S3_SERVER)(
   },
 );
 
-test("the worst day: upload under load, lose all disks, fetch, start at other addresses, compare every key", async () => {
-  const place = s3 === undefined ? join(directory, "worst") : "s3://backups/worst";
-  const send = sendTo(cluster.url(0));
-  const ask = askWith(send);
-  const contents = await contentsOf(async (path) => (await ask(`GET ${path}`)).text());
-  const reads = await readsOf(send, keysIn(contents));
-  expect(reads.length).toBeGreaterThan(130);
-  const properties = await (await ask("GET /v1/buckets?complete=1")).text();
-  let written = 0;
-  let isLoading = true;
-  const load = (async (): Promise<void> => {
-    for (; isLoading && written < 20_000; written++) {
-      await ask(`PUT /v1/kv/plain/load${written}`, { body: `value ${written}` });
-      await Bun.sleep(WRITE_PAUSE_MS);
-    }
-  })();
-  await take(`early --to ${place}`);
-  await until(
-    "writes are acknowledged",
-    async () => written,
-    (count) => count > 10,
-  );
-  const writtenBefore = written;
-  await take(`late --to ${place} --keep 1`);
-  isLoading = false;
-  await load;
+testUnless(WHY_NO_S3)(
+  "the worst day: upload under load, lose all disks, fetch, start at other addresses, compare every key",
+  async () => {
+    const place = "s3://backups/worst";
+    const send = sendTo(cluster.url(0));
+    const ask = askWith(send);
+    const contents = await contentsOf(async (path) => (await ask(`GET ${path}`)).text());
+    const reads = await readsOf(send, keysIn(contents));
+    expect(reads.length).toBeGreaterThan(130);
+    const properties = await (await ask("GET /v1/buckets?complete=1")).text();
+    let written = 0;
+    let isLoading = true;
+    const load = (async (): Promise<void> => {
+      for (; isLoading && written < 20_000; written++) {
+        await ask(`PUT /v1/kv/plain/load${written}`, { body: `value ${written}` });
+        await Bun.sleep(WRITE_PAUSE_MS);
+      }
+    })();
+    await take(`early --to ${place}`);
+    await until(
+      "writes are acknowledged",
+      async () => written,
+      (count) => count > 10,
+    );
+    const writtenBefore = written;
+    await take(`late --to ${place} --keep 1`);
+    isLoading = false;
+    await load;
 
-  await cluster.kill(2);
-  expect((await run(`take lacking --to ${place}`)).exitCode).toBe(69);
-  expect(await statesIn(place)).toEqual(["late complete"]);
-  await cluster.stop();
-  const restored = join(directory, "restored");
-  for (const [index, node] of NODES.entries()) {
-    fs.rmSync(cluster.dataDir(index), { recursive: true });
-    const fetched = await run(
-      `fetch late --from ${place} --node ${node} --data-dir ${join(restored, node)}`,
+    await cluster.kill(2);
+    expect((await run(`take lacking --to ${place}`)).exitCode).toBe(69);
+    expect(await statesIn(place)).toEqual(["late complete"]);
+    await cluster.stop();
+    const restored = join(directory, "restored");
+    for (const [index, node] of NODES.entries()) {
+      fs.rmSync(cluster.dataDir(index), { recursive: true });
+      const fetched = await run(
+        `fetch late --from ${place} --node ${node} --data-dir ${join(restored, node)}`,
+      );
+      expect(fetched).toMatchObject({ exitCode: 0, stderr: "" });
+    }
+    cluster = await ClusterProcess.start(3, restored);
+    const again = sendTo(cluster.url(1));
+    const strong = reads.filter(({ bucket }) => bucket.startsWith("strong"));
+    const statuses = (): Promise<number[]> =>
+      Promise.all(
+        strong.map(async ({ bucket, key }) => (await again(`/v1/kv64/${bucket}/${key}`)).status),
+      );
+    await until(
+      "strong buckets answer",
+      statuses,
+      (all) => all.every((status) => status < 500),
+      60_000,
     );
-    expect(fetched).toMatchObject({ exitCode: 0, stderr: "" });
-  }
-  cluster = await ClusterProcess.start(3, restored);
-  const again = sendTo(cluster.url(1));
-  const strong = reads.filter(({ bucket }) => bucket.startsWith("strong"));
-  const statuses = (): Promise<number[]> =>
-    Promise.all(
-      strong.map(async ({ bucket, key }) => (await again(`/v1/kv64/${bucket}/${key}`)).status),
-    );
-  await until(
-    "strong buckets answer",
-    statuses,
-    (all) => all.every((status) => status < 500),
-    60_000,
-  );
-  expect(await readsOf(again, reads)).toEqual(reads);
-  expect(await (await again("/v1/buckets?complete=1")).text()).toBe(properties);
-  expect(writtenBefore).toBeGreaterThan(10);
-  for (let index = 0; index < writtenBefore; index++)
-    expect(await (await again(`/v1/kv/plain/load${index}`)).text()).toBe(`value ${index}`);
-});
+    expect(await readsOf(again, reads)).toEqual(reads);
+    expect(await (await again("/v1/buckets?complete=1")).text()).toBe(properties);
+    expect(writtenBefore).toBeGreaterThan(10);
+    for (let index = 0; index < writtenBefore; index++)
+      expect(await (await again(`/v1/kv/plain/load${index}`)).text()).toBe(`value ${index}`);
+  },
+);

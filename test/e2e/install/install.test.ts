@@ -1,9 +1,11 @@
 /** hutch, installed from git as it stands here: by npm on a machine that has Node only, and by Bun. */
-import { afterAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { cloneAsItStands, OtherMachine, useAll, whyMissing } from "./other-machine.ts";
+import { describeUnless, testUnless } from "../../harness/skips.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -25,7 +27,7 @@ const noBun = await cannot(withBun, "bun", "add", "--prefer-offline", url);
 const deno = ["npm", "exec", "--yes", "--prefer-offline", "--package=deno@2.9.6", "--", "deno"];
 const noDeno = await cannot(withNode, ...deno, "--version");
 
-describe.skipIf(noNpm !== "")(`npm install git+file:...${noNpm}`, () => {
+describeUnless(noNpm)("npm install git+file:...", () => {
   test("brings what runs, without tests", () => {
     const names = readdirSync(join(withNode.home, "node_modules", "hutch"));
     expect(names.sort()).toEqual([
@@ -67,18 +69,18 @@ describe.skipIf(noNpm !== "")(`npm install git+file:...${noNpm}`, () => {
     await nodeWorksIn(withNode, "node");
   });
 
-  test.skipIf(noDeno !== "")(`hutch/client works in Deno${noDeno}`, async () => {
+  testUnless(noDeno)("hutch/client works in Deno", async () => {
     await clientWorksIn(withNode, [...deno, "run", "--allow-net", "--allow-env"]);
   });
 });
 
-describe.skipIf(noBun !== "")(`bun add git+file:...${noBun}`, () => {
+describeUnless(noBun)("bun add git+file:...", () => {
   test("bun x hutch, without Node", async () => {
     await withBun.serve(["bun", "x", "hutch"], useAll);
   });
 
   test("hutch/client works in Bun, and its types are whole", async () => {
-    withBun.add("node", Bun.which("node")!);
+    withBun.add("node", required("node"));
     await clientWorksIn(withBun, ["bun"]);
     await typesAreWhole(withBun);
   });

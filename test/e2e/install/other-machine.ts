@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../../harness/pages.ts";
 import { freePort } from "../../harness/free-port.ts";
+import type { WhyNot } from "../../harness/skips.ts";
+import { EXCUSES } from "../../harness/excuses.ts";
 
 /** What every system brings. */
 const SYSTEM = ["sh", "env", "readlink", "mkdir", "ln", "find", "uname", "sed", "basename", "rm"];
@@ -22,10 +24,10 @@ const UNREACHABLE =
   /ENOTCACHED|ENOTFOUND|EAI_AGAIN|ECONN|ETIMEDOUT|DNSResolveFailed|ConnectionRefused|FailedToOpenSocket/;
 
 /** Of an installation: what was downloaded before is enough, else the registry was asked. Returns why it cannot be had, or nothing. */
-export function whyMissing({ exitCode, stderr }: Pick<Finished, "exitCode" | "stderr">): string {
-  if (exitCode === 0) return "";
+export function whyMissing({ exitCode, stderr }: Pick<Finished, "exitCode" | "stderr">): WhyNot {
+  if (exitCode === 0) return undefined;
   if (!UNREACHABLE.test(stderr)) throw new Error(stderr);
-  return " (skipped: it needs packages that are not here, and the registry does not answer)";
+  return EXCUSES.registry;
 }
 
 export class OtherMachine {

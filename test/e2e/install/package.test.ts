@@ -18,6 +18,7 @@ import { buildPackage, packPackage } from "../../../scripts/builds/build-package
 import { blocksOf, deadLinksOf, pageText, ROOT } from "../../harness/pages.ts";
 import { adaptersWorkIn, clientWorksIn, nodeWorksIn, typesAreWhole } from "./applications.ts";
 import { OtherMachine, useAll } from "./other-machine.ts";
+import { required } from "../../harness/prerequisites.ts";
 
 const withNode = new OtherMachine("node", "npm", "npx");
 const withBun = new OtherMachine("bun");
@@ -29,7 +30,7 @@ beforeAll(async () => {
   const tarball = await packPackage(join(folder, "package"), folder);
   for (const machine of [withNode, withBun]) {
     const flags = ["--offline", "--no-audit", "--no-fund", "--ignore-scripts"];
-    const install = [Bun.which("npm"), "install", ...flags, "--prefix", machine.home, tarball];
+    const install = [required("npm"), "install", ...flags, "--prefix", machine.home, tarball];
     const { exitCode, stderr } = await withNode.run(install);
     if (exitCode !== 0) throw new Error(stderr);
   }

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
 import { ROOT } from "../../harness/pages.ts";
 import { withDirectory } from "../../harness/node-process.ts";
+import { EXCUSES } from "../../harness/excuses.ts";
 
 type Files = Readonly<Record<string, string>>;
 
@@ -45,7 +46,7 @@ async function endOfRun(files: Files, options = "{}"): Promise<(string | number)
         isAlone: path.includes("alone"),
       }));
     const program = `import { runTests } from ${JSON.stringify(join(ROOT, "scripts/test-run/test-run.ts"))};
-      const run = { directory: ".", batches: ${JSON.stringify(batches)}, ...${options} };
+      const run = { directory: ".", skips: "any", batches: ${JSON.stringify(batches)}, ...${options} };
       process.exitCode = (await runTests(run)).exitCode;`;
     const { exitCode, stdout } = Bun.spawnSync([process.execPath, "-e", program], {
       cwd: directory,
@@ -63,15 +64,14 @@ const failing = (failure: string) => [
   ...SKIPPED,
   "Failed:",
   `  ${failure}`,
-  "1 skipped",
-  "1 passed, 1 failed",
+  "1 passed, 1 failed, 1 skipped",
   1,
 ];
 
 describe("the test command", () => {
   test("ends with the skipped tests and the closing line", async () => {
     const end = await endOfRun({}, "{ hasChecks: true }");
-    expect(end).toEqual([...SKIPPED, "1 skipped", "1 passed, 0 failed", 0]);
+    expect(end).toEqual([...SKIPPED, "1 passed, 0 failed, 1 skipped", 0]);
   });
 
   test.each([
@@ -91,20 +91,30 @@ describe("the test command", () => {
     expect(end).toEqual([
       "Failed:",
       expect.stringContaining(words),
-      "0 skipped",
-      "0 passed, 1 failed",
+      "0 passed, 1 failed, 0 skipped",
+      1,
+    ]);
+  });
+
+  test("in CI, fails a skip unless its reason is listed", async () => {
+    const source = `import { describeUnless, testUnless } from ${JSON.stringify(join(ROOT, "test/harness/skips.ts"))};
+      ${TESTS}
+      testUnless("needs caddy")("proxies", () => {});
+      describeUnless("${EXCUSES.mounts}")("a disk", () => test("fills", () => {}));`;
+    expect(await endOfRun({ "test/one.test.ts": source }, '{ skips: "listed" }')).toEqual([
+      "Skipped:",
+      expect.stringContaining("> fills"),
+      "Failed:",
+      expect.stringContaining("is <skipped>: TEST_SKIPS=listed forbids"),
+      expect.stringContaining("needs caddy): TEST_SKIPS=listed forbids"),
+      "1 passed, 2 failed, 1 skipped",
       1,
     ]);
   });
 
   test("fails when every test is skipped", async () => {
     const end = await endOfRun({ "test/one.test.ts": TESTS.replace(/^test\(.*\n/m, "") });
-    expect(end.slice(-4)).toEqual([
-      "  every test was skipped",
-      "1 skipped",
-      "0 passed, 1 failed",
-      1,
-    ]);
+    expect(end.slice(-3)).toEqual(["  every test was skipped", "0 passed, 1 failed, 1 skipped", 1]);
   });
 
   test.each([
@@ -127,7 +137,7 @@ test("meets the other files", async () => {
 `;
     const names = ["one", "two", "waits"];
     const files = Object.fromEntries(names.map((name) => [`test/${name}.test.ts`, meeting]));
-    expect(await endOfRun(files)).toEqual(["0 skipped", "3 passed, 0 failed", 0]);
+    expect(await endOfRun(files)).toEqual(["3 passed, 0 failed, 0 skipped", 0]);
   });
 
   test("starts a batch that runs alone after all others have ended", async () => {
@@ -136,6 +146,6 @@ test("meets the other files", async () => {
       "test/alone.test.ts": `test("follows", async () => expect(await Bun.file("ended").exists()).toBe(true));`,
       "test/one.test.ts": `test("ends", () => Bun.sleep(1000).then(() => Bun.write("ended", "yes")));`,
     };
-    expect(await endOfRun(files)).toEqual(["0 skipped", "2 passed, 0 failed", 0]);
+    expect(await endOfRun(files)).toEqual(["2 passed, 0 failed, 0 skipped", 0]);
   });
 });

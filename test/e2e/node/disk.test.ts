@@ -23,10 +23,9 @@ import {
   NodeProcess,
   withCluster,
 } from "../../harness/node-process.ts";
+import { EXCUSES } from "../../harness/excuses.ts";
 
 setDefaultTimeout(120_000);
-
-const NO_MOUNTS = "needs the privilege to mount a tmpfs";
 
 const root = mkdtempSync(join(tmpdir(), "hutch-disk-"));
 const mounts: string[] = [];
@@ -65,7 +64,7 @@ async function problemCode(answer: Response): Promise<string> {
 
 const tmpfs = mountTmpfs("small", 64);
 
-testUnless(tmpfs === undefined ? NO_MOUNTS : undefined)(
+testUnless(tmpfs === undefined ? EXCUSES.mounts : undefined)(
   "a tmpfs of 64 MiB filled by somebody else: 507, nothing written, reads fine, writes again when space is back, no restart",
   async () => {
     const node = await start(join(tmpfs!, "data"));
@@ -92,7 +91,7 @@ testUnless(tmpfs === undefined ? NO_MOUNTS : undefined)(
 
 const full = mountTmpfs("full", 64);
 
-testUnless(full === undefined ? NO_MOUNTS : undefined)(
+testUnless(full === undefined ? EXCUSES.mounts : undefined)(
   "with no byte free a stopped node starts, again and again, and is read; it writes when there is room",
   async () => {
     const data = join(full!, "data");
@@ -135,7 +134,7 @@ async function expectToldWhy(node: NodeProcess, why: RegExp | undefined): Promis
 
 const smallDisks = [0, 1].map((index) => mountTmpfs(`node${index}`, 64));
 
-testUnless(smallDisks.includes(undefined) ? NO_MOUNTS : undefined)(
+testUnless(smallDisks.includes(undefined) ? EXCUSES.mounts : undefined)(
   "two full nodes of three serve quorum reads after a restart and a pause, although they refuse their hints",
   async () => {
     const body = async (cluster: ClusterProcess): Promise<void> => {

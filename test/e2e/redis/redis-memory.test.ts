@@ -1,5 +1,5 @@
 /** The heavy inputs on a real node with a memory limit, with fewer keys than a bench uses. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,13 +13,14 @@ import { errorsOf } from "../../support/raw-redis.ts";
 import { NodeProcess, withNode } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { GREEDY_SCRIPTS } from "../../harness/inputs/heavy-scripts.ts";
+import { lackingProc, testUnless } from "../../harness/skips.ts";
 
 const KEY_COUNT = 80;
 const SET_COUNT = 20;
 const LIMIT_KIB = 512 * 1024;
 
-test.if(process.platform === "linux")(
-  "no heavy input takes a node above its memory limit, and a refused one stores nothing (needs Linux)",
+testUnless(lackingProc())(
+  "no heavy input takes a node above its memory limit, and a refused one stores nothing",
   async () => {
     const [directory, port] = [mkdtempSync(join(tmpdir(), "hutch-redis-memory-")), freePort()];
     const args = ["--redis-port", `${port}`, "--memory-limit", MEMORY_LIMIT];
@@ -50,35 +51,36 @@ test.if(process.platform === "linux")(
   },
 );
 
-test.if(process.platform === "linux").each([
+for (const [limitMiB, valueBytesMax, scripts] of [
   [512, "1MiB", { "long separator": GREEDY_SCRIPTS["long separator"]! }],
   [256, "1MiB", GREEDY_SCRIPTS],
   [256, "16MiB", { "one string": "return string.rep('a', 9e8):byte(9)" }],
-])(
-  "with %d MiB and values of %s, a script is refused before it allocates too much (needs Linux)",
-  async (limitMiB, valueBytesMax, scripts) => {
-    const port = freePort();
-    const args = ["--redis-port", `${port}`, "--memory-limit", `${limitMiB}MiB`];
-    await withNode(async (node) => {
-      const body = JSON.stringify({ valueBytesMax });
-      expect((await fetch(`${node.url}/v1/buckets/app`, { method: "PUT", body })).ok).toBe(true);
-      const run = async (source: string): Promise<string> => {
-        const words = ["EVAL", `redis.call('SET', KEYS[1], 1) ${source}`, "1", "k"];
-        return (await errorsOf(port, [words])).join();
-      };
-      expect(
-        await run("redis.call('DEL', KEYS[1]) return #table.concat({1, 2, 3}, ('a'):rep(2e7))"),
-      ).toBe("");
-      for (const [name, source] of Object.entries(scripts)) {
-        let error = await run(source);
-        // The garbage of the script before may still count against the node.
-        while (error.includes("near its memory limit"))
-          error = await Bun.sleep(100).then(() => run(source));
-        expect(node.peakMiB(), name).toBeLessThan(limitMiB);
-        expect(error, name).toContain("no memory left for it");
-      }
-      expect((await fetch(node.key("app", "k"))).status).toBe(404);
-    }, args);
-  },
-  120_000,
-);
+] as const)
+  testUnless(lackingProc())(
+    `with ${limitMiB} MiB and values of ${valueBytesMax}, a script is refused before it allocates too much`,
+    async () => {
+      const port = freePort();
+      const args = ["--redis-port", `${port}`, "--memory-limit", `${limitMiB}MiB`];
+      await withNode(async (node) => {
+        const body = JSON.stringify({ valueBytesMax });
+        expect((await fetch(`${node.url}/v1/buckets/app`, { method: "PUT", body })).ok).toBe(true);
+        const run = async (source: string): Promise<string> => {
+          const words = ["EVAL", `redis.call('SET', KEYS[1], 1) ${source}`, "1", "k"];
+          return (await errorsOf(port, [words])).join();
+        };
+        expect(
+          await run("redis.call('DEL', KEYS[1]) return #table.concat({1, 2, 3}, ('a'):rep(2e7))"),
+        ).toBe("");
+        for (const [name, source] of Object.entries(scripts)) {
+          let error = await run(source);
+          // The garbage of the script before may still count against the node.
+          while (error.includes("near its memory limit"))
+            error = await Bun.sleep(100).then(() => run(source));
+          expect(node.peakMiB(), name).toBeLessThan(limitMiB);
+          expect(error, name).toContain("no memory left for it");
+        }
+        expect((await fetch(node.key("app", "k"))).status).toBe(404);
+      }, args);
+    },
+    120_000,
+  );

@@ -4,9 +4,10 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startBalancer } from "../../support/drills/balancer.ts";
-import { browserPath, startBrowser, watchedPage } from "../../ui/browser.ts";
+import { noBrowser, startBrowser, watchedPage } from "../../ui/browser.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { ClusterProcess, type Finished, hutch } from "../../harness/node-process.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 let directory: string;
@@ -48,37 +49,34 @@ test("every node compares its copies, keeps a snapshot and tells its figures", a
   expect(samples.map(({ node }: { node: string }) => node)).toEqual(NAMES);
 });
 
-test.skipIf(browserPath === undefined)(
-  "a page of the dashboard that is about one node stays with it (needs Chromium)",
-  async () => {
-    const url = `http://127.0.0.1:${balancer.port}`;
-    const browser = await startBrowser();
-    try {
-      const { page, troubles } = await watchedPage(browser, [url]);
-      const answered: (readonly [asked: string | null, by: string | undefined])[] = [];
-      page.on("response", (response) => {
-        const { pathname, searchParams } = new URL(response.url());
-        if (pathname === "/v1/admin/repair")
-          answered.push([searchParams.get("node"), response.headers()["x-node"]]);
-      });
-      await page.goto(`${url}/ui#/repair`);
-      const compare = page.getByRole("button", { name: "Compare all now" });
-      // Each starts work, and asks again.
-      for (let count = 0; count < 4; count++) {
-        const next = page.waitForResponse((response) => response.request().method() === "POST");
-        await compare.click();
-        await next;
-      }
-      // Should its feed have broken off, it has gone on with another one.
-      const shown = (await page.locator(".page-head p").innerText()).split(" ")[0]!;
-      expect(answered.at(-1)).toEqual([shown, shown]);
-      for (const [asked, by] of answered) expect(by).toBe(asked!);
-      expect(troubles).toEqual([]);
-    } finally {
-      await browser.close();
+testUnless(noBrowser)("a page of the dashboard that is about one node stays with it", async () => {
+  const url = `http://127.0.0.1:${balancer.port}`;
+  const browser = await startBrowser();
+  try {
+    const { page, troubles } = await watchedPage(browser, [url]);
+    const answered: (readonly [asked: string | null, by: string | undefined])[] = [];
+    page.on("response", (response) => {
+      const { pathname, searchParams } = new URL(response.url());
+      if (pathname === "/v1/admin/repair")
+        answered.push([searchParams.get("node"), response.headers()["x-node"]]);
+    });
+    await page.goto(`${url}/ui#/repair`);
+    const compare = page.getByRole("button", { name: "Compare all now" });
+    // Each starts work, and asks again.
+    for (let count = 0; count < 4; count++) {
+      const next = page.waitForResponse((response) => response.request().method() === "POST");
+      await compare.click();
+      await next;
     }
-  },
-);
+    // Should its feed have broken off, it has gone on with another one.
+    const shown = (await page.locator(".page-head p").innerText()).split(" ")[0]!;
+    expect(answered.at(-1)).toEqual([shown, shown]);
+    for (const [asked, by] of answered) expect(by).toBe(asked!);
+    expect(troubles).toEqual([]);
+  } finally {
+    await browser.close();
+  }
+});
 
 test("the node that is named is the one that drains", async () => {
   expect(await run("maintain", "drain", "--node", "n2", "--yes")).toMatchObject({ exitCode: 0 });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { HutchClient } from "../../../src/client/index.ts";
 import { untilAllUp } from "../../harness/cluster-eyes.ts";
-import { browserPath, startBrowser, watchedPage } from "../../ui/browser.ts";
+import { noBrowser, startBrowser, watchedPage } from "../../ui/browser.ts";
 import {
   NodeProcess,
   runInTerminal,
@@ -10,6 +10,7 @@ import {
   withDirectory,
   withNode,
 } from "../../harness/node-process.ts";
+import { testUnless } from "../../harness/skips.ts";
 
 test("a watch goes on when the node that tells it is killed, and so does one with the marker of a change", async () => {
   await withCluster(3, async (cluster) => {
@@ -59,8 +60,8 @@ test("a person at a terminal sees that somebody listens, though nothing changes"
   });
 });
 
-test.skipIf(browserPath === undefined)(
-  "a browser's EventSource is told what changed while its node was away (needs Chromium)",
+testUnless(noBrowser)(
+  "a browser's EventSource is told what changed while its node was away",
   async () => {
     await withDirectory(async (directory) => {
       let node = await NodeProcess.start(`${directory}/data`);

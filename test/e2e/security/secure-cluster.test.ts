@@ -8,6 +8,7 @@ import { Heard, bytesOf } from "../../ports/peer-world.ts";
 import { testTls } from "../../support/test-certificates.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { hutch, startCommand } from "../../harness/node-process.ts";
+import { lackingProc, testUnless } from "../../harness/skips.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-secure-"));
 const security = join(directory, "security");
@@ -64,8 +65,8 @@ test("what --secure prints works, and secrets are their owner's alone", async ()
   expect((await ask("/v1/kv/demo/hello")).status).toBe(401);
 });
 
-test.skipIf(process.platform !== "linux")(
-  "no command line of the cluster shows a secret, nor does the one that it prints for curl (needs Linux)",
+testUnless(lackingProc())(
+  "no command line of the cluster shows a secret, nor does the one that it prints for curl",
   () => {
     const pids = [...screen.matchAll(/pid (\d+)/g)].map(([, pid]) => Number(pid));
     const lines = [cluster.pid, ...pids].map((pid) => readFileSync(`/proc/${pid}/cmdline`, "utf8"));

@@ -1,10 +1,9 @@
 /**
  * What this machine lets a run do, found out by trying it, and why not where it does not.
  *
- * Nothing is installed. Where a program is missing, the Debian package that has it is named.
+ * Nothing is installed. `bun run prerequisites` installs the missing programs.
  */
-import { closeSync, existsSync, openSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { closeSync, openSync, rmSync } from "node:fs";
 import { attempt, run } from "./command.ts";
 import { entering } from "./namespaces.ts";
 import { RELAY_DEVICE } from "./packet-relay.ts";
@@ -12,6 +11,8 @@ import { FAULT_KINDS, type FaultKind } from "./plan.ts";
 import { PowerLossDisk } from "./power-loss-disk.ts";
 import { makeDirectory, runNameOf } from "./scratch.ts";
 import { SyncFaults } from "./sync-faults.ts";
+import { lacking, pathOf } from "../prerequisites.ts";
+import { excused } from "../excuses.ts";
 
 /** Why something cannot be done; `undefined` where it can. */
 export type WhyNot = string | undefined;
@@ -28,14 +29,6 @@ export interface Abilities {
 }
 
 export type Place = "loopback" | "namespaces";
-
-const PACKAGES = {
-  ip: "iproute2",
-  tc: "iproute2",
-  nft: "nftables",
-  nsenter: "util-linux",
-  mount: "mount",
-} as const;
 
 export async function abilitiesOfThisMachine(): Promise<Abilities> {
   const namespaces = await whyNoNamespaces();
@@ -84,12 +77,6 @@ export function describeAbilities(abilities: Abilities, place: Place): readonly 
   return [`  ${"namespaces".padEnd(12)} ${place_}; nodes are on ${place}`, ...lines];
 }
 
-function missing(...programs: readonly (keyof typeof PACKAGES)[]): WhyNot {
-  const program = programs.find((name) => Bun.which(name) === null);
-  if (program === undefined) return undefined;
-  return `there is no "${program}"; the Debian package ${PACKAGES[program]} has it`;
-}
-
 function notRoot(): WhyNot {
   if (process.platform !== "linux") return `the system is ${process.platform}, not Linux`;
   return process.getuid?.() === 0 ? undefined : "this user is not root";
@@ -99,20 +86,20 @@ function notRoot(): WhyNot {
 async function inTrialNamespace(command: readonly string[], input = ""): Promise<WhyNot> {
   const name = `${runNameOf(process.pid)}-trial`;
   const added = await attempt(["ip", "netns", "add", name]);
-  if (!added.isOk) return firstLine(added.stderr);
+  if (!added.isOk) return excused("namespaces", added.stderr);
   const { isOk, stderr } = await attempt(entering(name, command), input);
   await attempt(["ip", "netns", "delete", name]);
-  return isOk ? undefined : firstLine(stderr);
+  return isOk ? undefined : excused("namespaces", stderr);
 }
 
 /** For `makeRoutedNamespaces`. */
 export async function whyNoRoutedNamespaces(): Promise<WhyNot> {
   const pair = ["ip", "link", "add", "one", "type", "veth", "peer", "name", "other"];
-  return notRoot() ?? missing("ip", "nsenter") ?? inTrialNamespace(pair);
+  return excused("namespaces", notRoot()) ?? lacking("ip", "nsenter") ?? inTrialNamespace(pair);
 }
 
 export async function whyNoNamespaces(): Promise<WhyNot> {
-  const why = notRoot() ?? missing("ip", "nft", "nsenter");
+  const why = excused("namespaces", notRoot()) ?? lacking("ip", "nft", "nsenter");
   if (why !== undefined) return why;
   const rules = `table ip trial {
     set pairs { type ipv4_addr . ipv4_addr; }
@@ -126,7 +113,7 @@ export async function whyNoNamespaces(): Promise<WhyNot> {
 }
 
 async function whyNoTrafficControl(): Promise<WhyNot> {
-  const why = missing("tc");
+  const why = lacking("tc");
   return (
     why ?? inTrialNamespace(["tc", "qdisc", "add", "dev", "lo", "root", "handle", "1:", "htb"])
   );
@@ -137,39 +124,22 @@ async function whyNoPacketRelay(): Promise<WhyNot> {
   try {
     closeSync(openSync("/dev/net/tun", "r+"));
   } catch (thrown) {
-    return firstLine(String(thrown));
+    return excused("namespaces", String(thrown));
   }
   return inTrialNamespace(["ip", "tuntap", "add", "dev", RELAY_DEVICE, "mode", "tun"]);
 }
 
 export async function whyNoSmallDisk(): Promise<WhyNot> {
-  const why = notRoot() ?? missing("mount");
+  const why = excused("mounts", notRoot()) ?? lacking("mount");
   if (why !== undefined) return why;
   const trial = makeDirectory(runNameOf(process.pid));
   const { isOk, stderr } = await attempt(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", trial]);
   if (isOk) await run(["umount", trial]);
   rmSync(trial, { recursive: true, force: true });
-  return isOk ? undefined : firstLine(stderr);
+  return isOk ? undefined : excused("mounts", stderr);
 }
 
-const LIBRARY_PLACES = ["/usr/lib", "/usr/lib64", "/usr/local/lib"];
-const FAKETIME = "libfaketime.so.1";
 const TRIAL_OFFSET_MS = 3_600_000;
-
-/** The library that gives a process another clock. */
-export function faketimePath(): string | undefined {
-  const tuples = LIBRARY_PLACES.flatMap((place) => namesIn(place).map((name) => join(place, name)));
-  const places = [...LIBRARY_PLACES, ...tuples.filter((path) => path.includes("-linux-"))];
-  const paths = places.flatMap((place) => [
-    join(place, "faketime", FAKETIME),
-    join(place, FAKETIME),
-  ]);
-  return paths.find((path) => existsSync(path));
-}
-
-function namesIn(directory: string): string[] {
-  return existsSync(directory) ? readdirSync(directory) : [];
-}
 
 /** Variables that set the clock of a process `offsetMs` ahead of the right time; its timers are those of everybody. */
 export function clockEnvironment(path: string, offsetMs: number): Readonly<Record<string, string>> {
@@ -182,15 +152,15 @@ export function clockEnvironment(path: string, offsetMs: number): Readonly<Recor
 }
 
 async function whyNoClocks(): Promise<WhyNot> {
-  const path = faketimePath();
-  if (path === undefined) return `there is no ${FAKETIME}; the Debian package faketime has it`;
+  const path = pathOf("libfaketime");
+  if (path === undefined) return lacking("libfaketime");
   const words = Object.entries(clockEnvironment(path, TRIAL_OFFSET_MS));
   const environment = ["env", "BUN_BE_BUN=1", ...words.map((pair) => pair.join("="))];
   const command = [...environment, process.execPath, "-e", "console.log(Date.now())"];
   const { isOk, stdout, stderr } = await attempt(command);
   if (!isOk) return firstLine(stderr);
   const isAhead = Number(stdout) > Date.now() + TRIAL_OFFSET_MS / 2;
-  return isAhead ? undefined : `${FAKETIME} does not move the clock of this Bun`;
+  return isAhead ? undefined : "libfaketime does not move the clock of this Bun";
 }
 
 const firstLine = (text: string): string => text.trim().split("\n")[0] ?? "";

@@ -31,6 +31,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { leftoversOf, makeOwnDirectory } from "./leftovers.ts";
+import { lacking } from "../prerequisites.ts";
+import { excused } from "../excuses.ts";
 
 export type FileSystem = "ext4" | "xfs";
 
@@ -246,11 +248,10 @@ export function sweepPowerLossDisks(): number {
 /** A small disk that loses its power once, and is copied once. */
 function whyNot(make: () => PowerLossDisk): string | undefined {
   if (process.platform !== "linux") return `${process.platform} has no shutdown call`;
-  if (process.getuid?.() !== 0) return "this user may not mount (not root)";
-  const tools = ["mount", "umount", "mkfs.ext4", "cp"];
-  const missing = tools.filter((tool) => Bun.which(tool) === null);
-  if (missing.length > 0) return `there is no ${missing.join(", ")}`;
-  if (!existsSync("/dev/loop-control")) return "there are no loop devices";
+  if (process.getuid?.() !== 0) return excused("mounts", "this user is not root");
+  const missing = lacking("mount", "mkfs.ext4");
+  if (missing !== undefined) return missing;
+  if (!existsSync("/dev/loop-control")) return excused("mounts", "there are no loop devices");
   let disk: PowerLossDisk | undefined;
   try {
     disk = make();
@@ -261,7 +262,7 @@ function whyNot(make: () => PowerLossDisk): string | undefined {
     run("umount", disk.mountPoint);
     return undefined;
   } catch (thrown) {
-    return thrown instanceof Error ? thrown.message : String(thrown);
+    return excused("mounts", thrown instanceof Error ? thrown.message : String(thrown));
   } finally {
     if (disk !== undefined) removeRoot(join(disk.mountPoint, ".."));
   }

@@ -11,7 +11,7 @@ import type { Waited } from "../../../src/checkers/calm.ts";
 import { History, type Violation } from "../../../src/checkers/history.ts";
 import { checkProgress } from "../../../src/checkers/progress.ts";
 import { ClientRun } from "../../../src/simulator/clients.ts";
-import { type Abilities, type Place, faketimePath } from "./abilities.ts";
+import type { Abilities, Place } from "./abilities.ts";
 import { StrongClients } from "../drills/strong-clients.ts";
 import { SmallDisk } from "./disks.ts";
 import { saveHistory, saveRegisters } from "./history-file.ts";
@@ -35,6 +35,7 @@ import {
 } from "./rest.ts";
 import { StallWatch } from "./stalls.ts";
 import { SyncFaults } from "./sync-faults.ts";
+import { required } from "../prerequisites.ts";
 
 export interface RunOptions {
   readonly run: string;
@@ -167,7 +168,7 @@ class Run {
       abilities.powerLoss === undefined
         ? PowerLossDisk.make({ mib: POWER_LOSS_MIB, name: "nemesis" })
         : undefined;
-    const faketime = abilities.clocks === undefined ? faketimePath() : undefined;
+    const faketime = abilities.clocks === undefined ? required("libfaketime") : undefined;
     return plan.clocksMs.map((clockMs, index) => {
       const own = {
         smallDisk: index === plan.smallDisk ? smallDisk : undefined,

@@ -13,6 +13,8 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import { RUNTIME_SETTINGS } from "../../../src/cli/serve/runtime-settings.ts";
 import { leftoversOf, makeOwnDirectory } from "./leftovers.ts";
+import { required } from "../prerequisites.ts";
+import { excused } from "../excuses.ts";
 
 export type FaultError = "EIO" | "ENOSPC" | "EDQUOT" | "EROFS" | "EINTR";
 
@@ -81,15 +83,13 @@ const WORDS = 20;
 
 const PREFIX = "hutch-sync-faults-";
 const SOURCE = join(import.meta.dir, "sync-faults.c");
-const COMPILERS = ["cc", "gcc", "clang"] as const;
 
 /** Where the library was built, for the life of this process. */
 let libraryPath: string | undefined;
 
 function library(): string {
   if (libraryPath !== undefined) return libraryPath;
-  const compiler = COMPILERS.find((name) => Bun.which(name) !== null);
-  if (compiler === undefined) throw new Error("there is no C compiler");
+  const compiler = required("cc");
   // Nothing of this process is there yet.
   sweepSyncFaults();
   const directory = makeOwnDirectory(PREFIX, "library");
@@ -216,7 +216,7 @@ function whyNot(make: (directory: string) => SyncFaults): string | undefined {
     });
     faults.close();
     if (exitCode === TRIAL_EXIT_CODE) return undefined;
-    return `a sync that should fail did not (exit code ${exitCode}): ${stderr}`;
+    return excused("seccomp", `a sync that should fail did not (exit code ${exitCode}): ${stderr}`);
   } catch (thrown) {
     return thrown instanceof Error ? thrown.message : String(thrown);
   } finally {

@@ -5,6 +5,7 @@ import { freePort } from "../../../harness/free-port.ts";
 import { ROOT } from "../../../harness/pages.ts";
 import { until } from "../../../harness/until.ts";
 import { whyMissing } from "../../install/other-machine.ts";
+import type { WhyNot } from "../../../harness/skips.ts";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -113,10 +114,10 @@ export class Host {
     cpSync(join(ROOT, "scripts/built-client/client.js"), join(folder, "client.js"));
   }
 
-  /** Returns why the packages cannot be had, or "". */
-  async install(): Promise<string> {
+  /** Returns why the packages cannot be had, if so. */
+  async install(): Promise<WhyNot> {
     const { packages } = this.#runtime;
-    if (packages === undefined) return "";
+    if (packages === undefined) return undefined;
     for (const file of ["package.json", "bun.lock"])
       cpSync(join(packages, file), join(this.#folder, file));
     const install = [process.execPath, "install", "--frozen-lockfile", "--ignore-scripts"];
