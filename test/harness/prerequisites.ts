@@ -109,7 +109,7 @@ export const FOR_TESTS = {
 /** The nightly run adds the rows of the drills. */
 export const PREREQUISITES = {
   ...FOR_TESTS,
-  // Its network backend is only a recommended package.
+  // Its default network backend, netavark, is only recommended.
   buildah: { sources: [debian("--install-recommends", "buildah")] },
   busybox: { sources: [debian("busybox")] },
   "debian-archive-keyring": {

@@ -209,4 +209,6 @@ testUnless(lacking("promtool"))(
       expect([await child.exited, printed]).toEqual([0, expect.stringContaining("SUCCESS")]);
     });
   },
+  // It computes for half a minute on an idle machine.
+  600_000,
 );
