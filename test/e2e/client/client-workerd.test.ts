@@ -15,8 +15,8 @@ const config :Workerd.Config = (
     (name = "app", worker = (
       modules = [
         (name = "worker", esModule = embed "worker.js"),
-        (name = "workers.js", esModule = embed "../../../scripts/built-client/workers.js"),
-        (name = "client.js", esModule = embed "../../../scripts/built-client/client.js"),
+        (name = "workers.js", esModule = embed "../../scripts/built-client/workers.js"),
+        (name = "client.js", esModule = embed "../../scripts/built-client/client.js"),
       ],
       bindings = [(name = "NODE", fromEnvironment = "NODE"), (name = "FLAKY", fromEnvironment = "FLAKY")],
       compatibilityDate = "2026-12-01",
