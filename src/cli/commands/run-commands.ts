@@ -106,7 +106,7 @@ export const RUN_COMMANDS: Commands = {
       .option("--peer-port <PORT>", "peer port of all machines (default: 7101)")
       .option("--redis-port <PORT>", "Redis port of all machines (default: 0, none)")
       .option("--host-names <NAME,...>", "DNS names that all machines share, for clients")
-      .option("--points-every <TIME>", "save recovery points (default: 0, nightly backups)")
+      .option("--points-every <TIME>", "save recovery points (default: 0, none)")
       .option("--add <NAME=ADDRESS,...>", "add machines to the cluster in DIR", withCommas)
       .option("--remove <NAME,...>", "remove machines from the files in DIR", onlyOnce("--remove"))
       .option("--replace <NAME>", "a lost machine that the one of --add replaces")
