@@ -181,7 +181,9 @@ export const KEY_COMMANDS: Commands = {
   },
 
   import: (program) =>
-    clientCommand(program, "import <BUCKET> <FILE>", "load a file into a bucket")
+    clientCommand(program, "import <BUCKET> <FILE>", "load a file into a bucket", {
+      brief: { only: "url format encoding escape skip-columns key database mode" },
+    })
       .description(
         "Loads CSV, NDJSON, JSON arrays, exports or listings into a bucket, also gzipped. Also " +
           "reads dumps of Redis, DynamoDB, etcd, Consul and Workers KV, and a folder of files. `-` is " +
