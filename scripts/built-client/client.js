@@ -2874,6 +2874,7 @@ var BUSY = new Set([
   "rate-limited",
   "shutting-down",
   "unavailable",
+  "absence-unproven",
   "write-indeterminate",
   "read-timeout",
   "body-timeout"

@@ -8,6 +8,7 @@ const BUSY: ReadonlySet<string> = new Set<ErrorCode>([
   "rate-limited",
   "shutting-down",
   "unavailable",
+  "absence-unproven",
   "write-indeterminate",
   "read-timeout",
   "body-timeout",

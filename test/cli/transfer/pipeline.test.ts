@@ -134,3 +134,12 @@ test.each([
   );
   expect([sent.join(" "), result.failed]).toEqual([wanted, [...failed]]);
 });
+
+test.each(["absence-unproven", "unavailable", "read-timeout", "overloaded", "shutting-down"])(
+  "Pipeline waits for a cluster that is starting or busy: %s",
+  async (code) => {
+    let count = 0;
+    const result = await transfer(itemsOf(1), () => (++count === 1 ? failing(code) : {}));
+    expect([count, result.failed, result.error]).toEqual([2, [], undefined]);
+  },
+);
