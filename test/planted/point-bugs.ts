@@ -59,6 +59,16 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "await this.#completeQuorums(states);",
     "",
   ]),
+  bug(
+    "chain-marker-after-scan",
+    "The first point starts from a marker taken after the backup.",
+    3,
+    [
+      "cli/backup/point-saver.ts",
+      "(parent ?? chain.start).marker",
+      '(parent ?? (await this.#begin(""))).marker',
+    ],
+  ),
   bug("point-marker-after-scan", "The marker of a point is taken after its keys were read.", 3, [
     "cli/backup/point-saver.ts",
     "      marker,\n",
