@@ -1,14 +1,14 @@
 /** The files of a backup, and what nodes say about the floors of buckets. */
 import fc from "fast-check";
 import { utf8 } from "../../src/base/bytes.ts";
-import { parseFirstFormatKey } from "../../src/cli/backup/first-format.ts";
-import { encodeManifest, parseManifest } from "../../src/cli/backup/manifest.ts";
+import { parseFirstFormatKey } from "../../src/cli/backup/format/first-format.ts";
+import { encodeManifest, parseManifest } from "../../src/cli/backup/format/manifest.ts";
 import { keyOfLine } from "../../src/cli/keys/export-lines.ts";
-import { restoreQuestion } from "../../src/cli/backup/restore.ts";
-import { encodePoint, parsePoint } from "../../src/cli/backup/point-manifest.ts";
-import { parseCheckpoint } from "../../src/cli/backup/save-progress.ts";
-import { parseSavedLine } from "../../src/cli/backup/saved-line.ts";
-import { parseLineHead } from "../../src/cli/backup/sorted-runs.ts";
+import { restoreQuestion } from "../../src/cli/backup/restore/restore.ts";
+import { encodePoint, parsePoint } from "../../src/cli/backup/format/point-manifest.ts";
+import { parseCheckpoint } from "../../src/cli/backup/save/save-progress.ts";
+import { parseSavedLine } from "../../src/cli/backup/format/saved-line.ts";
+import { parseLineHead } from "../../src/cli/backup/format/sorted-runs.ts";
 import { parseTime } from "../../src/cli/console/time-option.ts";
 import { DELETION_ENTRY } from "../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import { FLOOR_ENTRY } from "../../src/cluster/local/buckets/bucket-floors.ts";
@@ -47,7 +47,7 @@ const floors = fc.record({ ownHlc: whole, foreignHlc: whole, baselineHlc: whole 
 export const BACKUP_DECODERS: readonly Decoder[] = [
   decoder({
     name: "manifest of a backup",
-    covers: ["cli/backup/manifest.ts parseManifest"],
+    covers: ["cli/backup/format/manifest.ts parseManifest"],
     valid: fc.tuple(names, fc.boolean()).map(([all, isFirstFormat]) => {
       const buckets = all.map((name) => ({ name, ...DEFAULT_BUCKET_PROPERTIES }));
       const first = { at, cluster: "hutch", buckets };
@@ -67,7 +67,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "manifest of a recovery point",
-    covers: ["cli/backup/point-manifest.ts parsePoint"],
+    covers: ["cli/backup/format/point-manifest.ts parsePoint"],
     valid: names.map((all) => {
       const links = { name: "b.json", chainId: "0a", parent: "a.json", level: 0 };
       return encodePoint({ ...links, ...marker, startedAt: at, at, contents: all.map(contentsOf) });
@@ -77,7 +77,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "checkpoint of a backup",
-    covers: ["cli/backup/save-progress.ts parseCheckpoint"],
+    covers: ["cli/backup/save/save-progress.ts parseCheckpoint"],
     valid: names.map((all) =>
       json({
         clusterId: "00",
@@ -99,7 +99,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "line of a backup",
-    covers: ["cli/backup/saved-line.ts parseSavedLine"],
+    covers: ["cli/backup/format/saved-line.ts parseSavedLine"],
     valid: fc.string({ minLength: 1 }).map((key) => {
       const values = [
         { counter: 1, large: { size: 9 } },
@@ -112,7 +112,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "key of a line of a backup",
-    covers: ["cli/backup/sorted-runs.ts parseLineHead"],
+    covers: ["cli/backup/format/sorted-runs.ts parseLineHead"],
     valid: fc.string({ minLength: 1 }).map((key) => json({ key, record: {} })),
     decode: (input) => parseLineHead(Buffer.from(input)) ?? REFUSED,
     refusals: [],
@@ -126,7 +126,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "large value in the first format of backups",
-    covers: ["cli/backup/first-format.ts parseFirstFormatKey"],
+    covers: ["cli/backup/format/first-format.ts parseFirstFormatKey"],
     valid: fc
       .record({
         key: fc.string({ minLength: 1 }),

@@ -5,7 +5,7 @@ const POINTS = "cluster/whole-buckets/points";
 const ANSWERS = `${POINTS}/point-answers.ts`;
 const STATES = `${POINTS}/changed-states.ts`;
 const HOLD = `${POINTS}/tombstone-hold.ts`;
-const KEYS = "cli/backup/saved-keys.ts";
+const KEYS = "cli/backup/format/saved-keys.ts";
 
 function bug(
   name: string,
@@ -50,7 +50,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "",
   ]),
   bug("point-ends-with-first-page", "A point is committed while keys are left.", 1, [
-    "cli/backup/changes-saver.ts",
+    "cli/backup/save/changes-saver.ts",
     'return head.next !== "";',
     "return false;",
   ]),
@@ -64,13 +64,13 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "The first point starts from a marker taken after the backup.",
     3,
     [
-      "cli/backup/point-saver.ts",
+      "cli/backup/save/point-saver.ts",
       "(parent ?? chain.start).marker",
       '(parent ?? (await this.#begin(""))).marker',
     ],
   ),
   bug("point-marker-after-scan", "The marker of a point is taken after its keys were read.", 3, [
-    "cli/backup/point-saver.ts",
+    "cli/backup/save/point-saver.ts",
     "      marker,\n",
     "      marker: (await this.#begin(marker)).marker,\n",
   ]),
@@ -101,7 +101,7 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "",
   ]),
   bug("point-lines-merged", "A restore merges all lines of a key.", 2, [
-    "cli/backup/sorted-runs.ts",
+    "cli/backup/format/sorted-runs.ts",
     "compareBytes(run.key, lastKey) > 0",
     "true",
   ]),
@@ -116,12 +116,12 @@ export const POINT_BUGS: readonly PlantedBug[] = [
     "false",
   ]),
   bug("point-chosen-by-start", "A restore takes a point that had only begun.", 3, [
-    "cli/backup/chain.ts",
+    "cli/backup/catalogue/chain.ts",
     "entry.atMs <= atMs",
     "entry.startedMs <= atMs",
   ]),
   bug("point-covers-too-little", "A point that covers others begins at the last marker.", 3, [
-    "cli/backup/point-saver.ts",
+    "cli/backup/save/point-saver.ts",
     "(parent ?? chain.start).marker",
     "((await chain.intactPath()).at(-1) ?? chain.start).marker",
   ]),

@@ -35,7 +35,7 @@ export const RESTORES: readonly PlantedBug[] = [
     replace: "+ driftMaxMs - 2 * gcDelayMs",
   }),
   ofRollback("absent-key-counts-as-changed", "A rollback by time undoes an earlier delete.", {
-    file: "cli/backup/rollback.ts",
+    file: "cli/backup/restore/rollback.ts",
     find: "return held !== undefined && parse",
     replace: "return held === undefined || parse",
   }),

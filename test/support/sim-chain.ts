@@ -2,11 +2,16 @@
 import { joinBytes } from "../../src/base/bytes.ts";
 import { rfc3339 } from "../../src/base/text/dates.ts";
 import { HutchError } from "../../src/base/errors.ts";
-import { Chain, backupAt } from "../../src/cli/backup/chain.ts";
-import { MANIFEST, encodeManifest, keysFileOf, readBackup } from "../../src/cli/backup/manifest.ts";
-import { PointSaver } from "../../src/cli/backup/point-saver.ts";
-import { writeSavedFile } from "../../src/cli/backup/saved-file.ts";
-import { SavedKeys, durableNames } from "../../src/cli/backup/saved-keys.ts";
+import { Chain, backupAt } from "../../src/cli/backup/catalogue/chain.ts";
+import {
+  MANIFEST,
+  encodeManifest,
+  keysFileOf,
+  readBackup,
+} from "../../src/cli/backup/format/manifest.ts";
+import { PointSaver } from "../../src/cli/backup/save/point-saver.ts";
+import { writeSavedFile } from "../../src/cli/backup/format/saved-file.ts";
+import { SavedKeys, durableNames } from "../../src/cli/backup/format/saved-keys.ts";
 import { readJson } from "../../src/client/wire/readings.ts";
 import { MemoryPlace } from "./fakes/memory-place.ts";
 

@@ -8,8 +8,8 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
-import { openPlace } from "../backup/open-place.ts";
-import { type Listed, NODE_SNAPSHOTS, type Place, shownIn } from "../backup/place.ts";
+import { openPlace } from "../backup/places/open-place.ts";
+import { type Listed, NODE_SNAPSHOTS, type Place, shownIn } from "../backup/places/place.ts";
 import { type Manifest, type UploadedNode, decodeManifest } from "./manifest.ts";
 
 export const MANIFEST_SUFFIX = ".manifest";

@@ -2,11 +2,11 @@
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
-import { datedFolders, removeBackup } from "../backup/backup-series.ts";
-import { pointEntriesIn } from "../backup/chain.ts";
-import { backupLines, backupRows, keyLines } from "../backup/list-backups.ts";
-import { openPlace } from "../backup/open-place.ts";
-import type { Place } from "../backup/place.ts";
+import { datedFolders, removeBackup } from "../backup/catalogue/backup-series.ts";
+import { pointEntriesIn } from "../backup/catalogue/chain.ts";
+import { backupLines, backupRows, keyLines } from "../backup/catalogue/list-backups.ts";
+import { openPlace } from "../backup/places/open-place.ts";
+import type { Place } from "../backup/places/place.ts";
 import { confirmAsIs } from "../console/confirm.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";

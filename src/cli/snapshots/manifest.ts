@@ -8,7 +8,7 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import { checkedLine, lineIn } from "../../storage/checked-line.ts";
 import { CURRENT_FILE, IDENTITY_FILE } from "../../storage/file-names.ts";
 import { isSnapshotFileName } from "../../storage/snapshot-file-source.ts";
-import { type SavedFile, isCount, isSavedFile } from "../backup/saved-file.ts";
+import { type SavedFile, isCount, isSavedFile } from "../backup/format/saved-file.ts";
 
 const FORMAT = 1;
 const NODE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;

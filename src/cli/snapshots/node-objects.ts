@@ -1,15 +1,15 @@
 /**
  * The stored files of one node, which its snapshots share.
  *
- *   OBJECT or OBJECT.000000.gz ...       the content, as the place stores it (`backup/saved-file.ts`)
+ *   OBJECT or OBJECT.000000.gz ...       the content, as the place stores it (`backup/format/saved-file.ts`)
  *   OBJECT.SHA256.BYTES.PARTS.done       a receipt, written after the content; PARTS is "plain" in a directory
  *
  * The name of a receipt has everything that a manifest says about the object, so one listing shows what can be reused,
  * also from an upload that was interrupted.
  */
 import { utf8 } from "../../base/bytes.ts";
-import type { Place } from "../backup/place.ts";
-import { type SavedFile, storedNamesOf, writeSavedFile } from "../backup/saved-file.ts";
+import type { Place } from "../backup/places/place.ts";
+import { type SavedFile, storedNamesOf, writeSavedFile } from "../backup/format/saved-file.ts";
 
 const RECEIPT = /^(.+-[0-9a-f]{32})\.([0-9a-f]{64})\.(\d{1,15})\.(plain|\d{1,6})\.done$/;
 const OBJECT = /^.+?-[0-9a-f]{32}(?=\.|$)/;

@@ -13,7 +13,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { formatDurationMs } from "../../base/text/spellings.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
-import { shownIn } from "../backup/place.ts";
+import { shownIn } from "../backup/places/place.ts";
 import { note } from "../console/terminal.ts";
 import { PENDING_SUFFIX, type SnapshotArchive } from "./archive.ts";
 import { decodeNeeded } from "./manifest.ts";

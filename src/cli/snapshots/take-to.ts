@@ -20,7 +20,7 @@ import {
   removeFrom,
   takeOne,
 } from "../admin/node-snapshots.ts";
-import { reportBackup } from "../backup/report-backup.ts";
+import { reportBackup } from "../backup/save/report-backup.ts";
 import { ask } from "../console/answers.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { terminalWidth } from "../console/screen.ts";

@@ -7,8 +7,8 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
-import { removeIfAllowed } from "../backup/place.ts";
-import type { SavedFile } from "../backup/saved-file.ts";
+import { removeIfAllowed } from "../backup/places/place.ts";
+import type { SavedFile } from "../backup/format/saved-file.ts";
 import { Progress } from "../console/progress.ts";
 import { MANIFEST_SUFFIX, PENDING_SUFFIX, type SnapshotArchive } from "./archive.ts";
 import { type Manifest, encodeManifest, encodeNeeded, objectName } from "./manifest.ts";

@@ -1,8 +1,8 @@
 /** Verifies uploaded node snapshots without a cluster: every file of every manifest, by length and SHA-256 sum. */
 import { HutchError } from "../../base/errors.ts";
 import { forEachConcurrently } from "../../cluster/peers/pacing/for-each-concurrently.ts";
-import type { Place } from "../backup/place.ts";
-import { type SavedFile, readSavedFile } from "../backup/saved-file.ts";
+import type { Place } from "../backup/places/place.ts";
+import { type SavedFile, readSavedFile } from "../backup/format/saved-file.ts";
 import { sizeText } from "../console/table.ts";
 import { note, print } from "../console/terminal.ts";
 import { SnapshotArchive, type UploadedSnapshot, bytesOf } from "./archive.ts";

@@ -6,8 +6,8 @@
 import type { RestoreCounts } from "../../../src/administration/restore.ts";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { BucketRestore, type BucketRun } from "../../../src/cli/backup/restore-bucket.ts";
-import type { SavedKey } from "../../../src/cli/backup/saved-keys.ts";
+import { BucketRestore, type BucketRun } from "../../../src/cli/backup/restore/restore-bucket.ts";
+import type { SavedKey } from "../../../src/cli/backup/format/saved-keys.ts";
 import { Coordinators } from "../../../src/cli/transfer/coordinators.ts";
 import { writtenCount } from "../../../src/cli/transfer/report.ts";
 import { KeyRange } from "../../../src/cli/transfer/selection.ts";

@@ -1,0 +1,202 @@
+/** Restores the keys of one bucket through `transfer/pipeline.ts`. It knows no options, and asks no questions. */
+
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { RestoreCounts, RestoreRequest } from "../../../administration/restore.ts";
+import { base64url, utf8Text } from "../../../base/bytes.ts";
+import { rfc3339 } from "../../../base/text/dates.ts";
+import { HutchError, attempt } from "../../../base/errors.ts";
+import type { Client } from "../../../client/client.ts";
+import { homeFolder } from "../../console/home-folder.ts";
+import { Progress } from "../../console/progress.ts";
+import { countText } from "../../console/table.ts";
+import { note } from "../../console/terminal.ts";
+import { keyOfLine } from "../../keys/export-lines.ts";
+import { Bookmark, type Subject } from "../../transfer/bookmark.ts";
+import type { Coordinators } from "../../transfer/coordinators.ts";
+import type { Line, Page, PageAnswer } from "../../transfer/page.ts";
+import { Pipeline, type Sink } from "../../transfer/pipeline.ts";
+import { Report, addCounts } from "../../transfer/report.ts";
+import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts";
+import { isOfCluster } from "../save/bucket-saver.ts";
+import type { Preview } from "./restore-preview.ts";
+import { RestoreRoute } from "./restore-route.ts";
+import { heldKeysIn, keysToRollBack } from "./rollback.ts";
+import type { SavedKey, SavedKeys } from "../format/saved-keys.ts";
+
+const PROGRESS_EVERY_KEYS = 256;
+/** An older bookmark is ignored: the cluster may have lost the keys again. */
+const BOOKMARK_MS_MAX = 24 * 3_600_000;
+
+/** Such an error in one bucket does not stop the restore of the others. */
+const REFUSALS: readonly string[] = [
+  "bucket-not-empty",
+  "bad-property",
+  "too-many-buckets",
+  "read-only",
+  "quota-exceeded",
+];
+
+export function isRefusal(error: unknown): error is HutchError {
+  return error instanceof HutchError && REFUSALS.includes(error.code);
+}
+
+export interface BucketResult {
+  readonly counts: RestoreCounts;
+  readonly failed: number;
+  /** The saved keys with siblings, of which an `lww` bucket keeps only the newest value. */
+  readonly withSiblings?: number;
+  /** The reason why the bucket took no more keys. The counts cover the keys before that. */
+  readonly refusal?: string;
+}
+
+interface Position {
+  /** The number of saved keys that are done. */
+  readonly done: number;
+  readonly counts: RestoreCounts;
+  readonly savedMs: number;
+}
+
+export interface BucketRun extends RestoreRequest {
+  readonly target: string;
+  readonly ranges: readonly KeyRange[];
+  readonly changedSinceMs?: number | undefined;
+  /** Everything that the position depends on. Without it, a run always starts at the first key. */
+  readonly subject?: Subject | string | undefined;
+  /** Gets the outcomes of a dry run. */
+  readonly preview?: Preview | undefined;
+}
+
+type Source = Pick<SavedKeys, "contents" | "sorted" | typeof Symbol.asyncIterator>;
+
+interface RestoreLine extends Line, Pick<SavedKey, "line" | "large"> {
+  /** The number of saved keys before it. */
+  readonly index: number;
+}
+
+export class BucketRestore implements Sink<RestoreLine> {
+  readonly fatal = ["disk-full", "quota-exceeded", "not-implemented", "read-only", "forbidden"];
+  readonly shouldRetry = isOfCluster;
+  readonly #nodes: Coordinators;
+  readonly #keys: Source;
+  readonly #run: BucketRun;
+  readonly #route: RestoreRoute;
+  readonly #bookmark: Bookmark | undefined;
+  readonly #report = new Report();
+  readonly #progress = new Progress();
+  #readCount = 0;
+
+  constructor(nodes: Coordinators, keys: Source, run: BucketRun) {
+    this.#nodes = nodes;
+    this.#keys = keys;
+    this.#run = run;
+    this.#route = new RestoreRoute(nodes, run.target, run);
+    this.#bookmark = run.subject === undefined ? undefined : bookmarkOf(run.subject);
+  }
+
+  async run(): Promise<BucketResult> {
+    const { mode, isDryRun, ranges, changedSinceMs, preview } = this.#run;
+    const isTimed = changedSinceMs !== undefined;
+    const { counts } = this.#report;
+    if (isTimed || mode === "exact" || preview?.isWhole) await this.#expectHistory();
+    try {
+      await new Pipeline(this.#nodes, this).run(this.#lines());
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      return { counts, failed: this.#report.failed, refusal: error.message };
+    } finally {
+      this.#progress.stop();
+    }
+    this.#bookmark?.remove();
+    const { failed } = this.#report;
+    // Tombstones may have been collected during a long scan.
+    if (isTimed) await this.#expectHistory();
+    else if (!isDryRun && hasAllKeys(ranges) && failed === 0) await this.#route.complete();
+    return { counts, failed };
+  }
+
+  async #expectHistory(): Promise<void> {
+    const { changedSinceMs = Infinity } = this.#run;
+    const knownMs = await this.#route.deletesKnownFromMs();
+    if (changedSinceMs >= knownMs) return;
+    throw new HutchError(
+      "too-old",
+      `Cannot find the keys that have changed since ${rfc3339(changedSinceMs)}: deletes before ` +
+        `${rfc3339(knownMs)} are beyond gc-delay; give a later time, or leave --changed-since out`,
+    );
+  }
+
+  async *#lines(): AsyncGenerator<readonly RestoreLine[]> {
+    const { mode, target, ranges, changedSinceMs } = this.#run;
+    const rollback = { isExact: mode === "exact", changedSinceMs, counts: this.#report.counts };
+    const isJoined = rollback.isExact || changedSinceMs !== undefined;
+    const held = heldKeysIn(this.#nodes.given, target, ranges);
+    const keys = isJoined
+      ? keysToRollBack(this.#selected(this.#keys.sorted(), 0), held, rollback)
+      : this.#selected(this.#keys, this.#resume());
+    for await (const { line, large } of keys) {
+      const [index, isAlone] = [this.#readCount - 1, large.length > 0];
+      // A line is a view, and a few selected ones must not keep all buffers of the file alive.
+      const own = isJoined || !hasAllKeys(ranges) ? new Uint8Array(line) : line;
+      yield [{ line: own, large, index, bytes: line.length, isAlone, isForAnyNode: !isAlone }];
+    }
+  }
+
+  async *#selected(source: AsyncIterable<SavedKey>, skipCount: number): AsyncGenerator<SavedKey> {
+    const { ranges } = this.#run;
+    const { keys = NaN, tombstones = 0 } = this.#keys.contents ?? {};
+    for await (const key of source) {
+      const done = ++this.#readCount - skipCount;
+      if ((hasAllKeys(ranges) || matches(ranges, keyOfLine(key.line))) && done > 0) yield key;
+      if (done > 0 && (done % PROGRESS_EVERY_KEYS === 0 || key.large.length > 0))
+        this.#progress.counted(Math.min(1, done / (keys + tombstones - skipCount)), done, "keys");
+    }
+  }
+
+  #resume(): number {
+    // The bookmark was saved here for this very subject.
+    const position = this.#bookmark?.load() as Position | undefined;
+    if (position === undefined || Date.now() - position.savedMs > BOOKMARK_MS_MAX) return 0;
+    note(`going on after ${countText(position.done)} keys`);
+    addCounts(this.#report.counts, position.counts);
+    return position.done;
+  }
+
+  async post(client: Client, lines: readonly RestoreLine[]): Promise<PageAnswer> {
+    await this.#run.preview?.drained();
+    return this.#route.send(client, lines);
+  }
+
+  nameOf(line: RestoreLine): string {
+    return `key "${keyText(line)}"`;
+  }
+
+  report({ counts, failures, outcomes }: Page<RestoreLine>): void {
+    const { target, preview } = this.#run;
+    addCounts(this.#report.counts, counts);
+    for (const [line, { detail }] of failures) this.#report.fail(this.nameOf(line), detail);
+    for (const [line, outcome] of outcomes) preview?.add(`${target}/${keyText(line)}`, outcome);
+  }
+
+  /** The bookmark never passes a key that failed. */
+  checkpoint({ index: done }: RestoreLine): void {
+    const { counts, failed } = this.#report;
+    if (failed === 0)
+      this.#bookmark?.save({ done, counts, savedMs: Date.now() } satisfies Position);
+  }
+}
+
+function keyText({ line }: SavedKey): string {
+  const key = keyOfLine(line);
+  return utf8Text(key) ?? `base64:${base64url(key)}`;
+}
+
+/** In the user's state directory, since a restore never writes to the backup. */
+function bookmarkOf(subject: Subject | string): Bookmark {
+  const home = process.env["XDG_STATE_HOME"] || join(homeFolder(), ".local", "state");
+  const directory = join(home, "hutch");
+  // Where it cannot be made, the bookmark says so when it is first saved.
+  attempt(Error, () => mkdirSync(directory, { recursive: true, mode: 0o700 }));
+  const name = Bun.SHA256.hash(JSON.stringify(subject), "hex").slice(0, 32);
+  return new Bookmark(join(directory, `restore-${name}.json`), subject);
+}

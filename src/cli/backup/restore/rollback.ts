@@ -1,0 +1,129 @@
+/**
+ * Selects the keys of `--exact` and `--changed-since` by a merge join of the backup with an export of the cluster. Both
+ * are in key order, so the memory does not grow with the bucket.
+ *
+ * Invariants:
+ *
+ * - A key counts as absent from the backup only after the backup has shown a later key, or has ended without an error.
+ * - Keys are written only behind the export's position, so the export never shows the restore its own writes.
+ * - The command's clock decides nothing. The node reads each key again, and judges every expiry.
+ */
+
+import { Buffer } from "node:buffer";
+import type { RestoreCounts } from "../../../administration/restore.ts";
+import { EMPTY_BYTES, compareBytes, concatBytes, utf8 } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { UNVERSIONED } from "../../../causality/restore-plan.ts";
+import type { Client } from "../../../client/client.ts";
+import { keyMember } from "../../../http/text/problem.ts";
+import { exportedLines, keyOfLine } from "../../keys/export-lines.ts";
+import type { KeyRange } from "../../transfer/selection.ts";
+import type { SavedKey } from "../format/saved-keys.ts";
+import { parseSavedLine } from "../format/saved-line.ts";
+
+const NEWLINE = 0x0a;
+/** The mode `exact` deletes a key for any dead state, and stores nothing of that state. */
+const ABSENT = {
+  v: 1,
+  entries: [{ actor: UNVERSIONED, counterMax: 1, values: [{ counter: 1, deleted: true }] }],
+};
+/** A line without any of these has a live value at every time. */
+const MORTAL_MARKS = ['"deleted":', '"expiresAtMs":', '"memo":'].map((mark) => Buffer.from(mark));
+
+interface HeldKey {
+  readonly key: Uint8Array;
+  readonly line: Buffer;
+}
+
+export interface Rollback {
+  readonly isExact: boolean;
+  readonly changedSinceMs: number | undefined;
+  /** Gets the keys that are known to be unchanged, which are not sent. */
+  readonly counts: RestoreCounts;
+}
+
+/** Both sources must have the same selection. */
+export async function* keysToRollBack(
+  savedKeys: AsyncIterable<SavedKey>,
+  heldKeys: AsyncGenerator<HeldKey, undefined>,
+  { isExact, changedSinceMs, counts }: Rollback,
+): AsyncGenerator<SavedKey> {
+  for await (const [saved, held] of joined(savedKeys, heldKeys)) {
+    if (changedSinceMs !== undefined && !hasChanged(held, changedSinceMs)) continue;
+    if (saved !== undefined) {
+      if (isExact && isSameAndLive(saved, held)) counts.unchanged++;
+      else yield saved;
+    } else if (isExact && parseSavedLine(held.line, 0).isLive) {
+      const line = utf8(`${JSON.stringify({ ...keyMember(held.key), record: ABSENT })}\n`);
+      yield { line, large: [] };
+    }
+  }
+}
+
+/** An absent key has not changed, because the time is within `gc-delay`. */
+function hasChanged(held: HeldKey | undefined, sinceMs: number): boolean {
+  return held !== undefined && parseSavedLine(held.line, 0).writtenByMs > sinceMs;
+}
+
+function isSameAndLive({ line }: SavedKey, held: HeldKey | undefined): boolean {
+  return held?.line.equals(line) === true && !MORTAL_MARKS.some((mark) => held.line.includes(mark));
+}
+
+async function* joined(
+  savedKeys: AsyncIterable<SavedKey>,
+  heldKeys: AsyncGenerator<HeldKey, undefined>,
+): AsyncGenerator<[SavedKey, HeldKey | undefined] | [undefined, HeldKey]> {
+  const nextHeld = async (): Promise<HeldKey | undefined> => (await heldKeys.next()).value;
+  try {
+    let held = await nextHeld();
+    let before: Uint8Array = EMPTY_BYTES;
+    for await (const saved of savedKeys) {
+      const key = keyOfLine(saved.line);
+      if (compareBytes(before, key) >= 0) throw outOfOrder();
+      before = key;
+      for (; held && compareBytes(held.key, key) < 0; held = await nextHeld())
+        yield [undefined, held];
+      const isHeld = held !== undefined && compareBytes(held.key, key) === 0;
+      yield [saved, isHeld ? held : undefined];
+      if (isHeld) held = await nextHeld();
+    }
+    for (; held; held = await nextHeld()) yield [undefined, held];
+  } finally {
+    await heldKeys.return(undefined);
+  }
+}
+
+function outOfOrder(): HutchError {
+  return new HutchError(
+    "data-corrupt",
+    "Cannot compare the backup with the cluster: its keys are not in order; use another backup, or only --overwrite",
+  );
+}
+
+/** The keys and tombstones that a quorum has in the ranges. Fails where one may be missing. */
+export async function* heldKeysIn(
+  client: Client,
+  bucket: string,
+  ranges: readonly KeyRange[],
+): AsyncGenerator<HeldKey, undefined> {
+  nextRange: for (const range of ranges)
+    for await (const { bytes } of exportedLines(client, bucket, shortlyBefore(range.start))) {
+      const lines = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+      for (let start = 0; start < lines.length;) {
+        const line = lines.subarray(start, lines.indexOf(NEWLINE, start) + 1);
+        start += line.length;
+        const key = keyOfLine(line);
+        if (compareBytes(key, range.start) < 0) continue;
+        if (!range.has(key)) continue nextRange;
+        range.isMatched = true;
+        yield { key, line };
+      }
+    }
+  return undefined;
+}
+
+/** An export starts after a key. Only keys that are not UTF-8 can lie between the result and `key`. */
+function shortlyBefore(key: Uint8Array): Uint8Array {
+  const [head, last = 0] = [key.subarray(0, -1), key.at(-1)];
+  return last === 0 ? head : concatBytes(head, Uint8Array.of(last - 1, 0xff));
+}
