@@ -1,4 +1,4 @@
-/** What the nodes and `hutch snapshot save --incremental` exchange (docs/decisions/recovery-points.md). */
+/** What the nodes and `hutch snapshot save --incremental` exchange (docs/decisions/backups.md#recovery-points). */
 
 export interface PointMarker {
   /** Opaque: each node's position in its change feed at the previous point, and at this one. */

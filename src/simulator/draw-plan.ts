@@ -139,7 +139,7 @@ export function drawOtherCopies(
   changes: readonly ChangeKind[],
 ): PlannedBucket[] {
   const counts = nodes >= 4 && changes.length === 0 ? [1, 2, 4] : [1, 2];
-  // Only an operator can end the damage to an only replica (docs/decisions/healing.md).
+  // Only an operator can end the damage to an only replica (docs/decisions/failures.md#healing).
   return counts
     .filter((n) => prng.chance(0.5) && (n > 1 || !changes.includes("damage")))
     .map((n) => ({ ...prng.pick(BUCKETS), name: `copies${n}`, n }));

@@ -109,7 +109,7 @@ describe("every page", () => {
   });
 
   test("the index of decisions lists each of them once", () => {
-    const entries = pageText("docs/decisions/README.md").matchAll(/^- \[.*\]\((.*)\)$/gm);
+    const entries = pageText("docs/decisions/README.md").matchAll(/^- \[.*\]\((.*)\): /gm);
     const listed = [...entries].map(([, name]) => `docs/decisions/${name}`);
     expect(listed.sort()).toEqual(decisions.filter((page) => !page.endsWith("README.md")).sort());
   });

@@ -1,4 +1,4 @@
-/** A node that comes back catches up as fast as it can take hints (docs/decisions/catching-up.md). */
+/** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { CatchUpRun, runCatchUp } from "../support/scenarios/catch-up-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";

@@ -1,4 +1,4 @@
-/** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/first-attempts.md). */
+/** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/writes.md#first-attempts). */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { FIRST_ATTEMPT_SCENARIOS } from "../support/scenarios/first-attempt-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";

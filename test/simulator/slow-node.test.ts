@@ -1,4 +1,4 @@
-/** One slow node of three, in virtual time (docs/decisions/slow-nodes.md). */
+/** One slow node of three, in virtual time (docs/decisions/failures.md#slow-nodes). */
 import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../src/administration/reports.ts";
 import { failedReply } from "../../src/cluster/peers/peer-failure.ts";

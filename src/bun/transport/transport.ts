@@ -1,5 +1,5 @@
 /**
- * Links between nodes over HTTP/2, and datagrams on the same port number (docs/decisions/peer-links.md).
+ * Links between nodes over HTTP/2, and datagrams on the same port number (docs/decisions/interfaces.md#peer-links).
  *
  *   const { transport, datagrams } = await bindPeerPorts({ hostname: "127.0.0.1", port: 7947, logger });
  */

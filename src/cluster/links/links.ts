@@ -1,5 +1,5 @@
 /**
- * Active-active replication of buckets between clusters (docs/decisions/links.md). Each cluster works independently,
+ * Active-active replication of buckets between clusters (docs/decisions/buckets.md). Each cluster works independently,
  * and the clusters exchange their states.
  *
  *   link-table.ts     the running links

@@ -1,5 +1,5 @@
 /**
- * Asks a slow node to stand aside, and handles that request (docs/decisions/slow-nodes.md).
+ * Asks a slow node to stand aside, and handles that request (docs/decisions/failures.md#slow-nodes).
  *
  *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
  *   its delay is much longer       it finishes its coordinated writes and grants a lease (`peers/stand-aside.ts`)

@@ -1,6 +1,6 @@
 /**
  * Bounds the sum of the replies that transactions and HTTP pipelines gather before they send them together
- * (docs/decisions/gathered-replies.md). Each keeps `SMALL_BYTES_MAX` freely. Beyond that it needs the node's one turn
+ * (docs/decisions/interfaces.md). Each keeps `SMALL_BYTES_MAX` freely. Beyond that it needs the node's one turn
  * for large replies, and waits for it in order of arrival.
  *
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an

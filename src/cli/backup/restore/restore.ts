@@ -1,5 +1,5 @@
 /**
- * `hutch snapshot restore`: a backup into a cluster (docs/decisions/restore.md).
+ * `hutch snapshot restore`: a backup into a cluster (docs/decisions/backups.md#restores).
  *
  *   verify the selected buckets -> unless it is a plain restore, count in a dry run -> ask -> properties, then keys
  *

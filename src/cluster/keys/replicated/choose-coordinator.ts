@@ -16,7 +16,7 @@
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
  * the same counts.
  *
- * A replica that stands aside (docs/decisions/slow-nodes.md) passes a write on. If no other replica accepts it, the
+ * A replica that stands aside (docs/decisions/failures.md) passes a write on. If no other replica accepts it, the
  * first of those in ring order has to coordinate it.
  *
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.

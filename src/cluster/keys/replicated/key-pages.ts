@@ -1,6 +1,6 @@
 /**
  * Reads and merges for work on many keys: the concurrent calls share one message to each replica
- * (docs/decisions/pages.md).
+ * (docs/decisions/backups.md#pages-of-keys).
  *
  * Invariant: a page decides a key only unanimously. Every replica in every active layout has shown the same state, or
  * has stored the new one. That includes every quorum, and leaves nothing for read repair or for a hint. In any other

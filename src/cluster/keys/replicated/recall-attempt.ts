@@ -3,7 +3,7 @@
  * Its idempotency entry is replicated with it, so a quorum knows of an attempt that was acknowledged.
  *
  * The lookup costs a round trip, and is skipped for a write that its client marks as a first attempt
- * (docs/decisions/first-attempts.md). Invariant: the mark changes nothing for a PATCH, a conditional write or a write
+ * (docs/decisions/writes.md). Invariant: the mark changes nothing for a PATCH, a conditional write or a write
  * that reads a quorum first, and no node passes it to a second coordinator.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";

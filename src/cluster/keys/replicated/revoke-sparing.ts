@@ -1,6 +1,6 @@
 /**
  * A node that stands aside has told the holders of its lease to skip it in the lookup of retries. Before it coordinates
- * a write that must not be applied twice, it revokes that promise (docs/decisions/slow-nodes.md).
+ * a write that must not be applied twice, it revokes that promise (docs/decisions/failures.md#slow-nodes).
  *
  * Invariant: the write waits until each holder has confirmed, has lost its lease, or is down. A holder that returns
  * distrusts its overdue lease (`recall-attempt.ts`).

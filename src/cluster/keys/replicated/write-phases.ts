@@ -60,7 +60,7 @@ async function pauseFor(
   request.waits?.waited("admission", clock.monoMs() - startedMs, "");
 }
 
-/** A node that has stood aside decides on a stored value only when it has returned (docs/decisions/slow-nodes.md). */
+/** A node that has stood aside decides on a stored value only when it has returned (docs/decisions/failures.md). */
 export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
   if (!dependsOnStored(write.request)) return undefined;
   return bounded(node, node.cluster.aside.untilReturned(node.id), write);

@@ -4,7 +4,7 @@
  * The coordinator gets a time budget, and assigns no version after it has expired. The forwarding node waits at least
  * that long before it offers the write to another node. A first coordinator thus never applies a write after a second
  * one has had it, when newer writes may have been acknowledged. At worst, the write gets two versions before that
- * (docs/decisions/forwarded-writes.md).
+ * (docs/decisions/writes.md#forwarded-writes).
  */
 import { HutchError } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";

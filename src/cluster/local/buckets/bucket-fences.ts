@@ -1,5 +1,5 @@
 /**
- * The buckets that this node does not serve because their kind is changing (docs/decisions/kind-changes.md).
+ * The buckets that this node does not serve because their kind is changing (docs/decisions/buckets.md#changes-of-kind).
  *
  *   fenced   writes and other changes of properties are refused; in memory only
  *   voted    reads are refused too, since another node may already serve the new kind; on disk

@@ -1,5 +1,5 @@
 /**
- * Expiry events (docs/decisions/expiry-events.md). A replica announces an expiry by storing the record again, so the
+ * Expiry events (docs/decisions/tombstones.md). A replica announces an expiry by storing the record again, so the
  * change feed reports it like any write, also to a reader that resumes.
  *
  * Invariant: in a bucket with `expiryEvents`, a record with an expiry either has an entry in the index by expiry at

@@ -1,5 +1,5 @@
 /**
- * The horizon as this node knows it (docs/decisions/horizon.md). The rounds of `cluster/repair/horizon/` advance it,
+ * The horizon as this node knows it (docs/decisions/tombstones.md). The rounds of `cluster/repair/horizon/` advance it,
  * and everything that forgets the past waits for it.
  *
  * Invariant: every write before the horizon has reached all replicas of its key, and no member that has kept its disk

@@ -18,7 +18,7 @@ export interface CommandWrite {
   readonly result: Uint8Array;
 }
 
-/** The write replaces all siblings (docs/decisions/redis-siblings.md). @param seed for the command's random choices */
+/** The write replaces all siblings (docs/decisions/interfaces.md). @param seed for the command's random choices */
 export function runCommand(
   request: WriteRequest,
   current: KeyAnswer,

@@ -1,5 +1,5 @@
 /**
- * Advances the horizon (docs/decisions/horizon.md). Every member responds to rounds, and the serving member with the
+ * Advances the horizon (docs/decisions/tombstones.md). Every member responds to rounds, and the serving member with the
  * lowest id leads them. The survey of one round confirms the candidate of the round before.
  */
 import { ageSeconds } from "../../../base/telemetry/counters.ts";

@@ -1,5 +1,5 @@
 /**
- * The leader's side of one round under one layout: the survey, and then the repair (docs/decisions/horizon.md). Each
+ * The leader's side of one round under one layout: the survey, and then the repair (docs/decisions/tombstones.md). Each
  * step asks only the members that have not finished it, so a round outlasts their outages.
  *
  * Invariant: no member begins its repair before all members have responded to the survey.

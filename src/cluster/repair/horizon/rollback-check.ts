@@ -1,5 +1,5 @@
 /**
- * Finds a disk that was rolled back in place, by the horizon (docs/decisions/horizon.md). Such a disk looks like one
+ * Finds a disk that was rolled back in place, by the horizon (docs/decisions/tombstones.md). Such a disk looks like one
  * that was merely switched off, and other nodes can report its rollback only if the node has restarted in between.
  *
  * Invariant: no round ends without every member, so the horizon never passes the last time that a member's disk knows.

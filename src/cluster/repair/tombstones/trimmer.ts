@@ -1,6 +1,6 @@
 /**
  * Frees the payloads of expired values in this node's records and hints, without asking any other node
- * (docs/decisions/expired-values.md).
+ * (docs/decisions/tombstones.md#trimming).
  *
  * Invariant: a value is trimmed only if it expired `drift-max` ago by the wall clock, and this process has held it for
  * its whole lifetime by the monotonic clock. One wrong wall clock therefore destroys no live value.

@@ -2,7 +2,7 @@
  * Reads and changes bucket properties for clients. A change takes one of three paths:
  *
  *   the kind, and n of a strong bucket    an atomic commit of all members (`kind-change.ts`)
- *   n of another bucket                   a layout version (docs/decisions/bucket-copies.md), unless the bucket is new
+ *   n of another bucket                   a layout version (docs/decisions/buckets.md), unless the bucket is new
  *   everything else                       takes effect on each node when it arrives there
  */
 import { HutchError } from "../../../base/errors.ts";

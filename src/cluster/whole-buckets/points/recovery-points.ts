@@ -1,5 +1,5 @@
 /**
- * Coordinates a recovery point (docs/decisions/recovery-points.md). The marker has all state, so any node can serve any
+ * Coordinates a recovery point (docs/decisions/backups.md). The marker has all state, so any node can serve any
  * request.
  *
  *   begin   note each node's position in its feed, then wait for the writes that are in flight
