@@ -3,9 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
 import { commandsPage } from "./reference/commands.ts";
-import { consistencyLevelsPage } from "./reference/consistency-levels.ts";
 import { exitCodesPage } from "./reference/exit-codes.ts";
-import { headersPage } from "./reference/headers.ts";
 import { limitsPage } from "./reference/limits.ts";
 import { settingsPage } from "./reference/settings.ts";
 import { restPage } from "./rest-doc.ts";
@@ -14,9 +12,7 @@ import { systemdModule } from "./systemd-files.ts";
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "docs/bucket-properties.md": bucketPropertiesPage,
   "docs/commands.md": commandsPage,
-  "docs/consistency-levels.md": consistencyLevelsPage,
   "docs/exit-codes.md": exitCodesPage,
-  "docs/headers.md": headersPage,
   "docs/limits.md": limitsPage,
   "docs/rest.md": restPage,
   "docs/settings.md": settingsPage,

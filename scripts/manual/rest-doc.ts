@@ -8,7 +8,8 @@ import {
   retryOf,
 } from "../../src/base/errors.ts";
 import { ROUTES } from "../../src/http/routes.ts";
-import { headerName } from "./reference/headers.ts";
+import { consistencyLevelsSection } from "./reference/consistency-levels.ts";
+import { headerName, headersSection } from "./reference/headers.ts";
 import { code, codes, page, table } from "./reference/markdown.ts";
 import { EXAMPLES } from "./rest-examples.ts";
 
@@ -45,7 +46,7 @@ hutch: a cluster of 3 nodes is running
 
 - **Values** are raw bytes. A bucket needs no creation.
 - **The key** is the rest of the path after the bucket, percent-decoded once, and must be UTF-8. See also [unusual keys and requests](#unusual-keys-and-requests).
-- **Parameters.** Most [headers](headers.md) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored.
+- **Parameters.** Most [headers](#http-headers) can be sent as query parameters instead, such as \`?ttl=60\`. A misspelt parameter (\`?tll=60\`) is HTTP 400, and other unknown parameters are ignored.
 - **Responses** carry \`X-Request-Id\`, \`X-Node\` and \`Cache-Control: no-store\`. \`HEAD\` is \`GET\` without the body.
 - **Errors** are problem documents (RFC 9457) with a stable [\`code\`](#codes).
 - **Roles** apply if the cluster has [tokens](security.md#tokens).`;
@@ -135,7 +136,8 @@ export function restPage(): string {
     return sectionText(group, own, told);
   });
   const source = "the routes in src/http and scripts/manual/rest-doc.ts";
-  return page(source, HEAD, sections.join("").trim(), codesText(), TAIL);
+  const reference = [...headersSection(), ...consistencyLevelsSection(), codesText()];
+  return page(source, HEAD, sections.join("").trim(), ...reference, TAIL);
 }
 
 /** @param told which call has said a text already: what is the same is not repeated */
@@ -158,7 +160,7 @@ function callText({ name, operation }: Call, told: Map<string, string>): string 
   const answerTexts = answers.map(([status, { description }]) => `${status} ${description}`);
   for (const [title, text] of [
     ["body", requestBody === undefined ? "" : bodyText(requestBody)],
-    ["[headers](headers.md)", headerNames],
+    ["[headers](#http-headers)", headerNames],
     ["responses", answerTexts.join("; ")],
     ["errors", problemsText(responses)],
   ] as const) {

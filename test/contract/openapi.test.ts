@@ -231,7 +231,7 @@ test("the responses about a node", async () => {
     await get(path, { "if-none-match": (await get(path)).headers.get("etag") }, 304);
 });
 
-test("the client of docs/openapi.md is generated, type-checks under strict, and runs", async () => {
+test("the client of docs/python.md is generated, type-checks under strict, and runs", async () => {
   const run = async (...words: string[]): Promise<string> => {
     const child = Bun.spawn([process.execPath, ...words], {
       cwd: directory,
@@ -244,7 +244,9 @@ test("the client of docs/openapi.md is generated, type-checks under strict, and 
   };
   const here = (lines: readonly string[]) =>
     lines.join("\n").replaceAll("http://127.0.0.1:7001", cluster.url(0));
-  const [command, program] = blocksOf(pageText("docs/openapi.md")).map(({ lines }) => here(lines));
+  const [command, program] = blocksOf(pageText("docs/python.md"))
+    .filter(({ language }) => language !== "python")
+    .map(({ lines }) => here(lines));
   symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
   const [, tool, ...words] = command!.split(" ");
   await run(`node_modules/.bin/${tool}`, ...words);

@@ -45,6 +45,7 @@ testUnless(lacking("python3-requests"))(
     await withCluster(3, async (cluster) => {
       using proxy = losingProxy(cluster.url(0));
       const program = blocksOf(pageText("docs/python.md"))
+        .filter(({ language }) => language === "python")
         .flatMap(({ lines }) => lines)
         .join("\n")
         .replace("http://127.0.0.1:7001", `http://127.0.0.1:${freePort()}`)

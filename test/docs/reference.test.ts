@@ -32,7 +32,7 @@ test("docs/bucket-properties.md names the options of `hutch buckets set`", () =>
   expect(options.map(({ long }) => long)).toEqual(expect.arrayContaining(named));
 });
 
-test("docs/headers.md has every header of hutch's own that src/http names", () => {
+test("docs/rest.md has every header of hutch's own that src/http names", () => {
   const forBrowsersAndProxies = ["x-accel-buffering", "x-content-type-options", "x-frame-options"];
   const openApiExtensions = ["x-role"];
   const source = [...new Bun.Glob("src/http/**/*.ts").scanSync(ROOT)]
@@ -40,7 +40,7 @@ test("docs/headers.md has every header of hutch's own that src/http names", () =
     .map((path) => pageText(path).toLowerCase())
     .join("");
   const names = new Set(source.match(/(?<=")x-[a-z-]+(?=")/g));
-  const text = pageText("docs/headers.md").toLowerCase();
+  const text = pageText("docs/rest.md").toLowerCase();
   const missing = [...names].filter((name) => !text.includes(`| \`${name}`));
   expect(missing.toSorted()).toEqual([...forBrowsersAndProxies, ...openApiExtensions].toSorted());
 });

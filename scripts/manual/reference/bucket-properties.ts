@@ -38,7 +38,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   ],
   consistency: [
     "--consistency",
-    "a [level](consistency-levels.md) other than `STRONG`",
+    "a [level](rest.md#consistency-levels) other than `STRONG`",
     "The consistency level of requests that name none. Strong buckets and caches ignore it.",
   ],
   strict: ["--strict", SWITCH, "Turns the sloppy quorum off: fallback nodes do not count."],

@@ -1,7 +1,7 @@
-/** docs/consistency-levels.md. The counts are those that the coordinator computes. */
+/** The consistency levels in docs/rest.md. The counts are those that the coordinator computes. */
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 import { LEVELS, type Level, levelConsistency } from "../../../src/quorum/parse-consistency.ts";
-import { type Row, code, page, problem, table } from "./markdown.ts";
+import { type Row, code, problem, table } from "./markdown.ts";
 
 const MEANINGS: Readonly<Record<Level, string>> = {
   ONE: "The fastest level. A read may be stale.",
@@ -37,22 +37,21 @@ const KINDS = `- In a **strict** bucket, fallback nodes count at no level, and \
 
 A level that the bucket cannot provide is ${problem("bad-consistency")}, and nothing is written. \`ANY\` is reserved and is ${problem("not-implemented")}.`;
 
-export function consistencyLevelsPage(): string {
-  return page(
-    "scripts/manual/reference/consistency-levels.ts",
-    "# Consistency levels",
+export function consistencyLevelsSection(): string[] {
+  return [
+    "## Consistency levels",
     INTRO,
-    "## Named levels",
+    "### Named levels",
     table(
       ["level", "responses, N = 3", "responses, N = 5", "fallback nodes count", "meaning"],
       [...LEVELS].map(levelRow),
     ),
-    "## Explicit counts",
+    "### Explicit counts",
     "Instead of a name, a level can be a list such as `r=2, w=3, sloppy=?0` (an RFC 9651 dictionary). The bucket's level supplies the members that are left out.",
     table(["member", "meaning", "values"], COUNTS),
-    "## Kinds of bucket",
+    "### Kinds of bucket",
     KINDS,
-  );
+  ];
 }
 
 function levelRow([name, level]: readonly [string, Level]): Row {

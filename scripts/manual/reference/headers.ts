@@ -1,8 +1,8 @@
-/** docs/headers.md, from the header schemas of the routes and the table of response headers. */
+/** The headers in docs/rest.md, from the header schemas of the routes and the table of response headers. */
 import { RESPONSE_HEADERS } from "../../../src/http/exchange/response-headers.ts";
 import { twinsOf } from "../../../src/http/request/header-schema.ts";
 import { ROUTES } from "../../../src/http/routes.ts";
-import { type Row, code, page, table } from "./markdown.ts";
+import { type Row, code, table } from "./markdown.ts";
 
 /** Headers that no route declares, because every route reads them or because their names vary. */
 const UNDECLARED: readonly Row[] = [
@@ -43,18 +43,16 @@ function meaningOf(name: string, description: string): string {
   return `${sentences.join(" ")} See ${link}.`;
 }
 
-export function headersPage(): string {
+export function headersSection(): string[] {
   const responses = Object.entries(RESPONSE_HEADERS).map(([name, about]) => [code(name), about]);
-  return page(
-    "src/http/request/header-schema.ts and src/http/exchange/response-headers.ts",
-    "# HTTP headers",
-    "The [REST API](rest.md) lists the request headers of each route, and [limits](limits.md) their sizes.",
-    "## Request headers",
+  return [
+    "## HTTP headers",
+    "### Request headers",
     "A header wins over its query parameter.",
     table(["header", "parameter", "meaning"], commonFirst([...requestRows(), ...UNDECLARED])),
-    "## Response headers",
+    "### Response headers",
     table(["header", "meaning"], commonFirst(responses)),
-  );
+  ];
 }
 
 /** The first route that declares a header describes it. */
