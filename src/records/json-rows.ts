@@ -58,6 +58,19 @@ const LISTING_MEMBERS: readonly string[] = [
 /** The prefixes of a page may be a thousand long keys. */
 const ABOUT_LENGTH_MAX = 2 * 1024 * 1024;
 
+/** A longer text that begins like a scan is one, so that its items need not wait in memory. */
+const POSSIBLE_SCAN_LENGTH_MAX = 16 * 1024 * 1024;
+
+/** An object that begins like a scan. Its items are held back, because a later member may show a user's own row. */
+interface PossibleScan {
+  readonly line: number;
+  text: string;
+  /** The offset in the present piece at which `text` continues. */
+  from: number;
+  /** The index of its first item among the rows. */
+  rowIndex: number;
+}
+
 type PageKind = "listing" | "scan";
 
 /** A list whose elements are records. */
@@ -160,6 +173,7 @@ export class JsonRows implements RowReader {
   readonly #lists: OuterList[] = [];
   #rows: Row[] = [];
   #candidate: Candidate | undefined;
+  #possibleScan: PossibleScan | undefined;
   #line = 1;
   /** Where the line begins, seen from the beginning of this piece of the text. */
   #lineStart = 0;
@@ -184,7 +198,19 @@ export class JsonRows implements RowReader {
           : this.#within(this.#candidate, text, at);
     if (text !== "") this.#endedWithReturn = text.endsWith("\r");
     this.#lineStart -= text.length;
-    return this.#rows.splice(0);
+    this.#keepPossibleScan(text, text.length);
+    const rows = this.#rows.splice(0, this.#possibleScan?.rowIndex ?? Infinity);
+    if (this.#possibleScan !== undefined) this.#possibleScan.from = this.#possibleScan.rowIndex = 0;
+    return rows;
+  }
+
+  #keepPossibleScan(text: string, until: number): void {
+    const scan = this.#possibleScan;
+    if (scan === undefined) return;
+    scan.text += text.slice(scan.from, until);
+    scan.from = until;
+    if (scan.text.length > Math.min(this.#lengthMax, POSSIBLE_SCAN_LENGTH_MAX))
+      this.#possibleScan = undefined;
   }
 
   end(): Row[] {
@@ -246,6 +272,7 @@ export class JsonRows implements RowReader {
       }
       if (character === SPACE || character === TAB) continue;
       if (this.#isOver(candidate, character, at)) {
+        if (candidate.restOf === "scan") this.#keepPossibleScan(text, at);
         this.#finish(candidate, text.slice(from, at));
         return at;
       }
@@ -296,15 +323,23 @@ export class JsonRows implements RowReader {
     return true;
   }
 
-  /** A user's own row may begin with `Items` too, so the types in the first item decide. */
+  /** A user's own row may begin with `Items` too, so the first item must have types. */
   #beginsScan(candidate: Candidate, text: string, from: number, at: number): boolean {
     if (!this.#splitsScans || candidate.hasElement || !candidate.isInOwnList) return false;
     candidate.hasElement = true;
+    // The list of a further member, or of an item, begins no second scan.
+    if (candidate.restOf !== undefined || this.#lists.at(-1)?.page === "scan") return false;
     if (candidate.length + at - from >= this.#lengthMax) return false;
     const start = candidate.text + text.slice(from, at + 1);
     const offset = firstItemOffset(start);
     if (offset < 0) return false;
     this.#lists.push({ line: candidate.line, page: "scan" });
+    this.#possibleScan = {
+      line: candidate.line,
+      text: start,
+      from: at + 1,
+      rowIndex: this.#rows.length,
+    };
     const lineEndCount = start.slice(0, offset).match(/\r\n?|\n/g)?.length ?? 0;
     this.#takeItem(candidate.line + lineEndCount, start.slice(offset));
     this.#candidate = undefined;
@@ -330,6 +365,7 @@ export class JsonRows implements RowReader {
     else if (candidate.restOf === "scan") this.#takeScanRest(line, json);
     else if (this.#lists.at(-1)?.page === "scan") this.#takeItem(line, json);
     else this.#takeObject(candidate, json);
+    if (candidate.restOf === "scan") this.#possibleScan = undefined;
   }
 
   #takeItem(line: number, json: string): void {
@@ -337,9 +373,17 @@ export class JsonRows implements RowReader {
   }
 
   #takeScanRest(line: number, json: string): void {
-    if (dynamoDbResponse(attempt(SyntaxError, (): unknown => JSON.parse(json))) === undefined)
+    const own = this.#possibleScan;
+    if (dynamoDbResponse(attempt(SyntaxError, (): unknown => JSON.parse(json))) !== undefined)
+      this.#rows.push({ line, json, refusal: undefined });
+    else if (own === undefined)
       this.#refuse(line, "unknown-field", `${shown(json)} is not how a scan of DynamoDB ends`);
-    else this.#rows.push({ line, json, refusal: undefined });
+    else
+      this.#rows.splice(own.rowIndex, Infinity, {
+        line: own.line,
+        json: own.text.trimEnd(),
+        refusal: undefined,
+      });
   }
 
   #takeObject({ line, restOf }: Candidate, json: string): void {

@@ -57,7 +57,7 @@ test.each([
   [`{"Responses":{"t":[${A}],"u":[${A}]}}`, [saying("select one table")]],
   [`{"Items":[${A},`, [a, saying("is the file whole?")]],
   [`{"Items":[${A},{"id":{"N":"x"}},${A}]}`, [a, saying("no key"), saying("an earlier row")]],
-  [`{"Items":[${A}],"id":1}`, [a, saying("not how a scan")]],
+  [`{"Items":[${A}],"other":1}`, [saying("jq .Items")]],
   [`{"Metadata":{},"Keys":${A},"NewImage":${A}}`, [saying("make a full export")]],
   [`{"itemCount":1,"dataFileS3Key":"a"}`, [saying("give its folder")]],
 ])("%s is read in full, or fails", async (text, expected) => {
@@ -76,11 +76,23 @@ test("a scan may be longer than a record, and its items have their own lines", a
 
 test.each([
   ['{"Items":[{"id":"x","stock":{"S":3}}],"id":1}', "id"],
+  ['{"Items":[{"sizes":{"S":"2"}}],"id":"o1"}', "id"],
+  [`{"Count":2,"Items":[${A}, ${A},3],"more":[${A}],"id":1}`, "id"],
   ['{"Items":[{}],"Count":1}', "Count"],
   [`{"Items":[${A}]}`, "Items.0.id.S"],
   [A, "id.S"],
 ])("%s stays one value under the key %s", async (row, keyField) => {
   expect(await read(row, { keyField })).toEqual([row]);
+});
+
+test("rows that begin like a scan stay whole beside a scan, however the text is cut, unless they are too long", async () => {
+  const own = `{"Items":[${A}],"id":1}`;
+  const text = `${own}\n{"Items":[${A}]}\n${own}`;
+  for (let at = 0; at <= text.length; at++) {
+    const rows = through(new JsonRows(9999, true), [text.slice(0, at), text.slice(at)]);
+    expect(rows.map(({ json }) => json)).toEqual([own, `{"Item":${A}}`, '{"Items":[]}', own]);
+  }
+  expect(await read(own, { lengthMax: own.length - 1 })).toEqual([a, saying("not how a scan")]);
 });
 
 test("a scan without a key, and Ion, name their remedies", async () => {
