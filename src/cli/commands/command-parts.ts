@@ -7,6 +7,7 @@ import { type CommandOptions, Option } from "commander";
 import { HutchError } from "../../base/errors.ts";
 import { type BriefHelp, briefHelp } from "../console/brief-help.ts";
 import type { HutchCommand } from "../console/hutch-command.ts";
+import { note, visible } from "../console/terminal.ts";
 
 /** The commands below one heading of the help, by name. */
 export type Commands = Readonly<Record<string, (program: HutchCommand) => unknown>>;
@@ -25,6 +26,17 @@ export function oneMore(text: string, before: readonly string[] = []): readonly 
 /** Joins the values of a repeated option that takes a list with commas. */
 export function withCommas(text: string, before?: string): string {
   return before === undefined ? text : `${before},${text}`;
+}
+
+/** For a list with commas that a later one replaces, as when a script overrides its own default. */
+export function lastList(flag: string): (text: string, before?: string) => string {
+  return (text, before = text) => {
+    if (before !== text)
+      note(
+        `hutch: warning: only the last ${flag} counts, so "${visible(before)}" is ignored; join lists with commas`,
+      );
+    return text;
+  };
 }
 
 /** For the selection of a deletion, where neither the last value nor all values are a safe guess. */

@@ -9,7 +9,7 @@ import {
   YES,
   oneMore,
   onlyOnce,
-  withCommas,
+  lastList,
 } from "./command-parts.ts";
 
 const consistencyOption = () =>
@@ -193,7 +193,11 @@ export const KEY_COMMANDS: Commands = {
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
       .option("--escape", "the CSV escapes with backslashes")
       .option("--escape-twice", "for cqlsh on Python 3.10 or later")
-      .option("--skip-columns <NAMES>", "CSV columns to leave out, with commas", withCommas)
+      .option(
+        "--skip-columns <NAMES>",
+        "CSV columns to leave out, with commas",
+        lastList("--skip-columns"),
+      )
       .option("--key <FIELD>", "the field with the key: id, user.id or user,day")
       .option("--expiry-field <FIELD>", "the field with the expiry")
       .option("--as-files", "store any folder file by file")

@@ -10,6 +10,7 @@ import {
   PER_NODE_OPTION,
   WINDOW_OPTION,
   onlyOnce,
+  lastList,
   withCommas,
 } from "./command-parts.ts";
 
@@ -100,7 +101,11 @@ export const RUN_COMMANDS: Commands = {
           "install script, and one for the operator, with the authority and the tokens. A later " +
           "run updates the folders, and keeps all secrets and edited files.",
       )
-      .option("--machines <NAME=ADDRESS,...>", "the machines of a new cluster", withCommas)
+      .option(
+        "--machines <NAME=ADDRESS,...>",
+        "the machines of a new cluster",
+        lastList("--machines"),
+      )
       .option("--expect-nodes <NUMBER>", "largest expected cluster size (default: 25)")
       .option("--port <PORT>", "client port of all machines (default: 7001)")
       .option("--peer-port <PORT>", "peer port of all machines (default: 7101)")

@@ -125,17 +125,18 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
         "If you link them again, keys that were deleted in the meantime can come back."
       : `Stop replicating bucket ${bucket} to ${visible(from)}? ` +
         `Both clusters keep their keys, and the link to ${rest} remains.`;
-  if (!(await confirm(question, options))) return;
   // The rest of a group stays together when it gives up a cluster that is lost.
   const isUndone = rest === "" && found.state !== "down" && found.clusterId !== undefined;
   const { id: clusterId } = await ask(client, "/v1/cluster");
   const pair = isUndone ? pairName(clusterId, found.clusterId) : "";
-  const before = await properties();
-  const implied = await endingWith(
-    pair,
-    { clusterId, properties: before, links: summaries },
-    options,
+  const near = { clusterId, properties: await properties(), links: summaries };
+  const implied = await endingWith(pair, near, options);
+  const staying = summaries.filter(
+    (link) => !gone.includes(entryOf(link)) && !implied.includes(link),
   );
+  if (rest === "" && staying.length > 0) warnOfPath(nameOf(found), staying);
+  if (!(await confirm(question, options))) return;
+  const before = await properties();
   const kept = before.links.flatMap((entry) => (gone.includes(entry) ? (shortened ?? []) : entry));
   const after = endingChange(before, kept, implied);
   const { links } = after;
@@ -157,6 +158,13 @@ export async function unlink(bucket: string, options: Options): Promise<void> {
   for (const partner of partners)
     await removeImplied(partner, pair, implied.includes(partner), options);
   note(`remaining links: ${visible(links.join(" ")) || "none"}`);
+}
+
+function warnOfPath(unlinked: string, staying: readonly LinkSummary[]): void {
+  note(
+    `hutch: warning: writes and deletes can still travel to and from ${unlinked} through ` +
+      `${staying.map(nameOf).join(", ")}, unless those are unlinked from it too`,
+  );
 }
 
 type Near = Pick<Side, "clusterId" | "properties" | "links">;

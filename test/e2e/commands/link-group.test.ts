@@ -195,6 +195,8 @@ test.concurrent("the rest of a group stays linked when it gives up a lost cluste
 test.concurrent("two clusters that take writes stay linked when both leave the third", async () => {
   await linkedToUs("hub");
   expectExit(await link("hub", eu, ap.url), 0);
+  const asked = expectExit(await us.run("unlink", "hub", "--from", "eu"), 64);
+  expect(asked.stderr).toMatch(/can still travel to and from .*eu.* through /);
   for (const store of [us, ap]) await unlink("hub", store, "eu");
   for (const store of [ap, us]) await unlink("hub", eu, store.url);
   expect([await linksOf(us, "hub"), await linksOf(ap, "hub")]).toEqual([[ap.url], [us.url]]);
