@@ -15,6 +15,7 @@ import { distinctValues, isDead } from "./distinct.ts";
 import { shownValues } from "./fold.ts";
 import { isManifest } from "./large-value.ts";
 import { collapse, maxHlc, newestFirst } from "./lww.ts";
+import type { Payload } from "./payload.ts";
 import type { Dotted, Record } from "./record.ts";
 import { entryOf, knowsAll, merge } from "./siblings.ts";
 import { lacksTouch } from "./touch.ts";
@@ -55,6 +56,8 @@ export interface RestoreSetting {
   readonly nowMs: number;
   /** The start of the backup; 0 where values of other clusters must not be superseded. */
   readonly savedFromHlc: number;
+  /** The Unix time at which the backup began. A saved value with a later expiry was live then. */
+  readonly savedFromMs?: number | undefined;
   /** A strong bucket orders the writes of a key itself, so only their times are compared. */
   readonly conflicts: "siblings" | "lww" | "strong";
   /** Whether a client of this bucket has made the last write of the actor, and no restore or import. */
@@ -73,7 +76,7 @@ export interface RestorePlan {
 
 export function planRestore(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
   const { mode, nowMs } = setting;
-  if (mode === "exact") return planExact(held, saved, setting);
+  if (mode === "exact") return planExact(held, withRenewals(saved, held, setting), setting);
   if (mode === "overwrite") {
     if (!isLive(saved, nowMs)) return { outcome: "expired" };
     if (looksSame(held, saved, nowMs)) return { outcome: "unchanged" };
@@ -97,6 +100,41 @@ function planExact(held: Record, saved: Record, { nowMs, conflicts }: RestoreSet
   if (isEqual && !hasNewConflict) return { outcome: "unchanged", ...again };
   if (!isLive(wanted, nowMs)) return { outcome: "removed", write: "rewrite", wanted: [] };
   return { outcome: isHeldLive ? "overwritten" : "restored", write: "rewrite", wanted };
+}
+
+/**
+ * Gives each saved value the later expiry of an equal live one, so that a rollback ends no session that was renewed. An
+ * expiry that was shortened or removed returns, unless that would delete the value.
+ */
+function withRenewals(saved: Record, held: Record, setting: RestoreSetting): Record {
+  const { nowMs, savedFromMs = nowMs } = setting;
+  let renewed = saved;
+  for (const value of shownValues(saved)) {
+    const { isTombstone, expiresAtMs, hlc } = value.payload;
+    if (isTombstone || expiresAtMs === 0) continue;
+    const now = liveValues(held, nowMs).find((other) => hasSameContent(value, other))?.payload;
+    if (now === undefined) continue;
+    // A touch keeps the timestamp and revives nothing, so a touched value has been live throughout.
+    const wasLive = expiresAtMs > savedFromMs || now.hlc === hlc;
+    if (wasLive && (now.expiresAtMs > expiresAtMs || expiresAtMs <= nowMs))
+      renewed = withExpiry(renewed, value.payload, now.expiresAtMs);
+  }
+  return renewed;
+}
+
+/** A CRDT has its expiry in its parts. */
+function withExpiry(record: Record, shown: Payload, expiresAtMs: number): Record {
+  const isShown = (payload: Payload): boolean =>
+    shown.isMerged
+      ? payload.piece === "part" && payload.expiresAtMs === shown.expiresAtMs
+      : payload === shown;
+  return record.map((entry) => ({
+    ...entry,
+    values: entry.values.map(({ counter, payload }) => ({
+      counter,
+      payload: isShown(payload) ? { ...payload, expiresAtMs } : payload,
+    })),
+  }));
 }
 
 function hasDeadSibling(record: Record, nowMs: number): boolean {
@@ -192,13 +230,18 @@ export function isLive(record: Record, nowMs: number): boolean {
   return shownValues(record).some(({ payload }) => !isDead(payload, nowMs));
 }
 
-/** Whether a client sees the same values with the same expiry. Large values are equal by time or by digest. */
+/** Whether a client sees the same values with the same expiry. */
 function looksSame(a: Record, b: Record, nowMs: number): boolean {
   const [left, right] = [liveValues(a, nowMs), liveValues(b, nowMs)];
   const isSame = (x: Dotted, y: Dotted): boolean =>
-    x.payload.expiresAtMs === y.payload.expiresAtMs &&
-    x.payload.isMerged === y.payload.isMerged &&
-    ((isManifest(x.payload) && isManifest(y.payload) && x.payload.hlc === y.payload.hlc) ||
-      distinctValues([x, y], nowMs).length === 1);
+    x.payload.expiresAtMs === y.payload.expiresAtMs && hasSameContent(x, y);
   return left.length === right.length && left.every((value, i) => isSame(value, right[i]!));
+}
+
+/** Ignores the expiries. Large values are equal by time or by digest. */
+function hasSameContent(x: Dotted, y: Dotted): boolean {
+  if (x.payload.isMerged !== y.payload.isMerged) return false;
+  if (isManifest(x.payload) && isManifest(y.payload) && x.payload.hlc === y.payload.hlc)
+    return true;
+  return distinctValues([x, y], 0).length === 1;
 }

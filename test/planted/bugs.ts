@@ -109,6 +109,7 @@ export const OWN_RUN_NAMES = [
   "restores",
   "expired exports",
   "rollbacks",
+  "harmless rollbacks",
   "prefix deletions",
   "pages",
   "full disks",

@@ -53,6 +53,7 @@ import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
 import { runRemoval } from "../support/scenarios/removal-run.ts";
 import { runStopChecks } from "../support/scenarios/stop-run.ts";
+import { runHarmlessRollbacks } from "../support/scenarios/harmless-rollback-run.ts";
 import { runRollbacks } from "../support/scenarios/rollback-run.ts";
 import { runRestores } from "../support/scenarios/restore-run.ts";
 import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
@@ -168,6 +169,7 @@ export const OWN_RUNS = {
   "automatic removal": (seed) => runRemoval(seed),
   "stop checks": (seed) => runStopChecks(seed),
   "expired exports": (seed) => runExpiredExports(seed),
+  "harmless rollbacks": (seed) => runHarmlessRollbacks(seed),
   rollbacks: (seed) => runRollbacks(seed),
   "recovery points": (seed) => runPoints(seed),
   restores: (seed) => runRestores(seed),

@@ -18,7 +18,27 @@ const ofRollback = (name: string, what: string, edit: Edit): PlantedBug => ({
   foundBy: "rollbacks",
 });
 
+const ofHarm = (name: string, what: string, edit: Edit): PlantedBug => ({
+  ...bug(name, what, edit),
+  foundBy: "harmless rollbacks",
+});
+
 export const RESTORES: readonly PlantedBug[] = [
+  ofHarm("exact-ends-renewed-session", "An exact restore goes by the saved expiry alone.", {
+    file: "causality/restore-plan.ts",
+    find: "withRenewals(saved, held, setting)",
+    replace: "saved",
+  }),
+  ofHarm("read-only-pauses-deletion", "A deletion by prefix goes on after a rollback.", {
+    file: "cluster/whole-buckets/deletion/deletion-run.ts",
+    find: 'this.interrupt("read-only")',
+    replace: "return",
+  }),
+  ofHarm("deletion-misses-read-only", "A node that was down for a rollback resumes its deletion.", {
+    file: "cluster/whole-buckets/deletion/deletion-run.ts",
+    find: 'this.interrupt("maybe-read-only")',
+    replace: "return",
+  }),
   ofRollback("exact-merges-old-tombstone", "An exact restore deletes without a new version.", {
     file: "causality/restore-plan.ts",
     find: 'write: "rewrite", wanted: []',

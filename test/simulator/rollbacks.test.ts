@@ -3,11 +3,20 @@ import type { Send } from "../../src/client/client.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { LinkedClusters, SHOP } from "../support/linked-clusters.ts";
+import { runHarmlessRollbacks } from "../support/scenarios/harmless-rollback-run.ts";
 import { rollBack, runRollbacks, sendInto } from "../support/scenarios/rollback-run.ts";
 
 test.each([freshSeed()])(
   "rollback: every kind of key returns to its backup with a node down (seed %d)",
   async (seed) => expect(await runRollbacks(seed)).toBe(""),
+  120_000,
+);
+
+const EVEN = 2 * (freshSeed() >>> 2);
+
+test.each([EVEN, EVEN + 1])(
+  "rollback: renewed sessions stay, and a running deletion ends (seed %d)",
+  async (seed) => expect(await runHarmlessRollbacks(seed)).toBe(""),
   120_000,
 );
 
@@ -46,8 +55,28 @@ test("rollback: a value whose expiry has passed stays absent", async () => {
   const saved = save();
   put("rewritten");
   cluster.world.run(6000);
-  expect(await rollBack(send, "b", saved)).toMatchObject({ expired: 1, removed: 1, unchanged: 0 });
+  // A recovery point inherits the lines of its full backup, which may have expired in between.
+  const fromMs = Math.floor(cluster.machines[0]!.clock.wallMs());
+  expect(await rollBack(send, "b", saved, { fromMs, untilMs: fromMs })).toMatchObject({
+    expired: 1,
+    removed: 1,
+    unchanged: 0,
+  });
   expect([ask("left").status, ask("rewritten").status]).toEqual([404, 404]);
+});
+
+test("rollback: an expiry that was shortened or removed returns, unless it has passed", async () => {
+  const { cluster, ask, put, save, send } = oneNode();
+  const keys = ["shortened", "removed"];
+  const expiries = () => keys.map((key) => ask(key).headers.get("X-Expires-At"));
+  for (const key of keys) put(key, { "X-TTL": "1h" });
+  put("passed", { "X-TTL": "5s" });
+  const [saved, before] = [save(), expiries()];
+  put("shortened", { "X-TTL": "1m" });
+  for (const key of ["removed", "passed"]) put(key);
+  cluster.world.run(6000);
+  expect(await rollBack(send, "b", saved)).toMatchObject({ overwritten: 2, unchanged: 1 });
+  expect(expiries()).toEqual(before);
 });
 
 test("rollback: a concurrent tombstone beside the saved value goes away", async () => {

@@ -18,6 +18,8 @@ export interface BackupApi {
   ): Promise<{ readonly record: unknown; readonly large: readonly LargeValue[] } | undefined>;
   /** Whether concurrent keys of the bucket can be expected to share their messages now. */
   takesPages(bucket: string): boolean;
+  /** Whether `restoreProperties` would set them now. */
+  takesProperties(bucket: string, savedMs: number): boolean;
   /** Sets saved properties, unless an operator or a later backup has set some; returns whether it did. */
   restoreProperties(
     bucket: string,

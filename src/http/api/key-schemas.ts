@@ -178,6 +178,7 @@ export const KEY_SCHEMAS = {
       about("For each line; null if it failed.", list(nullable(word(...OUTCOMES)))),
     ),
     deletesKnownFromMs: optional(about("Later deletes still have their tombstones.", INTEGER)),
+    takesProperties: optional(about("The bucket would get the saved properties.", BOOLEAN)),
     errors: LINE_ERRORS,
   }),
   PointMarker: object({ marker: TEXT, lifetimeMs: INTEGER }),

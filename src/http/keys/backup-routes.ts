@@ -131,7 +131,11 @@ async function restoreKeys(exchange: Exchange): Promise<Response> {
   }
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
   const { deletesKnownFromMs } = backupsOf(exchange);
-  const details = query.flag("details") && { outcomes: task.outcomes, deletesKnownFromMs };
+  const details = query.flag("details") && {
+    outcomes: task.outcomes,
+    deletesKnownFromMs,
+    takesProperties: backupsOf(exchange).takesProperties(bucket, request.untilMs),
+  };
   return jsonAnswer(exchange, { counts: task.counts, errors, ...details } satisfies RestoreAnswer);
 }
 

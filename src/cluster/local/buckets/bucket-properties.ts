@@ -221,7 +221,11 @@ export class Buckets {
   takesSaved(name: string, savedHlc: number): boolean {
     const entry = this.entries.get(name);
     if (entry === undefined || entry.isDeleted) return true;
-    return entry.node === FIRST_STAMP.node && (entry.hlc === 0 || entry.hlc < savedHlc);
+    // A write lists a deleted bucket again, with the time of the deletion and with at most its n.
+    const isOnlyWritten = Object.keys(entry.explicit).every((property) => property === "n");
+    return (
+      entry.node === FIRST_STAMP.node && (isOnlyWritten || entry.hlc === 0 || entry.hlc < savedHlc)
+    );
   }
 
   /** True if the bucket has been configured, written to, or deleted. */

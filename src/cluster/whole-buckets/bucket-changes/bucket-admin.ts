@@ -436,7 +436,7 @@ export class BucketAdmin {
     // Such a write counts as the first one after the deletion, and lists the bucket again.
     const { keys } = await firstKeyPage(this.listing, buckets.get(name));
     if (keys.length > 0 && buckets.entryOf(name)?.isDeleted && buckets.hasRoomFor(name, {}))
-      await this.exchange.spread([await buckets.set(name, "patch", {})]);
+      await this.exchange.spread([await buckets.set(name, "patch", {}, FIRST_STAMP)]);
   }
 
   private async deleteWithKind(name: string): Promise<boolean> {

@@ -13,6 +13,7 @@
  * - Pages include deleted keys. A deletion that a crash has interrupted may have reached one replica only, and the
  *   read after the restart completes it by read repair.
  * - A job is `done` only if every page was complete, no key has failed, and no known hint could hide a key.
+ * - A job never outlasts a read-only period of its bucket, in which an operator may restore the keys.
  */
 import { concatBytes } from "../../../base/bytes.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
@@ -60,18 +61,36 @@ export interface RunParts {
   readonly pace: Pace;
 }
 
-/** `stop` leaves the job to the next start of the node. `cancel` ends it, and so does a loss of the node's state. */
-type Interruption = "cancel" | "stop" | "lost-state";
+const BEGIN_AGAIN = "begin it again if the keys should go";
+
+/** The effect of each interruption on the job. `stop` leaves it to the next start of the node. */
+const ENDINGS = {
+  stop: {},
+  cancel: { state: "cancelled" },
+  "lost-state": { state: "failed", problem: LOST_STATE },
+  "read-only": {
+    state: "failed",
+    problem: `The bucket was made read-only, which ends a deletion; ${BEGIN_AGAIN}`,
+  },
+  "maybe-read-only": {
+    state: "failed",
+    problem: `The bucket may have been read-only while the node of this deletion was down; ${BEGIN_AGAIN}`,
+  },
+} as const satisfies Record<string, Partial<PrefixDeletion>>;
+
+type Interruption = keyof typeof ENDINGS;
 
 export class DeletionRun {
   readonly #parts: RunParts;
   readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
   readonly #singles = new Semaphore(SINGLE_KEYS_IN_FLIGHT_MAX);
+  readonly #isResumed: boolean;
   #interruption: Interruption | undefined;
   #wake: (() => void) | undefined;
   #lastProblem = "";
 
-  constructor(parts: RunParts, job: PrefixDeletion) {
+  constructor(parts: RunParts, job: PrefixDeletion, isResumed: boolean) {
+    this.#isResumed = isResumed;
     this.#parts = parts;
     this.#job = { ...job };
   }
@@ -81,17 +100,24 @@ export class DeletionRun {
     this.#wake?.();
   }
 
+  /** A node that was down sees only the last change of the properties, which may have admitted the writers again. */
+  endIfReadOnly(): void {
+    const entry = this.#parts.node.buckets.entryOf(this.#job.bucket);
+    if (entry?.explicit.readOnly === undefined) return;
+    if (entry.explicit.readOnly) this.interrupt("read-only");
+    else if (this.#isResumed && entry.hlc > this.#job.startHlc) this.interrupt("maybe-read-only");
+  }
+
   /** Rejects if the job's state cannot be saved. */
-  async run(isResumed: boolean): Promise<void> {
+  async run(): Promise<void> {
     const job = this.#job;
-    if (isResumed) await this.#untilServing();
+    this.endIfReadOnly();
+    if (this.#isResumed) await this.#untilServing();
     await this.#waitForHints();
     while (job.state === "running") {
       const keptBefore = job.keptCount;
       await this.#deletePage();
-      if (this.#interruption === "cancel") job.state = "cancelled";
-      if (this.#interruption === "lost-state")
-        Object.assign(job, { state: "failed", problem: LOST_STATE });
+      if (this.#interruption !== undefined) Object.assign(job, ENDINGS[this.#interruption]);
       // The next process finds the kept keys of this page again.
       if (this.#interruption === "stop") job.keptCount = keptBefore;
       await this.#parts.table.save({ ...job });

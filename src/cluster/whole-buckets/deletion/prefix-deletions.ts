@@ -41,6 +41,9 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     const table = new DeletionTable(node);
     this.#parts = { node, requests, paged, table, pace: new Pace(BURST_MS) };
     node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
+    node.events.bucketsChanged.on(() => {
+      for (const { run } of this.#runs.values()) run.endIfReadOnly();
+    });
   }
 
   async #failRunning(): Promise<void> {
@@ -151,8 +154,8 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   }
 
   #launch(job: PrefixDeletion, isResumed: boolean): void {
-    const run = new DeletionRun(this.#parts, job);
-    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(isResumed), job.id) });
+    const run = new DeletionRun(this.#parts, job, isResumed);
+    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(), job.id) });
   }
 
   /** Never rejects. A job whose failure cannot be saved either goes on at the next start of the node. */

@@ -105,6 +105,10 @@ export class KeyRestore {
     return !strong && !cache && view.down.length === 0 && cluster.versions.allSpeak(PAGES_VERSION);
   }
 
+  takesProperties(bucket: string, savedMs: number): boolean {
+    return this.#node.buckets.takesSaved(bucket, hlcOfWallMs(savedMs));
+  }
+
   restoreProperties(
     bucket: string,
     saved: Partial<BucketProperties>,
@@ -259,6 +263,7 @@ export class KeyRestore {
       nowMs,
       // The values of linked clusters are live writes, not leftovers of an earlier backup.
       savedFromHlc: links.length > 0 ? 0 : hlcOfWallMs(span?.fromMs ?? 0),
+      savedFromMs: span?.fromMs,
       conflicts: isStrong ? "strong" : conflicts,
       isOwnWrite: (actor, counter) => counter > baselineHlc && this.#actors.has(actor),
     });
