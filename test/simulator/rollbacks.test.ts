@@ -116,6 +116,29 @@ test("rollback: an export that breaks off continues after its last key", async (
   expect(await rollBack(breaking, "b", "", { isDryRun: true })).toMatchObject({ removed: 3 });
 });
 
+test("rollback: a gap between two lines, and the refusal that follows, are not the end of the export", async () => {
+  const { put, send } = oneNode();
+  for (const key of ["a", "b", "c"]) put(key);
+  const starts: (string | null)[] = [];
+  async function* untilGap(text: string): AsyncGenerator<Uint8Array> {
+    yield Buffer.from(text.replace(/\n.*/s, "\n"));
+    throw new TypeError("the connection was closed");
+  }
+  const withGap: Send = async (url, request) => {
+    const response = await send(url, request);
+    if (!url.includes("whole=true")) return response;
+    const attempt = starts.push(new URL(url).searchParams.get("after"));
+    if (attempt === 2) return new Response(null, { status: 503 });
+    if (attempt > 2) return response;
+    const lines = untilGap(await response.text());
+    const pull = async (stream: ReadableStreamDefaultController) =>
+      stream.enqueue((await lines.next()).value);
+    return new Response(new ReadableStream({ pull }, { highWaterMark: 0 }), response);
+  };
+  expect(await rollBack(withGap, "b", "", { isDryRun: true })).toMatchObject({ removed: 3 });
+  expect(starts.slice(1)).toEqual(["a", "a"]);
+});
+
 test("rollback: a backup that is out of order, and an older node, are refused", async () => {
   const { put, save, send } = oneNode();
   for (const key of ["a", "b"]) put(key);

@@ -21,7 +21,7 @@ import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts"
 import { isOfCluster } from "../save/bucket-saver.ts";
 import type { Preview } from "./restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
-import { heldKeysIn, keysToRollBack } from "./rollback.ts";
+import { type TimeCounts, heldKeysIn, keysToRollBack } from "./rollback.ts";
 import type { SavedKey, SavedKeys } from "../format/saved-keys.ts";
 
 const PROGRESS_EVERY_KEYS = 256;
@@ -46,6 +46,8 @@ export interface BucketResult {
   readonly failed: number;
   /** The saved keys with siblings, of which an `lww` bucket keeps only the newest value. */
   readonly withSiblings?: number;
+  /** With `--changed-since`. */
+  readonly byTime?: TimeCounts;
   /** The reason why the bucket took no more keys. The counts cover the keys before that. */
   readonly refusal?: string;
 }
@@ -61,8 +63,8 @@ export interface BucketRun extends RestoreRequest {
   readonly target: string;
   readonly ranges: readonly KeyRange[];
   readonly changedSinceMs?: number | undefined;
-  /** Everything that the position depends on. Without it, a run always starts at the first key. */
-  readonly subject?: Subject | string | undefined;
+  /** The subjects of the bookmarks from which a run resumes. It saves its position under the first. */
+  readonly subjects?: readonly (Subject | string)[];
   /** Gets the outcomes of a dry run. */
   readonly preview?: Preview | undefined;
 }
@@ -81,7 +83,8 @@ export class BucketRestore implements Sink<RestoreLine> {
   readonly #keys: Source;
   readonly #run: BucketRun;
   readonly #route: RestoreRoute;
-  readonly #bookmark: Bookmark | undefined;
+  readonly #bookmarks: readonly Bookmark[];
+  readonly #byTime: TimeCounts = { selected: 0, earlier: 0, backdated: 0 };
   readonly #report = new Report();
   readonly #progress = new Progress();
   #readCount = 0;
@@ -91,7 +94,7 @@ export class BucketRestore implements Sink<RestoreLine> {
     this.#keys = keys;
     this.#run = run;
     this.#route = new RestoreRoute(nodes, run.target, run);
-    this.#bookmark = run.subject === undefined ? undefined : bookmarkOf(run.subject);
+    this.#bookmarks = run.subjects?.map(bookmarkOf) ?? [];
   }
 
   async run(): Promise<BucketResult> {
@@ -107,12 +110,12 @@ export class BucketRestore implements Sink<RestoreLine> {
     } finally {
       this.#progress.stop();
     }
-    this.#bookmark?.remove();
+    for (const bookmark of this.#bookmarks) bookmark.remove();
     const { failed } = this.#report;
     // Tombstones may have been collected during a long scan.
     if (isTimed) await this.#expectHistory();
     else if (!isDryRun && hasAllKeys(ranges) && failed === 0) await this.#route.complete();
-    return { counts, failed };
+    return { counts, failed, ...(isTimed && { byTime: this.#byTime }) };
   }
 
   async #expectHistory(): Promise<void> {
@@ -128,7 +131,13 @@ export class BucketRestore implements Sink<RestoreLine> {
 
   async *#lines(): AsyncGenerator<readonly RestoreLine[]> {
     const { mode, target, ranges, changedSinceMs } = this.#run;
-    const rollback = { isExact: mode === "exact", changedSinceMs, counts: this.#report.counts };
+    const rollback = {
+      isExact: mode === "exact",
+      changedSinceMs,
+      savedFromMs: this.#run.fromMs,
+      counts: this.#report.counts,
+      byTime: this.#byTime,
+    };
     const isJoined = rollback.isExact || changedSinceMs !== undefined;
     const held = heldKeysIn(this.#nodes.given, target, ranges);
     const keys = isJoined
@@ -155,8 +164,10 @@ export class BucketRestore implements Sink<RestoreLine> {
 
   #resume(): number {
     // The bookmark was saved here for this very subject.
-    const position = this.#bookmark?.load() as Position | undefined;
-    if (position === undefined || Date.now() - position.savedMs > BOOKMARK_MS_MAX) return 0;
+    const position = this.#bookmarks
+      .map((bookmark) => bookmark.load() as Position | undefined)
+      .find((saved) => saved !== undefined && Date.now() - saved.savedMs <= BOOKMARK_MS_MAX);
+    if (position === undefined) return 0;
     note(`going on after ${countText(position.done)} keys`);
     addCounts(this.#report.counts, position.counts);
     return position.done;
@@ -182,7 +193,7 @@ export class BucketRestore implements Sink<RestoreLine> {
   checkpoint({ index: done }: RestoreLine): void {
     const { counts, failed } = this.#report;
     if (failed === 0)
-      this.#bookmark?.save({ done, counts, savedMs: Date.now() } satisfies Position);
+      this.#bookmarks[0]?.save({ done, counts, savedMs: Date.now() } satisfies Position);
   }
 }
 

@@ -8,18 +8,17 @@ import { note, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { isUsed } from "../../keys/export-lines.ts";
 import type { NamedBucket } from "../save/bucket-list.ts";
-import { explainOlderNode } from "./restore-route.ts";
+import { explainOlderNode, takesProperties } from "./restore-route.ts";
 
 /** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */
 export async function restoreProperties(
   client: Client,
-  bucket: NamedBucket & { readonly size?: unknown },
+  bucket: NamedBucket,
   target: string,
   savedMs: number,
 ): Promise<BucketProperties> {
-  // The links lead to the partners of the saved cluster, which a copy must not join unasked.
-  // The command of an older release saves the `size` that a newer node shows, which is no property.
-  const { name: _, size: _size, impliedLinks: _notes, links = [], ...properties } = bucket;
+  const { links = [] } = bucket;
+  const properties = restorableOf(bucket);
   const path = `/v1/restore/${target}?until=${savedMs}`;
   const patch = (): Promise<unknown> =>
     client.ask("PATCH", path, properties).catch(explainOlderNode);
@@ -35,29 +34,70 @@ export async function restoreProperties(
       `bucket ${target} is read-only, as in the backup; ` +
         `\`hutch buckets set ${target} --read-only false\` admits writers`,
     );
-  const differences = (Object.keys(properties) as (keyof BucketProperties)[])
-    .map((name) => ({ name, now: JSON.stringify(here[name]), then: JSON.stringify(saved[name]) }))
-    .filter(({ now, then }) => now !== then)
-    .map(({ name, now, then }) => `${name} ${now} (saved: ${then})`);
-  if (differences.length > 0)
-    note(`bucket ${target} keeps its properties: ${visible(differences.join(", "))}`);
+  noteKept(target, differencesOf(here, properties));
   return here;
 }
 
-/** For a dry run: rejects as `restoreProperties` would where `target` holds keys and is of another kind. */
-export async function expectSameKind(
+/** Shows what `restoreProperties` would change, and returns or rejects as it would. */
+export async function previewProperties(
   client: Client,
   bucket: NamedBucket,
   target: string,
+  savedMs: number,
 ): Promise<BucketProperties> {
   const path = `/v1/buckets/${target}`;
   const here = (await withRetries(() => client.json(path))) as BucketProperties; // by the node's contract
-  if (kindOf(here) === kindOf(bucket)) return here;
-  // A bucket has another kind than the ordinary one only where it was set so.
-  const isSet = Boolean(here.cache) || here.strong;
-  if (isSet || (await withRetries(() => isTaken(client, target))))
-    throw otherKind(target, here, bucket);
-  return here;
+  const properties = restorableOf(bucket);
+  const differences = differencesOf(here, properties);
+  const isTaking =
+    differences.length === 0 ? undefined : await takesProperties(client, target, savedMs);
+  if (kindOf(here) !== kindOf(bucket)) {
+    // A bucket has another kind than the ordinary one only where it was set so.
+    const isSet = Boolean(here.cache) || here.strong || isTaking === false;
+    if (isSet || (await withRetries(() => isTaken(client, target))))
+      throw otherKind(target, here, bucket);
+  }
+  if (isTaking === false) noteKept(target, differences);
+  if (isTaking !== true) return here;
+  const changes = differences.map(({ name, now, saved }) => `${name} ${saved} (now: ${now})`);
+  note(`bucket ${target} would get its saved properties: ${visible(changes.join(", "))}`);
+  return { ...here, ...properties };
+}
+
+/**
+ * The links lead to the partners of the saved cluster, which a copy must not join unasked. The command of an older
+ * release saves the `size` that a newer node shows, which is no property.
+ */
+function restorableOf(
+  bucket: NamedBucket & { readonly size?: unknown },
+): Partial<BucketProperties> {
+  const { name: _, size: _size, impliedLinks: _notes, links: _links, ...properties } = bucket;
+  return properties;
+}
+
+/** A property with its two values as JSON. */
+interface Difference {
+  readonly name: string;
+  readonly now: string;
+  readonly saved: string;
+}
+
+function differencesOf(
+  here: BucketProperties,
+  properties: Partial<BucketProperties>,
+): readonly Difference[] {
+  return (Object.keys(properties) as (keyof BucketProperties)[])
+    .map((name) => ({
+      name,
+      now: JSON.stringify(here[name]) ?? "unset",
+      saved: JSON.stringify(properties[name]),
+    }))
+    .filter(({ now, saved }) => now !== saved);
+}
+
+function noteKept(target: string, differences: readonly Difference[]): void {
+  const kept = differences.map(({ name, now, saved }) => `${name} ${now} (saved: ${saved})`);
+  if (kept.length > 0) note(`bucket ${target} keeps its properties: ${visible(kept.join(", "))}`);
 }
 
 /** A deleted bucket is no longer listed, and takes the saved kind although its tombstones remain. */

@@ -78,22 +78,43 @@ export class RestoreRoute {
     return this.#post(body, {}).catch((error: unknown) => Promise.reject(readFailure ?? error));
   }
 
-  async #post(
+  #post(
     body: NonNullable<WireRequest["body"]>,
     query: Query,
     client = this.#nodes.given,
   ): Promise<RestoreAnswer> {
     const { fromMs: from, untilMs: until, mode } = this.#request;
-    const request: WireRequest = {
-      method: "POST",
-      path: `/v1/restore/${this.#bucket}`,
-      query: { from, until, mode, "dry-run": "false", last: "false", ...query },
-      headers: { "Content-Type": "application/octet-stream" },
-      body,
-    };
-    // The OpenAPI document guarantees these members.
-    return (await client.exchange(request, readJson).catch(explainOlderNode)) as RestoreAnswer;
+    const all = { from, until, mode, "dry-run": "false", last: "false", ...query };
+    return post(client, this.#bucket, all, body);
   }
+}
+
+/** Whether the bucket would get the properties of a backup of that time. A node before 0.6.0 does not say. */
+export async function takesProperties(
+  client: Client,
+  bucket: string,
+  savedMs: number,
+): Promise<boolean | undefined> {
+  const query = { from: savedMs, until: savedMs, ...DRY_RUN };
+  return (await withRetries(() => post(client, bucket, query, ""))).takesProperties;
+}
+
+async function post(
+  client: Client,
+  bucket: string,
+  query: Query,
+  body: NonNullable<WireRequest["body"]>,
+): Promise<RestoreAnswer> {
+  const headers = { "Content-Type": "application/octet-stream" };
+  const request: WireRequest = {
+    method: "POST",
+    path: `/v1/restore/${bucket}`,
+    query,
+    headers,
+    body,
+  };
+  // The OpenAPI document guarantees these members.
+  return (await client.exchange(request, readJson).catch(explainOlderNode)) as RestoreAnswer;
 }
 
 export function explainOlderNode(error: unknown): never {

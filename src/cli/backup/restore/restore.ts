@@ -1,66 +1,53 @@
 /**
  * `hutch snapshot restore`: a backup into a cluster (docs/decisions/backups.md#restores).
  *
- *   verify the selected buckets -> unless it is a plain restore, count in a dry run -> ask -> properties, then keys
+ *   choose the backup -> plan -> verify its files -> preview, unless it is a plain restore -> ask -> apply
  *
  * Nothing is written before all selected files have been verified.
  */
 
 import { HutchError } from "../../../base/errors.ts";
-import { type RestoreCounts, type RestoreMode, noCounts } from "../../../administration/restore.ts";
 import { ask } from "../../console/answers.ts";
 import { confirm } from "../../console/confirm.ts";
-import { ANSWER_TIMEOUT_MS, checkBucket, connect } from "../../console/connect.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../../console/connect.ts";
 import type { Options } from "../../console/option-values.ts";
 import { shellWord } from "../../console/shell-word.ts";
 import { counted } from "../../console/table.ts";
 import { note, print, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
-import { subjectIn } from "../../transfer/bookmark.ts";
-import { Coordinators } from "../../transfer/coordinators.ts";
-import { addCounts, adviceOn, countsText, writtenCount } from "../../transfer/report.ts";
-import { type KeyRange, Selection, hasAllKeys, matches } from "../../transfer/selection.ts";
+import { adviceOn, countsText, writtenCount } from "../../transfer/report.ts";
+import { type KeyRange, type Selection, hasAllKeys } from "../../transfer/selection.ts";
 import { datedFolders } from "../catalogue/backup-series.ts";
-import type { NamedBucket } from "../save/bucket-list.ts";
-import { type Backup, type Manifest, spanOf } from "../format/manifest.ts";
+import type { Backup, Manifest } from "../format/manifest.ts";
 import { openPlace } from "../places/open-place.ts";
 import type { Place } from "../places/place.ts";
-import { BucketRestore, type BucketResult, type BucketRun, isRefusal } from "./restore-bucket.ts";
-import { expectSameKind, restoreProperties } from "./restore-properties.ts";
-import { Preview } from "./restore-preview.ts";
 import { type RestoreSource, chooseSource } from "./restore-source.ts";
-import { SavedKeys } from "../format/saved-keys.ts";
-import { parseSavedLine } from "../format/saved-line.ts";
 import { verifyBuckets } from "../catalogue/verify.ts";
-
-/** The maximum number of buckets that a message lists. */
-const NAMES_SHOWN_MAX = 20;
-const EARLIER_POINT = "--at TIME selects an earlier recovery point";
-
-interface Result {
-  readonly buckets: (BucketResult & { readonly name: string })[];
-  readonly counts: RestoreCounts;
-  /** The buckets that are of another kind in the cluster, cannot get their properties, or refuse writes. */
-  readonly refused: string[];
-}
+import { noteRepeated } from "../../console/run-for-each.ts";
+import { applyPlan, previewPlan } from "./apply-plan.ts";
+import { EARLIER_POINT, type Plan, listed, planOf, wishOf } from "./plan.ts";
+import { type Result, changedCount, expectWhole } from "./restore-result.ts";
+import { runningDeletion } from "./running-deletions.ts";
 
 export async function restoreSnapshot(source: string, options: Options): Promise<void> {
-  const mode = modeOf(options);
-  const selection = new Selection(options);
-  checkSelection(selection, options);
+  const wish = wishOf(options);
+  const { mode, selection } = wish;
   const place = openPlace(source);
   const chosen = await chooseSource(place, options);
   const { backup } = chosen;
-  const restore = new Restore(chosen, mode, selection, options);
+  const plan = planOf(chosen, wish);
+  const buckets = plan.buckets.map(({ saved }) => saved);
   let search = await searchAdvice(place, chosen, selection);
   const isDryRun = options["dryRun"] === true || options["list"] === true;
-  const question = restoreQuestion({ ...backup.manifest, buckets: restore.buckets }, selection);
+  const question = restoreQuestion({ ...backup.manifest, buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
-  await restore.verify();
+  await verifyBuckets(backup, plan.keys);
+  await checkDeletions(plan, options, isDryRun);
+  if (mode !== "merge") for (const name of ["key", "prefix"]) noteRepeated(options, name);
   if (mode === "exact" && selection.buckets.length === 0) await noteUnsavedBuckets(backup, options);
   if (mode !== "merge" && chosen.isNewestPoint)
     note(`the newest point may already have a mistake; ${EARLIER_POINT}`);
-  const planned = mode !== "merge" && !isDryRun ? await restore.run(true) : undefined;
+  const planned = mode !== "merge" && !isDryRun ? await previewPlan(plan, options) : undefined;
   // Named keys that would not change leave nothing to confirm, and nothing to do.
   const isDone =
     planned !== undefined && selection.addresses.length > 0 && changedCount(planned.counts) === 0;
@@ -73,7 +60,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
     }
     if (!(await confirm(planQuestion(planned, backup.manifest), options))) return;
   }
-  const result = isDone ? planned : await restore.run(isDryRun);
+  const result = isDone ? planned : await (isDryRun ? previewPlan : applyPlan)(plan, options);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
   else (options["list"] === true ? note : print)(countsText(result.counts, isDryRun, mode));
   const missing = unmatched(result, selection, backup);
@@ -85,6 +72,13 @@ export async function restoreSnapshot(source: string, options: Options): Promise
     if (search !== undefined && mayLackKeys) note(search);
   }
   if (!isDryRun) expectWhole(result, mode);
+}
+
+async function checkDeletions(plan: Plan, options: Options, isDryRun: boolean): Promise<void> {
+  const obstacle = await runningDeletion(plan.buckets, options);
+  if (obstacle === undefined) return;
+  if (!isDryRun) throw new HutchError("data-refused", `Cannot restore: ${obstacle}`);
+  note(`hutch: warning: ${obstacle}`);
 }
 
 /** The cluster's other buckets stay, so it does not become equal to the backup. */
@@ -102,10 +96,6 @@ function planQuestion({ buckets, counts }: Result, { at }: Manifest): string {
   const names = buckets.filter((one) => changedCount(one.counts) > 0).map(({ name }) => name);
   const where = names.length === 0 ? "" : ` in ${listed(names)}`;
   return `Write ${counted(writtenCount(counts), "key")}${deletes}${where} as of ${at}?`;
-}
-
-function changedCount(counts: RestoreCounts): number {
-  return writtenCount(counts) + counts.removed;
 }
 
 /** Returns `undefined` unless the place has several backups, or earlier points of this one. */
@@ -157,193 +147,4 @@ export function restoreQuestion({ buckets, at, cluster }: Manifest, selection?: 
 
 function textOf(ranges: readonly KeyRange[]): string {
   return listed(ranges.map(({ text }) => text));
-}
-
-function checkSelection({ buckets, ranges }: Selection, options: Options): void {
-  // An unset variable of a script must not widen a deletion to the whole bucket.
-  if (options["exact"] === true && options["prefix"] !== undefined && hasAllKeys(ranges))
-    throw new HutchError(
-      "usage",
-      "Cannot use --exact with an empty --prefix; leave --prefix out to select all keys",
-    );
-  const needy = ["prefix", "as", "overwrite"].find((name) => options[name] !== undefined);
-  if (needy !== undefined && buckets.length === 0)
-    throw new HutchError("usage", `Cannot use --${needy} for all buckets; pass --bucket NAME too`);
-  if (options["as"] === undefined) return;
-  if (buckets.length > 1)
-    throw new HutchError("usage", "Cannot use --as for several buckets; pass one --bucket");
-  checkBucket(String(options["as"]));
-}
-
-function modeOf(options: Options): RestoreMode {
-  if (options["exact"] === true) return "exact";
-  if (options["overwrite"] === true) return "overwrite";
-  return options["undelete"] === true ? "undelete" : "merge";
-}
-
-class Restore {
-  /** The buckets that the options select. */
-  readonly buckets: readonly NamedBucket[];
-  readonly #backup: Backup;
-  readonly #mode: RestoreMode;
-  readonly #selection: Selection;
-  readonly #options: Options;
-  readonly #nodes: Coordinators;
-  readonly #changedSinceMs: number | undefined;
-  readonly #keys: ReadonlyMap<string, SavedKeys>;
-
-  constructor(
-    { backup, changedSinceMs }: RestoreSource,
-    mode: RestoreMode,
-    selection: Selection,
-    options: Options,
-  ) {
-    this.#backup = backup;
-    this.#mode = mode;
-    this.#selection = selection;
-    this.#options = options;
-    this.#nodes = Coordinators.of(options);
-    this.#changedSinceMs = changedSinceMs;
-    this.buckets = selected(backup, selection.buckets);
-    this.#keys = SavedKeys.of({
-      ...backup,
-      manifest: { ...backup.manifest, buckets: this.buckets },
-    });
-  }
-
-  async verify(): Promise<void> {
-    await verifyBuckets(this.#backup, this.#keys);
-  }
-
-  async run(isDryRun: boolean): Promise<Result> {
-    const client = connect(this.#options, ANSWER_TIMEOUT_MS);
-    const { place, manifest } = this.#backup;
-    // A mistake may be undone twice, so only a plain restore skips the keys of an interrupted one.
-    const isResumed = this.#mode === "merge" && !isDryRun && this.#changedSinceMs === undefined;
-    const work = { restore: place.shown, at: manifest.at };
-    const subject = isResumed ? await subjectIn(client, work) : undefined;
-    const result: Result = { buckets: [], counts: noCounts(), refused: [] };
-    for (const bucket of this.buckets) {
-      const target = String(this.#options["as"] ?? bucket.name);
-      if (bucket.cache && this.#mode === "exact") {
-        note(`bucket ${target}, a cache: left as it is`);
-        continue;
-      }
-      try {
-        const { conflicts } = isDryRun
-          ? await expectSameKind(client, bucket, target)
-          : await restoreProperties(client, bucket, target, spanOf(manifest).untilMs);
-        const dropsSiblings = conflicts === "lww" && bucket.conflicts !== "lww";
-        const ranges = this.#selection.rangesIn(bucket.name);
-        const own = {
-          bucket: bucket.name,
-          target,
-          keys: JSON.stringify(ranges.map(({ bucket, typed }) => [bucket, typed])),
-        };
-        const restored = await this.#restoreKeys(bucket.name, dropsSiblings, {
-          ...spanOf(manifest),
-          mode: this.#mode,
-          isDryRun,
-          target,
-          ranges,
-          changedSinceMs: this.#changedSinceMs,
-          subject: typeof subject === "object" ? { ...subject, ...own } : subject,
-          preview: isDryRun ? new Preview(this.#options["list"] === true) : undefined,
-        });
-        result.buckets.push({ name: target, ...restored });
-        addCounts(result.counts, restored.counts);
-        if (restored.refusal !== undefined) result.refused.push(bucket.name);
-      } catch (error) {
-        if (!isRefusal(error)) throw error;
-        note(visible(error.message));
-        result.refused.push(bucket.name);
-      }
-    }
-    return result;
-  }
-
-  /** @param dropsSiblings the saved bucket may have siblings, and the target keeps only the newest value */
-  async #restoreKeys(
-    bucket: string,
-    dropsSiblings: boolean,
-    run: BucketRun,
-  ): Promise<BucketResult> {
-    const { target, isDryRun } = run;
-    const keys = this.#keys.get(bucket);
-    if (keys === undefined) {
-      note(`bucket ${target}, a cache: its properties, without its keys`);
-      return { counts: noCounts(), failed: 0 };
-    }
-    const result = await new BucketRestore(this.#nodes, keys, run).run();
-    run.preview?.end();
-    const summary = `bucket ${target}: ${countsText(result.counts, isDryRun, run.mode)}`;
-    if (result.refusal !== undefined) {
-      note(`${summary}, and was then refused: ${visible(result.refusal)}`);
-      return result;
-    }
-    note(summary);
-    const withSiblings = dropsSiblings ? await countWithSiblings(keys, run.ranges) : 0;
-    if (withSiblings === 0) return result;
-    note(
-      `bucket ${target} is lww here, so it keeps only the newest value of ` +
-        `${counted(withSiblings, "key")} with siblings; --as NAME restores them all into a new bucket`,
-    );
-    return { ...result, withSiblings };
-  }
-}
-
-async function countWithSiblings(keys: SavedKeys, ranges: readonly KeyRange[]): Promise<number> {
-  let count = 0;
-  for await (const { line } of keys) {
-    const { key, liveCount } = parseSavedLine(line, Date.now());
-    if (liveCount > 1 && matches(ranges, key)) count++;
-  }
-  return count;
-}
-
-function selected(
-  { place, manifest, layers }: Backup,
-  names: readonly string[],
-): readonly NamedBucket[] {
-  const all = manifest.buckets.map(({ name }) => name);
-  const unknown = names.find((name) => !all.includes(name));
-  if (unknown !== undefined)
-    throw new HutchError(
-      "usage",
-      `Cannot find bucket "${unknown}" in "${place.shown}": it has ${listed(all) || "none"}` +
-        (layers === undefined ? "" : `; if the bucket was deleted, ${EARLIER_POINT}`),
-    );
-  return manifest.buckets.filter(({ name }) => names.length === 0 || names.includes(name));
-}
-
-function listed(names: readonly string[]): string {
-  const more = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : "";
-  return names.slice(0, NAMES_SHOWN_MAX).join(", ") + more;
-}
-
-/** A key that the cluster has replaced or deleted was left on purpose. Every other one that is missing is a failure. */
-function expectWhole({ buckets, counts, refused }: Result, mode: RestoreMode): void {
-  if (refused.length > 0)
-    throw new HutchError(
-      "data-refused",
-      `Cannot restore ${listed(refused)}: the reasons are above; all other buckets ` +
-        `are restored, and --bucket ${refused[0]} --as NAME restores into a new bucket`,
-    );
-  const failed = buckets.reduce((sum, bucket) => sum + bucket.failed, 0);
-  if (failed > 0)
-    throw new HutchError(
-      "data-refused",
-      `Cannot restore ${counted(failed, "key")}: see the reasons above`,
-    );
-  if (mode === "exact" && counts.newer > 0)
-    throw new HutchError(
-      "data-refused",
-      `Cannot roll back ${counted(counts.newer, "key")} that clients wrote meanwhile; stop them, and restore again`,
-    );
-  if (counts.maybeDeleted > 0)
-    throw new HutchError(
-      "data-refused",
-      `Cannot tell whether ${counted(counts.maybeDeleted, "absent key")} had been deleted or lost: ` +
-        "the bucket has garbage-collected tombstones since the backup; --undelete restores them",
-    );
 }

@@ -6,7 +6,7 @@
  *
  * - A key counts as absent from the backup only after the backup has shown a later key, or has ended without an error.
  * - Keys are written only behind the export's position, so the export never shows the restore its own writes.
- * - The command's clock decides nothing. The node reads each key again, and judges every expiry.
+ * - The command's clock decides no write. The node reads each key again, and judges every expiry.
  */
 
 import { Buffer } from "node:buffer";
@@ -35,7 +35,21 @@ interface HeldKey {
   readonly line: Buffer;
 }
 
+/** A write that a backup lacks is at most this much older than it, whether it was in flight or its clock was behind. */
+const WRITE_LAG_MS_MAX = 60_000;
+
+export interface TimeCounts {
+  /** The keys that were written or deleted since the given time. */
+  selected: number;
+  /** The other keys that have changed since the backup. */
+  earlier: number;
+  /** Those among them that are older than the backup. They have arrived at an unknown time, as by an import. */
+  backdated: number;
+}
+
 export interface Rollback {
+  readonly savedFromMs: number;
+  readonly byTime: TimeCounts;
   readonly isExact: boolean;
   readonly changedSinceMs: number | undefined;
   /** Gets the keys that are known to be unchanged, which are not sent. */
@@ -46,10 +60,15 @@ export interface Rollback {
 export async function* keysToRollBack(
   savedKeys: AsyncIterable<SavedKey>,
   heldKeys: AsyncGenerator<HeldKey, undefined>,
-  { isExact, changedSinceMs, counts }: Rollback,
+  rollback: Rollback,
 ): AsyncGenerator<SavedKey> {
+  const { isExact, changedSinceMs, counts, byTime } = rollback;
   for await (const [saved, held] of joined(savedKeys, heldKeys)) {
-    if (changedSinceMs !== undefined && !hasChanged(held, changedSinceMs)) continue;
+    if (changedSinceMs !== undefined && !hasChanged(held, changedSinceMs)) {
+      if (held !== undefined) countSkipped(saved, held, rollback);
+      continue;
+    }
+    byTime.selected++;
     if (saved !== undefined) {
       if (isExact && isSameAndLive(saved, held)) counts.unchanged++;
       else yield saved;
@@ -63,6 +82,22 @@ export async function* keysToRollBack(
 /** An absent key has not changed, because the time is within `gc-delay`. */
 function hasChanged(held: HeldKey | undefined, sinceMs: number): boolean {
   return held !== undefined && parseSavedLine(held.line, 0).writtenByMs > sinceMs;
+}
+
+/** A touch, an expiry and a pruned version vector change a line, but add neither a timestamp nor a value. */
+function countSkipped(
+  saved: SavedKey | undefined,
+  held: HeldKey,
+  { savedFromMs, byTime }: Rollback,
+): void {
+  if (saved !== undefined && held.line.equals(saved.line)) return;
+  const now = parseSavedLine(held.line, savedFromMs);
+  const { writtenByMs = 0, liveCount = 0 } =
+    saved === undefined ? {} : parseSavedLine(saved.line, 0);
+  const isRewritten = liveCount > 0 && now.writtenByMs !== writtenByMs;
+  if (!isRewritten && now.liveCount <= liveCount) return;
+  byTime.earlier++;
+  if (now.isLive && now.writtenByMs < savedFromMs - WRITE_LAG_MS_MAX) byTime.backdated++;
 }
 
 function isSameAndLive({ line }: SavedKey, held: HeldKey | undefined): boolean {
