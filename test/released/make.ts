@@ -4,7 +4,8 @@
  *   git worktree add ../release COMMIT && (cd ../release && bun scripts/setup.ts)
  *   mkdir test/released/COMMIT        and into it `requests.sh` and `program.ts` with only what is new
  *   bun test/released/make.ts ../release test/released/COMMIT
- *   git add -f test/released/COMMIT   because `hutch init` writes a .gitignore
+ *
+ * All of these but the answers and the names go into one archive (`archive.ts`):
  *
  *   n1 n2 n3       data directories of a cluster (`data-maker.ts`), with a snapshot in each
  *   n1.toml ...    configuration with every knob, and the files that it names: tokens, certificates for a hundred years, the cluster's key
@@ -22,10 +23,11 @@
  *
  * Data that are there stay: they are made once, and what a release answers can be asked again.
  */
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
 import { answersOf, printedBy } from "./answers.ts";
+import { ARCHIVE, pack, unpacked } from "./archive.ts";
 import { ReleasedCluster } from "./cluster.ts";
 import { makeData } from "./data-maker.ts";
 import { namesIn } from "./names.ts";
@@ -47,23 +49,17 @@ function note(name: string, content: object): void {
   writeFileSync(join(release, name), `${open}\n${lines.join(",\n")}\n${close}\n`);
 }
 
-if (!existsSync(join(release, "made.json")))
+if (!existsSync(join(release, ARCHIVE)))
   await withDirectory(async (directory) => {
     await makeData(checkout, directory);
     compressLargeFiles(join(directory, "backup"));
-    cpSync(directory, release, { recursive: true });
-  });
-
-const names = await namesIn(checkout);
-if ("init" in names.commands && !existsSync(join(release, "operations.json")))
-  await withDirectory(async (directory) => {
     await makeOperations(checkout, directory);
-    cpSync(directory, release, { recursive: true });
+    pack(directory, release);
   });
 
 // On a copy: the data stay as they are.
-await ReleasedCluster.onCopyOf(release, checkout, async (cluster) => {
+await ReleasedCluster.onCopyOf(unpacked(release), checkout, async (cluster) => {
   note("printed.json", await printedBy(cluster, textOf("program.ts")));
   note("answers.json", await answersOf(cluster, textOf("requests.sh")));
 });
-note("names.json", names);
+note("names.json", await namesIn(checkout));

@@ -6,7 +6,7 @@ import { BunDisk } from "../../src/bun/disk/disk.ts";
 import { EXPIRIES, decodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import { filesOf } from "../../src/storage/file-names.ts";
 import { readLog } from "../../src/storage/log/log-scan.ts";
-import { hutch, withDirectory } from "../harness/node-process.ts";
+import { hutch, withDirectory, withNode } from "../harness/node-process.ts";
 import { NODES } from "./cluster.ts";
 import { isWhole, OpenedCluster } from "./opened.ts";
 import {
@@ -24,7 +24,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected, recovered, trimmed, touched, removed } = JSON.parse(
+  const { absent, collected, recovered, trimmed, touched, removed, points } = JSON.parse(
     textOf(release, "operations.json"),
   ) as Operations;
 
@@ -132,11 +132,43 @@ describe.each(releases)("release $name", ({ release }) => {
       );
     });
 
+  if (points !== undefined) {
+    test("a node keeps its hold on tombstones, and the time of its last recovery point", () => {
+      const cluster = new OpenedCluster(join(release, "points"), points.atMs);
+      cluster.start("node");
+      cluster.waitFor("node", "/v1/cluster/findings", ({ pointAgeMs }) => pointAgeMs >= 0);
+      expect(
+        cluster.inside("node").store.get(Buffer.from("\0\0\x01sequence-clock/hold")),
+      ).toBeDefined();
+    });
+
+    test("a backup of one bucket and each point of a chain are restored", () =>
+      withDirectory((directory) =>
+        withNode(async ({ url }) => {
+          cpSync(join(release, "points"), directory, { recursive: true });
+          const read = async (key: string) => {
+            const response = await fetch(`${url}/v1/kv/${key}`);
+            return response.ok ? response.text() : response.status;
+          };
+          const restored = async (...words: string[]) => {
+            const args = ["snapshot", "restore", ...words, "--yes", "--url", url];
+            const { exitCode, stderr } = await hutch(args, { directory });
+            expect(exitCode, stderr).toBe(0);
+            return Promise.all(["users/ann", "users/bob", "orders/1"].map(read));
+          };
+          const between = new Date(points.betweenMs).toISOString();
+          expect(await restored("part")).toEqual(["full", "full", 404]);
+          expect(await restored("chain", "--at", between)).toEqual(["first", "full", "full"]);
+          expect(await restored("chain", "--exact")).toEqual(["second", 404, "full"]);
+        }),
+      ));
+  }
+
   test("hutch init adds a machine to its folders, and keeps their secrets", () =>
     withDirectory(async (directory) => {
       const original = join(release, "deploy");
       cpSync(original, directory, { recursive: true });
-      // Git keeps no such modes.
+      // The archive keeps no such modes.
       for (const entry of readdirSync(directory, { recursive: true, withFileTypes: true }))
         chmodSync(join(entry.parentPath, entry.name), entry.isFile() ? 0o600 : 0o700);
       const { exitCode, stderr } = await hutch(["init", directory, "--add", "d=192.0.2.4"]);

@@ -8,6 +8,7 @@
  *   trimmed     a node with a trimmed value, and with a live one in the index of expiries, since `63d81f5`
  *   touched     a node with a touched value in a bucket with expiry events, since `7176083`
  *   removed     three nodes that have removed a dead fourth by themselves, since `7176083`
+ *   points      a chain with two recovery points, a backup of one bucket, and their node, since `94cccec`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -50,6 +51,8 @@ export interface Operations {
   };
   readonly trimmed?: { readonly atMs: number };
   readonly removed?: { readonly atMs: number };
+  /** `betweenMs` lies between the two points. */
+  readonly points?: { readonly atMs: number; readonly betweenMs: number };
   readonly touched?: { readonly atMs: number };
 }
 
@@ -57,6 +60,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
   const machines = "a=192.0.2.1,b=192.0.2.2,c=192.0.2.3";
   await run(checkout, directory, ["init", "deploy", "--machines", machines]);
   const operations: Operations = {
+    points: await makePoints(checkout, join(directory, "points")),
     collected: await makeCollected(checkout, directory),
     absent: await makeAbsent(checkout, join(directory, "absent")),
     recovered: await makeRecovered(checkout, join(directory, "recovered")),
@@ -131,6 +135,35 @@ async function makeTouched(
     await ask("PUT /v1/kv/sessions/a", { headers: ttl(1), body: "x" });
     await ask("POST /v1/touch/sessions/a", { headers: ttl(3) });
     return { atMs: Date.now() };
+  } finally {
+    await node.end("SIGKILL");
+  }
+}
+
+async function makePoints(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["points"]> {
+  mkdirSync(directory);
+  const args = ["--disk-reserve", SMALL_FILES["disk-reserve"]];
+  const node = await NodeProcess.start("node", { checkout, directory, args });
+  const ask = askWith(sendTo(node.url));
+  const save = (...words: string[]): Promise<void> =>
+    run(checkout, directory, ["snapshot", "save", ...words, "--url", node.url]);
+  try {
+    for (const key of ["users/ann", "users/bob", "orders/1"])
+      await ask(`PUT /v1/kv/${key}`, { body: "full" });
+    await save("part", "--bucket", "users");
+    await save("chain", "--incremental");
+    await ask("PUT /v1/kv/users/ann", { body: "first" });
+    await save("chain", "--incremental");
+    // The two points get seconds of their own.
+    const betweenMs = Date.now() + 1500;
+    await Bun.sleep(3000);
+    await ask("PUT /v1/kv/users/ann", { body: "second" });
+    await ask("DELETE /v1/kv/users/bob");
+    await save("chain", "--incremental");
+    return { atMs: Date.now(), betweenMs };
   } finally {
     await node.end("SIGKILL");
   }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { planCluster } from "../../../src/cli/cluster/cluster-plan.ts";
+import { releaseOf } from "../../released/releases.ts";
 
 const OPTIONS = {
   nodes: "3",
@@ -65,7 +66,7 @@ describe("planCluster()", () => {
   test("a node alone gets no seeds; knobs and the file are passed on to all", () => {
     const [alone] = planCluster({ ...OPTIONS, nodes: "1" }, {});
     expect(alone!.args).not.toContain("--seeds");
-    const config = join(import.meta.dir, "../../released/97ae4f1/n1.toml");
+    const config = join(releaseOf("97ae4f1"), "n1.toml");
     const options = { ...OPTIONS, config, fsync: "always", rack: "mine" };
     for (const { args } of planCluster(options, {})) {
       expect([flagOf(args, "--config"), flagOf(args, "--fsync")]).toEqual([config, "always"]);
