@@ -5,7 +5,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openPlace } from "../../src/cli/backup/places/open-place.ts";
-import { S3Place } from "../../src/cli/backup/places/s3/s3-place.ts";
+import { S3Place } from "../../src/cli/backup/places/s3-place.ts";
 import {
   SavedFileWriter,
   isSavedFile,

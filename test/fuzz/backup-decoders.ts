@@ -6,7 +6,7 @@ import { encodeManifest, parseManifest } from "../../src/cli/backup/format/manif
 import { keyOfLine } from "../../src/cli/keys/export-lines.ts";
 import { restoreQuestion } from "../../src/cli/backup/restore/restore.ts";
 import { encodePoint, parsePoint } from "../../src/cli/backup/format/point-manifest.ts";
-import { parseCheckpoint } from "../../src/cli/backup/save/save-progress.ts";
+import { parseCheckpoint } from "../../src/cli/backup/format/checkpoint.ts";
 import { parseSavedLine } from "../../src/cli/backup/format/saved-line.ts";
 import { parseLineHead } from "../../src/cli/backup/format/sorted-runs.ts";
 import { parseTime } from "../../src/cli/console/time-option.ts";
@@ -77,7 +77,7 @@ export const BACKUP_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "checkpoint of a backup",
-    covers: ["cli/backup/save/save-progress.ts parseCheckpoint"],
+    covers: ["cli/backup/format/checkpoint.ts parseCheckpoint"],
     valid: names.map((all) =>
       json({
         clusterId: "00",

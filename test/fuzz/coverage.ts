@@ -36,9 +36,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "splits bytes at newlines; `test/base/encoding/line-reader.test.ts`",
   "cli/backup/save/changes-saver.ts": "the first line of a page that a node has made",
   "cli/backup/format/manifest.ts readBackup": "a file, by `parseManifest`",
-  "cli/backup/places/s3/s3-credentials.ts":
+  "cli/backup/places/s3-credentials.ts":
     "`JSON.parse` or `documentIn`, of which it takes only strings",
-  "cli/backup/places/s3/s3-place.ts open": "an address; `test/backup/places.test.ts`",
+  "cli/backup/places/s3-place.ts open": "an address; `test/backup/places.test.ts`",
   "cli/backup/format/saved-file.ts readSavedFile":
     "hands the content on, and checks its length and sum",
   "cli/bench/bench-report.ts readReport": "a file, by `parseReport`",

@@ -16,7 +16,7 @@ import {
   spanOf,
 } from "../format/manifest.ts";
 import type { Place } from "../places/place.ts";
-import { type BackupSubject, canResume, checkpointIn } from "../save/save-progress.ts";
+import { type BackupSubject, canResume, checkpointIn } from "../format/checkpoint.ts";
 
 const DATED = /^\d{4}-\d\d-\d\dt\d\d-\d\d-\d\d(?:-\d{3})?z$/;
 

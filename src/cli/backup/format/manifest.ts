@@ -17,13 +17,15 @@ import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import type { PointMarker } from "../../../administration/recovery-points.ts";
 import type { BackupSpan } from "../../../administration/restore.ts";
-import type { NamedBucket } from "../save/bucket-list.ts";
+import type { BucketProperties } from "../../../quorum/operation.ts";
 import { type Place, shownIn } from "../places/place.ts";
 import { type SavedFile, isCount, isSavedFile } from "./saved-file.ts";
 
 export const MANIFEST = "snapshot.json";
 const PLAIN_FORMAT = 2;
 export const FORMAT = 3;
+
+export type NamedBucket = BucketProperties & { readonly name: string };
 
 /** The keys of one bucket. A cache has none. */
 export interface BucketContents {

@@ -4,7 +4,7 @@
  */
 
 import { HutchError } from "../../../base/errors.ts";
-import { partName, unpacked } from "./packed-file.ts";
+import { partName, unpacked } from "../places/packed-file.ts";
 import { type Extent, type FileSink, type Place, shownIn } from "../places/place.ts";
 
 export interface SavedFile extends Extent {
@@ -27,8 +27,8 @@ export class SavedFileWriter implements AsyncDisposable {
     this.#hasher = hasher;
   }
 
-  static async create(place: Place, name: string, partBytes?: number): Promise<SavedFileWriter> {
-    const sink = await place.create(name, undefined, partBytes);
+  static async create(place: Place, name: string): Promise<SavedFileWriter> {
+    const sink = await place.create(name);
     return new SavedFileWriter(name, sink, new Bun.CryptoHasher("sha256"));
   }
 
@@ -89,7 +89,7 @@ export async function* readSavedFile(
   let bytes = 0;
   for await (const chunk of parts === undefined
     ? place.stream(name, chunkBytesMax)
-    : unpacked(place, name, parts)) {
+    : unpacked(place, name, parts, chunkBytesMax)) {
     hasher.update(chunk);
     bytes += chunk.length;
     yield chunk;

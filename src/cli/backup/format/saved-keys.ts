@@ -4,9 +4,14 @@ import { compareBytes, utf8 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { LineReader } from "../../../base/encoding/line-reader.ts";
 import { counted, sizeText } from "../../console/table.ts";
-import type { NamedBucket } from "../save/bucket-list.ts";
 import { firstFormatLargeKeys } from "./first-format.ts";
-import { type Backup, type BucketContents, keysFileOf, spanOf } from "./manifest.ts";
+import {
+  type Backup,
+  type BucketContents,
+  type NamedBucket,
+  keysFileOf,
+  spanOf,
+} from "./manifest.ts";
 import { type Place, shownIn } from "../places/place.ts";
 import { type SavedFile, isDamage, readSavedFile } from "./saved-file.ts";
 import { LINE_BYTES_MAX, type SavedLine, parseSavedLine } from "./saved-line.ts";

@@ -12,7 +12,7 @@ import { EMPTY_BYTES, compareBytes, joinBytes } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { LINE_BYTES_MAX, keyIn } from "./saved-line.ts";
 
-/** The files of recovery points are written and read in such chunks, because many are open at once. */
+/** The files of recovery points are read in such chunks, because many are open at once. */
 export const RUN_CHUNK_BYTES = 256 * 1024;
 const NEWLINE = 0x0a;
 /** It follows the key. Within a string these quotes would be escaped. */

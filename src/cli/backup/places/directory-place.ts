@@ -1,10 +1,13 @@
 /**
  * A directory as a place for backups. Files are stored uncompressed, so that `hutch import`, `grep` and `sha256sum`
- * read them as they are. Only the owner may read them.
+ * read them as they are. Only the owner may read them. A file that root creates gets the owner of its directory,
+ * so that a backup by hand does not lock the service out.
  */
 
 import {
   type FileHandle,
+  constants,
+  lchown,
   mkdir,
   open,
   opendir,
@@ -23,7 +26,18 @@ import type { Extent, FileSink, Listed, Place } from "./place.ts";
 
 const READ_BYTES = 256 * 1024;
 
+/** Root must not follow a link that the directory's owner has placed. */
+const REPLACE = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_NOFOLLOW;
 const UNSUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "ENOTTY", "EINVAL"]);
+/** Network shares refuse the sync of a directory, or a change of owner, in these ways. */
+const REFUSED_BY_SHARE: ReadonlySet<string> = new Set([
+  ...UNSUPPORTED,
+  "EOPNOTSUPP",
+  "ENOSYS",
+  "EBADF",
+  "EACCES",
+  "EPERM",
+]);
 const CODES: Readonly<Record<string, ErrorCode>> = {
   ENOSPC: "disk-full",
   EDQUOT: "disk-full",
@@ -51,7 +65,8 @@ export class DirectoryPlace implements Place {
     return trying("write", path, async () => {
       await makeDirectory(dirname(path));
       try {
-        await using file = await open(temporary, "w", 0o600);
+        await using file = await open(temporary, REPLACE, 0o600);
+        await inheritOwner(temporary);
         await file.writeFile(bytes);
         await syncFile(file, "fdatasync");
         await rename(temporary, path);
@@ -74,6 +89,7 @@ export class DirectoryPlace implements Place {
       // A new inode leaves the hard links of an earlier file as they are.
       if (kept === undefined) await rm(path, { force: true });
       const file = await open(path, "a", 0o600);
+      if (kept === undefined) await inheritOwner(path);
       await file.truncate(kept?.bytes ?? 0);
       await syncDirectory(dirname(path));
       return new PlainSink(file, path, kept?.bytes ?? 0);
@@ -155,13 +171,25 @@ async function makeDirectory(path: string): Promise<void> {
   const first = await mkdir(path, { recursive: true, mode: 0o700 });
   if (first === undefined) return;
   const top = dirname(resolve(first));
-  for (let made = resolve(path); made.length > top.length; made = dirname(made))
+  for (let made = resolve(path); made.length > top.length; made = dirname(made)) {
+    await inheritOwner(made, top);
     await syncDirectory(dirname(made));
+  }
+}
+
+async function inheritOwner(path: string, directory = dirname(path)): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = await stat(directory);
+  if (uid !== 0) await lchown(path, uid, gid).catch(unlessRefusedByShare);
 }
 
 async function syncDirectory(path: string): Promise<void> {
   await using directory = await open(path, "r");
-  await syncFile(directory, "fsync");
+  await syncFile(directory, "fsync").catch(unlessRefusedByShare);
+}
+
+function unlessRefusedByShare(thrown: unknown): void {
+  if (!REFUSED_BY_SHARE.has(systemCodeOf(thrown))) throw thrown;
 }
 
 /** The handle's own syncs leave the data in the drive's cache on macOS, but a network share may have no other. */

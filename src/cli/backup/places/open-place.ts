@@ -3,7 +3,7 @@
 import { HutchError } from "../../../base/errors.ts";
 import { DirectoryPlace } from "./directory-place.ts";
 import type { Place } from "./place.ts";
-import { S3Place } from "./s3/s3-place.ts";
+import { S3Place } from "./s3-place.ts";
 
 /** One slash counts too: a tool that normalises paths turns `s3://b` into `s3:/b`, which must not become a folder. */
 const SCHEME = /^([a-z][a-z0-9+.-]+):\//i;

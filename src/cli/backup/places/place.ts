@@ -24,9 +24,8 @@ export interface Place {
    * Begins a file of any length (`saved-file.ts`).
    *
    * @param kept an earlier `FileSink.sync` returned it; the file continues there
-   * @param partBytes for a place that cuts files into parts, each of which a reader holds in memory
    */
-  create(name: string, kept?: Extent, partBytes?: number): Promise<FileSink>;
+  create(name: string, kept?: Extent): Promise<FileSink>;
   /** Streams a file. Rejects with `no-such-snapshot` where it does not exist. */
   stream(name: string, chunkBytesMax?: number): AsyncIterable<Uint8Array>;
   /** The files and folders directly in this place, in any order; none where the place does not exist. */
@@ -68,6 +67,15 @@ export function shownIn(place: Place, name: string): string {
   return place.child(name).shown;
 }
 
+/** Whether the storage works, but refuses this file: for its owner, a retention lock or an archive class. */
+export function isRefused(error: unknown): error is HutchError {
+  return (
+    error instanceof HutchError &&
+    "place" in error.data &&
+    ["permission-denied", "bad-config"].includes(error.code)
+  );
+}
+
 /**
  * Removes a file that has only served the command itself. Credentials that may not delete are a usual protection of
  * backups, so their refusal is a warning.
@@ -76,7 +84,7 @@ export async function removeIfAllowed(place: Place, name: string): Promise<void>
   try {
     await place.remove(name);
   } catch (error) {
-    if (!(error instanceof HutchError) || error.code !== "permission-denied") throw error;
+    if (!isRefused(error)) throw error;
     note(
       `hutch: warning: ${visible(shownIn(place, name))} stays, because it may not be deleted; it does no harm`,
     );

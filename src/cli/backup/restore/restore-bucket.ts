@@ -18,7 +18,7 @@ import type { Line, Page, PageAnswer } from "../../transfer/page.ts";
 import { Pipeline, type Sink } from "../../transfer/pipeline.ts";
 import { Report, addCounts } from "../../transfer/report.ts";
 import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts";
-import { isOfCluster } from "../save/bucket-saver.ts";
+import { isOfCluster } from "../save/bucket-writer.ts";
 import type { Preview } from "./restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
 import { type TimeCounts, heldKeysIn, keysToRollBack } from "./rollback.ts";

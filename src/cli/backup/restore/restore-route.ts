@@ -9,7 +9,7 @@ import type { OutgoingBody, Query, WireRequest } from "../../../client/wire/wire
 import { withRetries } from "../../console/with-retries.ts";
 import type { Coordinators } from "../../transfer/coordinators.ts";
 import { writtenCount } from "../../transfer/report.ts";
-import { olderNode } from "../save/bucket-saver.ts";
+import { olderNode } from "../save/bucket-writer.ts";
 import type { SavedKey } from "../format/saved-keys.ts";
 
 const DRY_RUN = { "dry-run": "true", details: "true" };

@@ -6,18 +6,18 @@
  */
 import { HutchError } from "../../../base/errors.ts";
 import { RequestError } from "../../../client/values/errors.ts";
-import type { BucketProperties } from "../../../quorum/operation.ts";
 import { type ListedBucket, ask } from "../../console/answers.ts";
 import { connect } from "../../console/connect.ts";
 import type { Options } from "../../console/option-values.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { isServed } from "../../keys/buckets.ts";
+import type { NamedBucket } from "../format/manifest.ts";
 import { unionOfNodeLists } from "./node-bucket-lists.ts";
 
 /** The nodes seek once for each bucket in each partition, which takes a while with thousands of buckets. */
 const LIST_TIMEOUT_MS = 70_000;
 
-export type NamedBucket = BucketProperties & { readonly name: string };
+export type { NamedBucket };
 
 /**
  * Returns every bucket that holds a key or has properties, sorted by name. Paused and syncing nodes

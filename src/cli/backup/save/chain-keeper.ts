@@ -25,7 +25,7 @@ import {
 import type { Place } from "../places/place.ts";
 import { PointSaver } from "./point-saver.ts";
 import { reportBackup } from "./report-backup.ts";
-import { checkpointIn } from "./save-progress.ts";
+import { checkpointIn } from "../format/checkpoint.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { expectNoBackupIn, saveDated } from "./save.ts";
 import { contentsText } from "../format/saved-keys.ts";

@@ -1,23 +1,12 @@
 /** Saves the changed keys of one bucket for a recovery point, page by page. The lines are stored as they come. */
 
 import type { ChangedPageHead } from "../../../administration/recovery-points.ts";
-import { EMPTY_BYTES, fromBase64url, joinBytes, utf8Text } from "../../../base/bytes.ts";
+import { fromBase64url, joinBytes, utf8Text } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
-import { LineReader } from "../../../base/encoding/line-reader.ts";
 import type { Client } from "../../../client/client.ts";
 import { readStream } from "../../../client/wire/readings.ts";
 import { withRetries } from "../../console/with-retries.ts";
-import { isOfCluster } from "./bucket-saver.ts";
-import {
-  type BucketContents,
-  keysFileOf,
-  largeFolderOf,
-  largeIndexOf,
-} from "../format/manifest.ts";
-import type { Place } from "../places/place.ts";
-import { type SavedFile, SavedFileWriter, writeSavedFile } from "../format/saved-file.ts";
-import { LINE_BYTES_MAX, indexLine, parseSavedLine } from "../format/saved-line.ts";
-import { RUN_CHUNK_BYTES } from "../format/sorted-runs.ts";
+import type { BucketWriter } from "./bucket-writer.ts";
 
 const NEWLINE = 0x0a;
 
@@ -29,23 +18,16 @@ export interface ChangeSource {
   nowMs(): number;
 }
 
-export class ChangesSaver implements AsyncDisposable {
-  readonly counts = { keys: 0, tombstones: 0, largeValues: 0, largeBytes: 0 };
+export class ChangesSaver {
   /** The latest one that the cluster has sent. */
   marker: string;
-  /** All saved values were written before this time, by the clocks of the nodes. */
-  writtenByMs = 0;
   readonly #source: ChangeSource;
-  readonly #place: Place;
-  readonly #bucket: string;
+  readonly #writer: BucketWriter;
   #after = "";
-  #file: SavedFileWriter | undefined;
-  #index: SavedFileWriter | undefined;
 
-  constructor(source: ChangeSource, place: Place, bucket: string, marker: string) {
+  constructor(source: ChangeSource, writer: BucketWriter, marker: string) {
     this.#source = source;
-    this.#place = place;
-    this.#bucket = bucket;
+    this.#writer = writer;
     this.marker = marker;
   }
 
@@ -54,36 +36,18 @@ export class ChangesSaver implements AsyncDisposable {
     const { head, lines } = await withRetries(() => this.#fetchPage(), "trying again");
     this.marker = head.marker;
     this.#after = head.next;
-    this.writtenByMs = Math.max(this.writtenByMs, head.writtenByMs);
-    this.counts.keys += head.keys;
-    this.counts.tombstones += head.tombstones;
-    if (lines.length > 0 || head.large.length > 0) {
-      this.#file ??= await this.#create(keysFileOf(this.#bucket));
-      await this.#file.write(lines);
-    }
+    this.#writer.count(head.keys, head.tombstones, head.writtenByMs);
+    await this.#writer.writeLines(lines);
+    const { patientClient } = this.#source;
     for (const key of head.large)
-      await withRetries(() => this.#saveLarge(fromBase64url(key)), "trying again", isOfCluster);
+      await this.#writer.saveLarge(patientClient, fromBase64url(key)!, this.#source.nowMs());
     return head.next !== "";
-  }
-
-  /** Makes the files durable. Returns `undefined` if no key has changed. */
-  async finish(): Promise<BucketContents | undefined> {
-    const file = await this.#file?.sync();
-    const largeIndex = await this.#index?.sync();
-    return (
-      file && { bucket: this.#bucket, ...this.counts, file, ...(largeIndex && { largeIndex }) }
-    );
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#file?.[Symbol.asyncDispose]();
-    await this.#index?.[Symbol.asyncDispose]();
   }
 
   async #fetchPage(): Promise<{ readonly head: ChangedPageHead; readonly lines: Uint8Array }> {
     const request = {
       method: "POST",
-      path: `/v1/backup/${this.#bucket}`,
+      path: `/v1/backup/${this.#writer.bucket}`,
       headers: { "Content-Type": "application/json" },
       body: JSON.stringify({ marker: this.marker, after: this.#after }),
     } as const;
@@ -97,36 +61,4 @@ export class ChangesSaver implements AsyncDisposable {
     if (count === head.keys + head.tombstones) return { head, lines: bytes.subarray(start) };
     throw new HutchError("unavailable", "Cannot read a page of changes: the response broke off");
   }
-
-  /** The key is read anew together with its values, so a write in between does no harm. */
-  async #saveLarge(key: Uint8Array | undefined): Promise<void> {
-    const request = { method: "GET", path: `/v1/backup/${this.#bucket}`, query: { key } } as const;
-    const stream = await this.#source.patientClient
-      .exchange(request, readStream)
-      .catch(undefinedIfAbsent);
-    if (stream === undefined) return;
-    await using reader = new LineReader(stream, LINE_BYTES_MAX);
-    const line = parseSavedLine((await reader.line()) ?? EMPTY_BYTES, this.#source.nowMs());
-    this.writtenByMs = Math.max(this.writtenByMs, line.writtenByMs);
-    const files: SavedFile[] = [];
-    for (const size of line.largeSizes) {
-      const name = `${largeFolderOf(this.#bucket)}/${this.counts.largeValues + files.length}`;
-      files.push(await writeSavedFile(this.#place, name, reader.bytes(size)));
-    }
-    this.#index ??= await this.#create(largeIndexOf(this.#bucket));
-    await this.#index.write(indexLine(line, files));
-    this.counts[line.isLive ? "keys" : "tombstones"]++;
-    this.counts.largeValues += files.length;
-    for (const { bytes } of files) this.counts.largeBytes += bytes;
-  }
-
-  #create(name: string): Promise<SavedFileWriter> {
-    return SavedFileWriter.create(this.#place, name, RUN_CHUNK_BYTES);
-  }
-}
-
-/** Only a minority of the replicas has the new key. The others report it to a later point. */
-function undefinedIfAbsent(error: unknown): undefined {
-  if (error instanceof HutchError && error.code === "key-not-found") return undefined;
-  throw error;
 }

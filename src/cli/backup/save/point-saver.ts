@@ -13,7 +13,7 @@ import { HutchError, messageOf } from "../../../base/errors.ts";
 import { counted } from "../../console/table.ts";
 import { note } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
-import type { NamedBucket } from "./bucket-list.ts";
+import { BucketWriter } from "./bucket-writer.ts";
 import {
   type Chain,
   PATH_LENGTH_MAX,
@@ -22,7 +22,7 @@ import {
   bucketsAfter,
 } from "../catalogue/chain.ts";
 import { type ChangeSource, ChangesSaver } from "./changes-saver.ts";
-import type { BucketContents, ChainStart, SavedMarker } from "../format/manifest.ts";
+import type { BucketContents, ChainStart, NamedBucket, SavedMarker } from "../format/manifest.ts";
 import type { Place } from "../places/place.ts";
 import { encodePoint, pointName } from "../format/point-manifest.ts";
 import { durableNames } from "../format/saved-keys.ts";
@@ -135,18 +135,17 @@ export class PointSaver {
   }
 
   async #saveBucket(place: Place, bucket: string, changes: Changes): Promise<void> {
-    await using saver = new ChangesSaver(this.#source, place, bucket, changes.marker);
+    await using writer = new BucketWriter(place, bucket);
+    const saver = new ChangesSaver(this.#source, writer, changes.marker);
     let notedMs = this.#source.nowMs();
     while (await saver.savePage()) {
       if (this.#source.nowMs() - notedMs < PROGRESS_EVERY_MS) continue;
       notedMs = this.#source.nowMs();
-      const { keys, tombstones } = saver.counts;
-      note(`bucket ${bucket}: ${counted(keys + tombstones, "changed key")} so far`);
+      note(`bucket ${bucket}: ${counted(writer.lineCount, "changed key")} so far`);
     }
-    const contents = await saver.finish();
-    if (contents !== undefined) changes.contents.push(contents);
+    if (writer.lineCount > 0) changes.contents.push(await writer.sync());
     changes.marker = saver.marker;
-    changes.writtenByMs = Math.max(changes.writtenByMs, saver.writtenByMs);
+    changes.writtenByMs = Math.max(changes.writtenByMs, writer.writtenByMs);
   }
 }
 

@@ -4,38 +4,25 @@
  * The file names the run that wrote it last. A run that finds another name there has been taken over, and ends.
  */
 
-import { utf8, utf8Text } from "../../../base/bytes.ts";
-import { HutchError, attempt } from "../../../base/errors.ts";
-import { note } from "../../console/terminal.ts";
-import type { BucketCheckpoint, BucketSaver, SaveObserver } from "./bucket-saver.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { note, visible } from "../../console/terminal.ts";
 import {
-  type BackupScope,
-  type BucketContents,
-  isContents,
-  isSameSelection,
-  isScope,
-} from "../format/manifest.ts";
-import { type Place, removeIfAllowed } from "../places/place.ts";
+  type BackupSubject,
+  type BucketCheckpoint,
+  type Checkpoint,
+  PROGRESS,
+  canResume,
+  checkpointIn,
+  parseCheckpoint,
+  writeCheckpoint,
+} from "../format/checkpoint.ts";
+import type { BucketContents } from "../format/manifest.ts";
+import { type Place, isRefused, removeIfAllowed } from "../places/place.ts";
+import type { BucketSaver, SaveObserver } from "./bucket-saver.ts";
 
-const PROGRESS = "snapshot.hutch-progress";
 const CHECKPOINT_EVERY_MS = 5000;
-/** An older backup starts anew: a nightly run must not pass off the buckets of last night as its own. */
-const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
 /** The files of an unfinished backup that a new one would not overwrite. */
 const LEFT_OVER = /\.ndjson(?:\.\d{6}\.gz|\.hutch-part(?:\.json)?)?$|\.large$/;
-
-/** A run continues only a backup of the same kind. */
-export interface BackupSubject extends BackupScope {
-  readonly clusterId: string;
-}
-
-export interface Checkpoint extends BackupSubject {
-  readonly run: string;
-  readonly startedMs: number;
-  readonly savedMs: number;
-  readonly done: readonly BucketContents[];
-  readonly current?: BucketCheckpoint | undefined;
-}
 
 export class SaveProgress implements SaveObserver {
   readonly startedMs: number;
@@ -52,6 +39,8 @@ export class SaveProgress implements SaveObserver {
   readonly #run = crypto.randomUUID();
   readonly #place: Place;
   #savedMs: number;
+  /** A storage with a retention lock takes only the first checkpoint. */
+  #canOverwrite = true;
 
   private constructor(place: Place, checkpoint: Omit<Checkpoint, "run">) {
     this.isResumed = checkpoint.savedMs > 0;
@@ -83,9 +72,16 @@ export class SaveProgress implements SaveObserver {
   }
 
   async advanced(saver?: BucketSaver): Promise<void> {
-    if (Date.now() - this.#savedMs < CHECKPOINT_EVERY_MS) return;
+    if (!this.#canOverwrite || Date.now() - this.#savedMs < CHECKPOINT_EVERY_MS) return;
     await this.expectOwn();
-    await this.#save(await saver?.checkpoint());
+    const current = await saver?.checkpoint();
+    try {
+      await this.#save(current);
+    } catch (error) {
+      if (!isRefused(error)) throw error;
+      this.#canOverwrite = false;
+      note(`the backup goes on without checkpoints: ${visible(error.message)}`);
+    }
   }
 
   async expectOwn(): Promise<void> {
@@ -110,41 +106,9 @@ export class SaveProgress implements SaveObserver {
       done,
       current,
     };
-    await this.#place.write(PROGRESS, utf8(JSON.stringify(checkpoint satisfies Checkpoint)));
+    await writeCheckpoint(this.#place, checkpoint);
     this.#savedMs = Date.now();
   }
-}
-
-export async function checkpointIn(place: Place): Promise<Checkpoint | undefined> {
-  const bytes = await place.read(PROGRESS);
-  return bytes && parseCheckpoint(bytes);
-}
-
-export function canResume(checkpoint: Checkpoint, subject: BackupSubject): boolean {
-  const { chain, startedMs, savedMs } = checkpoint;
-  // The points of a chain bring its first buckets up to date, so only its marker has to be valid.
-  const untilMs =
-    chain === undefined ? startedMs + RESUMED_AGE_MS_MAX : savedMs + chain.lifetimeMs / 2;
-  return (
-    checkpoint.clusterId === subject.clusterId &&
-    isSameSelection(checkpoint, subject) &&
-    (chain === undefined) === (subject.chain === undefined) &&
-    Date.now() < untilMs
-  );
-}
-
-/** `undefined` for a file that is damaged or of another version: the backup starts anew then. */
-export function parseCheckpoint(bytes: Uint8Array): Checkpoint | undefined {
-  const json = Object(attempt(SyntaxError, () => JSON.parse(utf8Text(bytes) ?? "")));
-  const { startedMs, savedMs, done, current } = json;
-  const isCurrent =
-    current === undefined ||
-    (isContents(current?.contents) &&
-      typeof current.lastKey === "string" &&
-      Array.isArray(current.waiting));
-  const isTimed = Number.isSafeInteger(startedMs) && Number.isSafeInteger(savedMs);
-  const isDone = Array.isArray(done) && done.every(isContents);
-  return isTimed && isCurrent && isDone && isScope(Object(json)) ? json : undefined;
 }
 
 async function removeLeftOvers(place: Place): Promise<void> {

@@ -21,6 +21,7 @@ import {
   removeOldBackups,
 } from "../catalogue/backup-series.ts";
 import { BucketSaver } from "./bucket-saver.ts";
+import { BucketWriter } from "./bucket-writer.ts";
 import { warnOfHints } from "./hint-warning.ts";
 import {
   type Backup,
@@ -34,7 +35,8 @@ import {
 import { openPlace } from "../places/open-place.ts";
 import { type Place, shownIn } from "../places/place.ts";
 import { reportBackup } from "./report-backup.ts";
-import { type BackupSubject, SaveProgress } from "./save-progress.ts";
+import type { BackupSubject } from "../format/checkpoint.ts";
+import { SaveProgress } from "./save-progress.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { type SavedFile, isDamage, storedNamesOf } from "../format/saved-file.ts";
 import { SavedKeys, contentsText, largeKeysIn } from "../format/saved-keys.ts";
@@ -144,20 +146,21 @@ async function saveBucket(
   const { interrupted } = progress;
   const resumed =
     interrupted?.contents.bucket === bucket
-      ? await BucketSaver.resume(client, place, interrupted).catch(undefinedIfDamaged)
+      ? await BucketWriter.resume(place, interrupted.contents).catch(undefinedIfDamaged)
       : undefined;
-  await using saver = resumed ?? (await BucketSaver.create(client, place, bucket));
+  await using writer = resumed ?? new BucketWriter(place, bucket);
+  const saver = new BucketSaver(client, writer, resumed && interrupted);
   const bar = new Progress();
-  const before = saver.counts.keys;
+  const before = writer.counts.keys;
   const left = (await estimatedKeys(client, bucket)) - before;
   const advanced = (): Promise<void> => {
-    const count = saver.counts.keys - before;
+    const count = writer.counts.keys - before;
     bar.counted(Math.min(1, count / left), count, `keys of ${bucket}`);
     return progress.advanced(saver);
   };
   const contents = await saver.save({ advanced }).finally(() => bar.stop());
   note(`bucket ${bucket}: ${contentsText([contents])}`);
-  progress.writtenByMs = Math.max(progress.writtenByMs, saver.writtenByMs);
+  progress.writtenByMs = Math.max(progress.writtenByMs, writer.writtenByMs);
   progress.done.set(bucket, contents);
   await progress.advanced();
   return contents;

@@ -1,6 +1,6 @@
 /** Chooses where the credentials for object storage come from, in the order of the AWS SDKs. Contacts nothing. */
-import { HutchError } from "../../../../base/errors.ts";
-import { isLoopback } from "../../../../base/machine/this-machine.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { isLoopback } from "../../../base/machine/this-machine.ts";
 import { type Variables, awsOrigin, badVariable, firstOf, urlIn } from "./s3-variables.ts";
 
 export interface Credentials {

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { getCACertificates } from "node:tls";
-import { attempt, messageOf } from "../../../../base/errors.ts";
+import { attempt, messageOf } from "../../../base/errors.ts";
 import { type CredentialSource, credentialSourceIn } from "./s3-credential-source.ts";
 import {
   type Endpoint,

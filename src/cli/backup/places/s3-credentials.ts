@@ -2,9 +2,9 @@
  * The current credentials for object storage. Those of a role last about an hour, which is less than a long backup, so
  * they are renewed at half of their remaining life. Concurrent requests share one renewal.
  */
-import { utf8Text } from "../../../../base/bytes.ts";
-import { attempt, messageOf } from "../../../../base/errors.ts";
-import { pastProxy } from "../../../../base/machine/this-machine.ts";
+import { utf8Text } from "../../../base/bytes.ts";
+import { attempt, messageOf } from "../../../base/errors.ts";
+import { pastProxy } from "../../../base/machine/this-machine.ts";
 import type { Credentials, RoleSource } from "./s3-credential-source.ts";
 import { documentIn, refusalIn } from "./s3-documents.ts";
 import { type S3Failure, failureOfNetwork, isTransient, wordsOf } from "./s3-failures.ts";

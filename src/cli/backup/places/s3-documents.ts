@@ -1,6 +1,6 @@
 /** Reads the XML in the responses of S3 and STS. */
-import { utf8Text } from "../../../../base/bytes.ts";
-import { attempt } from "../../../../base/errors.ts";
+import { utf8Text } from "../../../base/bytes.ts";
+import { attempt } from "../../../base/errors.ts";
 import type { S3Refusal } from "./s3-failures.ts";
 
 const SAID_CHARACTERS_MAX = 300;

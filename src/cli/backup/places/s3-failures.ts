@@ -1,5 +1,5 @@
 /** Tells the transient failures of object storage from the permanent ones, and names the remedy for each of those. */
-import { type ErrorCode, messageOf } from "../../../../base/errors.ts";
+import { type ErrorCode, messageOf } from "../../../base/errors.ts";
 
 export interface S3Failure {
   /** Only `unavailable` is worth a retry. */
@@ -9,6 +9,8 @@ export interface S3Failure {
   readonly advice: string;
   /** Newer credentials may be accepted. */
   readonly isExpired?: boolean;
+  /** A retention lock protects the object. */
+  readonly isLocked?: boolean;
   /** The retries go on at least this long, even if the storage has never responded. */
   readonly patienceMs?: number;
 }
@@ -27,6 +29,7 @@ const TRANSIENT =
 const THROTTLED = /^(SlowDown|TooManyRequests|RequestLimitExceeded|.*Throttl.*)$/;
 const FULL = /^(.*(Bucket|Storage)QuotaExceeded|.*StorageFull|InsufficientStorage(Space)?)$/;
 const EXPIRED = /^(ExpiredToken|InvalidToken|TokenRefreshRequired)$/;
+const LOCKED = /RetentionPolicyNotMet|ObjectLocked|ObjectUnderActiveHold|Immutable/i;
 const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)/;
 const REACHABLE = "check that the service is reachable";
 export const CHECK_ENDPOINT =
@@ -38,6 +41,13 @@ export function failureOfRefusal(refusal: S3Refusal, permission: string): S3Fail
   if (isFull(refusal))
     return { code: "disk-full", said, advice: "the storage is full, so free some of it" };
   if (isTransient(refusal)) return { code: "unavailable", said, advice: REACHABLE };
+  if (LOCKED.test(refusal.name))
+    return {
+      code: "permission-denied",
+      said,
+      advice: "a retention lock protects the object until it expires",
+      isLocked: true,
+    };
   const [code, advice] = remedyFor(refusal, permission);
   return { code, said, advice, isExpired: EXPIRED.test(refusal.name) };
 }

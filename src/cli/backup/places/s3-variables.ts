@@ -1,5 +1,5 @@
 /** Reads the environment variables of object storage. An empty variable counts as unset. */
-import { HutchError } from "../../../../base/errors.ts";
+import { HutchError } from "../../../base/errors.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -3,9 +3,9 @@
  * minutes, and a permanent one ends the request at once.
  */
 import { AwsV4Signer } from "aws4fetch";
-import { HutchError } from "../../../../base/errors.ts";
-import { formatDurationMs } from "../../../../base/text/spellings.ts";
-import { note, visible } from "../../../console/terminal.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { formatDurationMs } from "../../../base/text/spellings.ts";
+import { note, visible } from "../../console/terminal.ts";
 import type { Credentials } from "./s3-credential-source.ts";
 import { S3Credentials } from "./s3-credentials.ts";
 import { type S3Response, refusalIn } from "./s3-documents.ts";
@@ -77,6 +77,11 @@ export class S3Requests {
       const outcome = await this.#attempt(request);
       if ("status" in outcome) {
         this.#isOutageTold = false;
+        // A service outlives an outage, and needs its patience for the next one.
+        if (request.action === "write") {
+          this.#hasGivenUp = false;
+          this.#patienceMs = S3_PATIENCE_MS;
+        }
         return outcome;
       }
       if (outcome.isExpired && renewals++ < RENEWALS_MAX && this.#credentials.discard()) continue;
@@ -105,13 +110,16 @@ export class S3Requests {
   }
 
   /** The advice names the variable that has really chosen the endpoint, and its value. */
-  #errorOf({ action, shown }: S3Request, { code, said, advice }: S3Failure): HutchError {
+  #errorOf({ action, shown }: S3Request, { code, said, advice, isLocked }: S3Failure): HutchError {
     const { endpoint } = this.#settings;
     const remedy = advice.replace("AWS_ENDPOINT_URL", (usual) =>
       endpoint === undefined ? usual : `${endpoint.variable} (${shownEndpoint(endpoint)})`,
     );
     const message = `Cannot ${action} "${shown}": ${said}; ${remedy}`;
-    return new HutchError(code, message, { retry: "no", data: { place: shown } });
+    return new HutchError(code, message, {
+      retry: "no",
+      data: { place: shown, ...(isLocked && { isLocked }) },
+    });
   }
 
   #tellOutage({ said }: S3Failure): void {

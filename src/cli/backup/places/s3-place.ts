@@ -7,11 +7,11 @@
  * Invariant: a write resolves only if the service holds exactly its bytes.
  */
 
-import { equalBytes } from "../../../../base/bytes.ts";
-import { HutchError } from "../../../../base/errors.ts";
-import { note } from "../../../console/terminal.ts";
-import { PackedSink } from "../../format/packed-file.ts";
-import type { Extent, FileSink, Listed, Place } from "../place.ts";
+import { equalBytes } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import { note } from "../../console/terminal.ts";
+import { PackedSink } from "./packed-file.ts";
+import { type Extent, type FileSink, type Listed, type Place, isRefused } from "./place.ts";
 import { type S3Response, documentIn } from "./s3-documents.ts";
 import { CHECK_ENDPOINT, type S3Failure } from "./s3-failures.ts";
 import { S3Requests, type S3Request } from "./s3-requests.ts";
@@ -85,12 +85,15 @@ export class S3Place implements Place {
         ? undefined
         : { code: "unavailable", said: "the upload was damaged", advice: "check the network" };
     };
-    await this.#send(name, {
-      action: "write",
-      body,
-      headers: { "Content-MD5": digest.toBase64() },
-      check,
-    });
+    const headers = { "Content-MD5": digest.toBase64() };
+    try {
+      await this.#send(name, { action: "write", body, headers, check });
+    } catch (error) {
+      if (!isRefused(error) || error.data["isLocked"] !== true) throw error;
+      // A lock also refuses the retry of an upload whose response was lost.
+      const stored = await this.read(name);
+      if (stored === undefined || !equalBytes(stored, body)) throw error;
+    }
   }
 
   async read(name: string): Promise<Uint8Array | undefined> {
@@ -98,8 +101,8 @@ export class S3Place implements Place {
     return status === 404 ? undefined : bytes;
   }
 
-  create(name: string, kept?: Extent, partBytes?: number): Promise<FileSink> {
-    return Promise.resolve(new PackedSink(this, name, kept, partBytes));
+  create(name: string, kept?: Extent): Promise<FileSink> {
+    return Promise.resolve(new PackedSink(this, name, kept));
   }
 
   /** Reads in ranges, each of which can be retried: a backup that was copied here from a directory has long files. */
