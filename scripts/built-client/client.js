@@ -182,28 +182,48 @@ async function collected(stream) {
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
 
-// src/client/values/arguments.ts
-var INHERITED_OPTIONS = [
-  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
-  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...[
-    "ttl",
-    "expiresAt",
-    "range",
-    "dot",
-    "onProgress",
-    "since",
-    "onReady",
-    "onMarker",
-    "resizeCaches",
-    "wait"
+// src/client/values/known-options.ts
+var KNOWN_OPTIONS = {
+  client: [
+    ...["urls", "token", "ca", "fetch", "timeoutMs", "retries", "concurrency", "coalesce"],
+    ...["consistency", "session", "routing", "platform"]
   ],
-  ...["touch", "onError"]
+  bucket: ["codec", "resolve", "consistency", "maxStalenessMs"],
+  call: [
+    ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
+    ...["ttl", "expiresAt", "touch", "ifMatch", "ifNoneMatch", "idempotencyKey", "metadata"],
+    ...["contentType", "contentEncoding", "range", "dot", "onProgress", "onError", "wait"],
+    ...["prefix", "start", "end", "isReverse", "limit", "cursor", "delimiter", "all", "dryRun"],
+    ...["since", "onReady", "onMarker", "resizeCaches"]
+  ]
+};
+var EXPIRY = /^(?:ttl|[ep]x(?:at)?|expiration(?:Ttl)?|expires?(?:In|At))$/i;
+var ADVICE = [
+  [EXPIRY, '; give "ttl" to each write or to ensure(), in seconds or as "5m"'],
+  [/^nx$/i, '; use ifNoneMatch: "*"'],
+  [/^xx$/i, '; use ifMatch: "*"']
 ];
+function warnOfUnknownOptions(options, owner, platform) {
+  if (typeof options !== "object")
+    return;
+  const isBatch = owner === "batch";
+  const known = KNOWN_OPTIONS[isBatch ? "call" : owner];
+  for (const name in options) {
+    if (known.includes(name) && !(isBatch && EXPIRY.test(name)))
+      continue;
+    if (Reflect.get(options, name) === undefined)
+      continue;
+    const where = owner === "call" ? "" : owner === "client" ? " of the client" : ` of ${owner}()`;
+    const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
+    platform.warn?.(`the option "${name}"${where} has no effect${advice}`);
+  }
+}
+
+// src/client/values/arguments.ts
 function takeOptions(options) {
   const taken = { ...options };
   if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype) {
-    for (const name of INHERITED_OPTIONS)
+    for (const name of KNOWN_OPTIONS.call)
       if (name in options)
         taken[name] = Reflect.get(options, name);
   }
@@ -214,15 +234,20 @@ function takeOptions(options) {
     taken["range"] = [...range];
   return taken;
 }
+function classOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
 function takeBytes(value) {
   if (ArrayBuffer.isView(value))
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  const isBuffer = classOf(value).endsWith("ArrayBuffer");
   return isBuffer ? new Uint8Array(value).slice() : undefined;
 }
 async function takeBody(body) {
   if (Array.isArray(body) || body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
     throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  if (/^(?:Map|Set|Response|Generator|.* Iterator)$/.test(classOf(body)))
+    throw new ValueError(`Cannot write this ${classOf(body)} as bytes: its contents would be lost`);
   try {
     return takeBytes(body) ?? new Uint8Array(await new Response(body).arrayBuffer());
   } catch (cause) {
@@ -258,19 +283,6 @@ function wellFormed(text) {
   if (text.isWellFormed())
     return text;
   throw new ValueError(`Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`);
-}
-var FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
-function warnOfIgnoredTtl(options, where, platform) {
-  for (const name in options)
-    if (name === "ttl" || name === "expiresAt" || FOREIGN_TTL.test(name))
-      platform.warn?.(`the option "${name}" of ${where} has no effect; give "ttl" to each write, or to ensure()`);
-}
-function warnOfForeignTtl(options, platform) {
-  if (typeof options === "string" || typeof options === "number")
-    platform.warn?.(`a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`);
-  for (const name in options)
-    if (FOREIGN_TTL.test(name) && !(("ttl" in options) || ("expiresAt" in options)))
-      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
 }
 
 // src/client/values/codecs.ts
@@ -329,6 +341,21 @@ function json(schema) {
     decode: (value) => checked(schema, decodeJson(value), "read")
   };
 }
+function isOpaqueBytes(codec, value) {
+  return codec.encode === encodeJson && OPAQUE_BYTES.test(classOf(value));
+}
+var OPAQUE_BYTES = /^(?:Blob|File|DataView|(?:Shared)?ArrayBuffer)$/;
+function lossRemedy(value, encoded) {
+  if (typeof value !== "object" || value === null || "toJSON" in value)
+    return "";
+  if ("then" in value && typeof value.then === "function")
+    return "await it first";
+  if (Symbol.asyncIterator in value && (("pipe" in value) || encoded === "{}"))
+    return "use upload() for a stream";
+  if (encoded !== "{}" || classOf(value) === "Object")
+    return "";
+  return OPAQUE_BYTES.test(classOf(value)) ? "use the codec bytes()" : "convert it to an object or an array";
+}
 function encodeJson(value) {
   let encoded;
   try {
@@ -336,9 +363,12 @@ function encodeJson(value) {
   } catch (cause) {
     throw new ValueError("Cannot write the value as JSON", [], cause);
   }
-  if (encoded !== undefined)
+  if (encoded === undefined)
+    throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+  const remedy = lossRemedy(value, encoded);
+  if (remedy === "")
     return encoded;
-  throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+  throw new ValueError(`Cannot write this ${classOf(value)} as JSON: its contents would be lost; ${remedy}`);
 }
 function decodeJson(value) {
   const encoded = textIn(value, "JSON").replace(/^\ufeff/, "");
@@ -1461,7 +1491,7 @@ class GetOrSet {
       cancel();
     }
   }
-  async #share(round, compute, takeoverCount = 0) {
+  async #share(round, compute, takeoverCount = 0, hasPresumedAbort = false) {
     if (!round.computed)
       return this.#lead(compute, round);
     const [{ signal }, { areApart }] = [this.#options, this.#calls];
@@ -1470,14 +1500,15 @@ class GetOrSet {
       return areApart ? undefined : computed;
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (!round.signal?.aborted && thrown?.name !== "AbortError") {
+      const isUnsignalled = !round.signal?.aborted;
+      if (isUnsignalled && (hasPresumedAbort || thrown?.name !== "AbortError")) {
         if (areApart)
           return;
         throw thrown;
       }
       if (takeoverCount === TAKEOVERS_MAX)
         return this.#lead(compute);
-      return this.#share(this.#openRound(), compute, takeoverCount + 1);
+      return this.#share(this.#openRound(), compute, takeoverCount + 1, hasPresumedAbort || isUnsignalled);
     }
   }
   #lead(compute, round = { untilMs: -Infinity }) {
@@ -1508,7 +1539,22 @@ class GetOrSet {
         return false;
       const send = (more) => writes.send(key, { ...write, ...more }, body, turn);
       const { etag, context } = factsOf(miss.headers);
-      const written = await send(miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" });
+      const condition = miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" };
+      const conditional = { ...condition, hasFallback: isOfMinority(miss) };
+      let written;
+      try {
+        written = await send(conditional);
+      } catch (thrown) {
+        const lacksQuorum = thrown instanceof RequestError && thrown.code === "unavailable";
+        if (!conditional.hasFallback || !lacksQuorum)
+          throw thrown;
+        const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
+        const facts = factsOf(current.headers);
+        if (current.kind !== "absent" && facts.etag !== etag)
+          return false;
+        await send({ context: facts.context });
+        return true;
+      }
       if (written.siblingCount > 1 && context !== "")
         await send({ context, ifMatch: written.etag });
       return true;
@@ -1521,6 +1567,10 @@ class GetOrSet {
     const reason = error instanceof RequestError ? error.code : messageOf(error);
     this.#calls.platform.warn?.(`getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`);
   }
+}
+function isOfMinority({ headers }) {
+  const [, n, ok] = /n=(\d+), ok=(\d+)/.exec(headers.get("X-Replies") ?? "") ?? [];
+  return 2 * Number(ok) <= Number(n) && !headers.has("X-Fencing-Token");
 }
 
 // src/client/platform/certificate-errors.ts
@@ -2303,6 +2353,15 @@ function unfinished(status) {
   return new HutchError("unavailable", `Cannot finish the deletion "${id}": ${deleted} keys are deleted, ${how}, and more may be left; start a new one`);
 }
 
+// src/client/operations/watched-change.ts
+async function changedOf(line, codecOf) {
+  const { keyB64, deleted, expired } = line;
+  const key = line.key ?? keyB64 ?? "";
+  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
+  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
+  return { key, keyBytes, entry, ...expired && { expired } };
+}
+
 // src/client/bucket.ts
 var UPDATE_ATTEMPTS_MAX = 10;
 var UPDATE_PAUSE_MS_MIN = 10;
@@ -2315,14 +2374,13 @@ class Bucket {
   #writes;
   constructor(name, calls, options) {
     const { consistency } = options;
-    warnOfIgnoredTtl(options, "bucket()", calls.platform);
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
     this.#writes = new KeyWrites(name, this.#calls, this.#contexts, options.codec.contentType);
   }
   async get(key, options = {}) {
-    options = takeOptions(options);
+    options = this.#callOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value")
@@ -2333,7 +2391,7 @@ class Bucket {
     return entry.value;
   }
   async getEntry(key, options = {}) {
-    options = takeOptions(options);
+    options = this.#callOptions(options);
     return this.#entry(await this.#read(key, options), key, options);
   }
   #codecOf(key) {
@@ -2368,7 +2426,7 @@ class Bucket {
   async has(key, options = {}) {
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers };
-    return this.#calls.key(this.name, key, request, options, readPresence);
+    return this.#calls.key(this.name, key, request, this.#callOptions(options), readPresence);
   }
   async touch(key, options = {}) {
     options = this.#writeOptions(options);
@@ -2388,13 +2446,28 @@ class Bucket {
     return new GetOrSet(this.#calls, target, options).run(compute);
   }
   #writeOptions(options) {
-    warnOfForeignTtl(options, this.#calls.platform);
+    if (typeof options === "string" || typeof options === "number")
+      this.#calls.platform.warn?.(`a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`);
+    return this.#callOptions(options);
+  }
+  #rangeOptions(options) {
+    return typeof options === "string" ? { prefix: options } : this.#callOptions(options);
+  }
+  #callOptions(options) {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return takeOptions(options);
   }
   async put(key, value, options = {}) {
     options = this.#writeOptions(options);
-    const body = this.#bodyOf(value, options);
-    return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
+    const [body, write] = this.#contentOf(value, options);
+    return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
+  }
+  #contentOf(value, options) {
+    if (!isOpaqueBytes(this.#options.codec, value))
+      return [this.#bodyOf(value, options), options];
+    const { contentType = Object(value).type || bytes().contentType, contentEncoding } = options;
+    const body = takeBody(value).then((taken) => encodeContent(taken, contentEncoding));
+    return [body, { ...options, contentType }];
   }
   async #bodyOf(value, { contentEncoding }) {
     return encodeContent(await encodedBy(this.#options.codec, value), contentEncoding);
@@ -2414,7 +2487,7 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    const begun = await this.#calls.download(this.name, key, this.#callOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -2428,10 +2501,10 @@ class Bucket {
     return { key, stream, sizeBytes, ...facts };
   }
   delete(key, options = {}) {
-    return this.#inTurn(key, (turn) => this.#writes.send(key, takeOptions(options), undefined, turn));
+    return this.#inTurn(key, (turn) => this.#writes.send(key, this.#callOptions(options), undefined, turn));
   }
   deletePrefix(prefix, options = {}) {
-    return deleteByPrefix(this.#calls, this.name, prefix, options);
+    return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options));
   }
   async patch(key, change, options = {}) {
     options = this.#writeOptions(options);
@@ -2455,8 +2528,9 @@ class Bucket {
   }
   async add(value, options = {}) {
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
-    const body = await this.#bodyOf(value, options);
-    const headers = this.#writes.headersOf(options, "");
+    const [content, write] = this.#contentOf(value, options);
+    const body = await content;
+    const headers = this.#writes.headersOf(write, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body };
     return this.#calls.any(request, true, options, (response) => {
@@ -2496,16 +2570,16 @@ class Bucket {
   lease(key, options = {}) {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target = {
-      put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
+      put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
       delete: (_, write) => texts.delete(key, write)
     };
     return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
   }
   async list(options = {}) {
-    return listedPage(await this.#page(options, false, false));
+    return listedPage(await this.#page(this.#rangeOptions(options), false, false));
   }
   keys(options = {}) {
-    return this.#keys(takeOptions(options));
+    return this.#keys(this.#rangeOptions(options));
   }
   async* #keys(options) {
     for await (const page of this.#pages(options, false))
@@ -2513,7 +2587,7 @@ class Bucket {
         yield key;
   }
   entries(options = {}) {
-    return this.#entries(takeOptions(options));
+    return this.#entries(this.#rangeOptions(options));
   }
   async* #entries(options) {
     for await (const page of this.#pages(options, true)) {
@@ -2525,7 +2599,7 @@ class Bucket {
     }
   }
   watch(options = {}) {
-    return this.#watch(takeOptions(options));
+    return this.#watch(this.#rangeOptions(options));
   }
   async* #watch(options) {
     const { since = "", onReady, onMarker } = options;
@@ -2541,7 +2615,7 @@ class Bucket {
     }
   }
   async batch(operations, options = {}) {
-    warnOfIgnoredTtl(options, "batch()", this.#calls.platform);
+    warnOfUnknownOptions(options, "batch", this.#calls.platform);
     options = takeOptions(options);
     operations = operations.map(takeOptions);
     const calls = this.#calls;
@@ -2634,13 +2708,6 @@ class Bucket {
 }
 function commutes(change, { ifMatch, ifNoneMatch }) {
   return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
-}
-async function changedOf(line, codecOf) {
-  const { keyB64, deleted, expired } = line;
-  const key = line.key ?? keyB64 ?? "";
-  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
-  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
-  return { key, keyBytes, entry, ...expired && { expired } };
 }
 // src/base/machine/home.ts
 function atHome(path, home) {
@@ -3469,6 +3536,7 @@ ${consistency}`;
       turn,
       lane: session?.laneOf(bucket, key),
       isSmall: read !== readBegun && !isOutgoing(request.body),
+      hasFallback: options.hasFallback,
       mayMove: isWrite && this.#mayMove(bucket, levelled)
     };
     if (!isWrite)
@@ -4127,6 +4195,8 @@ class Transport {
     if (call.signal?.aborted || endsPrerender(thrown))
       throw thrown;
     const error = asRequestError(thrown, running, node.url);
+    if (call.hasFallback && error.code === "unavailable")
+      throw finalError(running, error);
     const failure = failureOf(error, call.isWrite);
     const nowMs = platform.nowMs();
     if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
@@ -4479,9 +4549,11 @@ class HutchClient {
     this.#calls = calls;
   }
   bucket(name, options = {}) {
+    warnOfUnknownOptions(options, "bucket", this.#calls.platform);
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
   ensure(buckets, options = {}) {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
   withSession(token = "") {
@@ -4491,6 +4563,7 @@ class HutchClient {
     return this.#calls.sessionToken;
   }
   json(path, options = {}) {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }
@@ -4506,6 +4579,7 @@ function callsOf(options) {
     ...options.platform?.alarm && { atEndOfTurn: undefined },
     ...options.platform
   };
+  warnOfUnknownOptions(options, "client", platform);
   const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, node);
   const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
   const transport = new Transport({

@@ -24,8 +24,9 @@ function plainBucket(client, name) {
 var BATCH_KEYS_MAX = 1000;
 var decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 function hutchDriver(options) {
-  const { client = new HutchClient({ urls: [], ...options }), bucket: name = "cache" } = options;
-  const { separator = "/" } = options;
+  const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
+  const client = given ?? new HutchClient(ofClient);
   const bucket = plainBucket(client, name);
   const pathOf = (key) => key.replaceAll(":", separator);
   const put = async (key, value, item = {}) => {

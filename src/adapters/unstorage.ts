@@ -45,8 +45,10 @@ const BATCH_KEYS_MAX = 1000;
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export function hutchDriver(options: DriverOptions): HutchDriver {
-  const { client = new HutchClient({ urls: [], ...options }), bucket: name = "cache" } = options;
-  const { separator = "/" } = options;
+  const { client: given, bucket: name = "cache", separator = "/", ...others } = options;
+  // Nitro passes its whole mount point, with the name of the driver.
+  const ofClient = { urls: [], ...others, ttl: undefined, driver: undefined };
+  const client = given ?? new HutchClient(ofClient);
   const bucket = plainBucket(client, name);
   const pathOf = (key: string): string => key.replaceAll(":", separator);
   const put = async (

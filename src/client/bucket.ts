@@ -18,24 +18,18 @@ import { HutchError } from "../base/errors.ts";
 import { encodeContent } from "./values/content-encoding.ts";
 import { batchBodies, batchResults } from "./wire/batch.ts";
 import type { Calls } from "./operations/calls.ts";
-import { type Codec, bytes, encodedBy, text, naming } from "./values/codecs.ts";
+import { type Codec, bytes, encodedBy, isOpaqueBytes, text, naming } from "./values/codecs.ts";
 import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
-import {
-  sentKey,
-  takeBytes,
-  takeOptions,
-  warnOfForeignTtl,
-  warnOfIgnoredTtl,
-} from "./values/arguments.ts";
+import { sentKey, takeBytes, takeOptions, takeBody } from "./values/arguments.ts";
+import { warnOfUnknownOptions } from "./values/known-options.ts";
 import { KeyWrites } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import {
   type RawEntry,
   absentEntry,
-  bytesOfBase64url,
   copyOf,
   entryIn,
   entryOf,
@@ -86,13 +80,19 @@ import {
   type PrefixDeletion,
   deleteByPrefix,
 } from "./operations/prefix-deletion.ts";
-import type { WatchLine } from "./operations/watching.ts";
+import { changedOf } from "./operations/watched-change.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
 
 export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
 const UPDATE_PAUSE_MS_MAX = 500;
+
+/**
+ * `undefined` if a computation may return that. Wrappers cannot implement overloads, and with a constraint in place of
+ * this condition, `ReturnType` and `bind` would always see `undefined`.
+ */
+type Missing<Result> = Result extends undefined ? Result : never;
 
 export interface BucketOptions<Value, Input = Value> {
   readonly codec: Codec<Value, Input>;
@@ -112,7 +112,6 @@ export class Bucket<Value, Input = Value> {
 
   constructor(name: string, calls: Calls, options: BucketOptions<Value, Input>) {
     const { consistency } = options;
-    warnOfIgnoredTtl(options, "bucket()", calls.platform);
     this.name = name;
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
@@ -125,7 +124,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values and nothing resolves them
    */
   async get(key: string, options: ReadOptions<Value, Input> = {}): Promise<Value | undefined> {
-    options = takeOptions(options);
+    options = this.#callOptions(options);
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     // Looking through all headers for metadata is a third of what a read costs here.
@@ -137,7 +136,7 @@ export class Bucket<Value, Input = Value> {
 
   /** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
   async getEntry(key: string, options: ReadOptions<Value, Input> = {}): Promise<Entry<Value>> {
-    options = takeOptions(options);
+    options = this.#callOptions(options);
     return this.#entry(await this.#read(key, options), key, options);
   }
 
@@ -203,7 +202,7 @@ export class Bucket<Value, Input = Value> {
     // Node closes its connection after each HEAD.
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
-    return this.#calls.key(this.name, key, request, options, readPresence);
+    return this.#calls.key(this.name, key, request, this.#callOptions(options), readPresence);
   }
 
   /**
@@ -221,22 +220,11 @@ export class Bucket<Value, Input = Value> {
    *
    *   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
    */
-  getOrSet(
+  getOrSet<Result = never>(
     key: string,
-    compute: () => Input | Promise<Input>,
+    compute: () => Input | Missing<Result> | Promise<Input | Missing<Result>>,
     options?: GetOrSetOptions,
-  ): Promise<Value>;
-  getOrSet(
-    key: string,
-    compute: () => Input | undefined | Promise<Input | undefined>,
-    options?: GetOrSetOptions,
-  ): Promise<Value | undefined>;
-  // `Parameters`, `ReturnType` and `bind` see only the last signature.
-  getOrSet(
-    key: string,
-    compute: () => Input | Promise<Input>,
-    options?: GetOrSetOptions,
-  ): Promise<Value>;
+  ): Promise<Value | Missing<Result>>;
   async getOrSet(
     key: string,
     compute: () => Input | undefined | Promise<Input | undefined>,
@@ -257,15 +245,36 @@ export class Bucket<Value, Input = Value> {
   }
 
   #writeOptions<Options extends object>(options: Options): Options {
-    warnOfForeignTtl(options, this.#calls.platform);
+    if (typeof options === "string" || typeof options === "number")
+      this.#calls.platform.warn?.(
+        `a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`,
+      );
+    return this.#callOptions(options);
+  }
+
+  /** JavaScript callers pass a prefix as it is. */
+  #rangeOptions<Options extends object>(options: Options): Options | { readonly prefix: string } {
+    return typeof options === "string" ? { prefix: options } : this.#callOptions(options);
+  }
+
+  #callOptions<Options extends object>(options: Options): Options {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return takeOptions(options);
   }
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
     options = this.#writeOptions(options);
-    const body = this.#bodyOf(value, options);
-    return this.#inTurn(key, (turn) => this.#writes.send(key, options, body, turn));
+    const [body, write] = this.#contentOf(value, options);
+    return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
+  }
+
+  /** The body and the options of a write that does not read its value back, and so may bypass the codec. */
+  #contentOf(value: Input, options: WriteOptions): [Promise<Uint8Array | string>, WriteOptions] {
+    if (!isOpaqueBytes(this.#options.codec, value)) return [this.#bodyOf(value, options), options];
+    const { contentType = Object(value).type || bytes().contentType, contentEncoding } = options;
+    const body = takeBody(value).then((taken) => encodeContent(taken, contentEncoding));
+    return [body, { ...options, contentType }];
   }
 
   async #bodyOf(value: Input, { contentEncoding }: WriteOptions): Promise<Uint8Array | string> {
@@ -309,7 +318,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const begun = await this.#calls.download(this.name, key, takeOptions(options));
+    const begun = await this.#calls.download(this.name, key, this.#callOptions(options));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -325,7 +334,7 @@ export class Bucket<Value, Input = Value> {
   /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
     return this.#inTurn(key, (turn) =>
-      this.#writes.send(key, takeOptions(options), undefined, turn),
+      this.#writes.send(key, this.#callOptions(options), undefined, turn),
     );
   }
 
@@ -345,7 +354,7 @@ export class Bucket<Value, Input = Value> {
     prefix: string,
     options: DeletePrefixOptions = {},
   ): Promise<PrefixDeletion | DeletionPreview> {
-    return deleteByPrefix(this.#calls, this.name, prefix, options);
+    return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options));
   }
 
   /**
@@ -384,8 +393,9 @@ export class Bucket<Value, Input = Value> {
   async add(value: Input, options: WriteOptions = {}): Promise<Written> {
     // `values.map(bucket.add, bucket)` passes an index as the options.
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
-    const body = await this.#bodyOf(value, options);
-    const headers = this.#writes.headersOf(options, "");
+    const [content, write] = this.#contentOf(value, options);
+    const body = await content;
+    const headers = this.#writes.headersOf(write, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body } as const;
     return this.#calls.any(request, true, options, (response) => {
@@ -456,7 +466,9 @@ export class Bucket<Value, Input = Value> {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target: LeaseTarget = {
       put: (_, value, write) =>
-        write.ifMatch ? texts.#writes.send(key, write, value) : texts.put(key, value, write),
+        write.ifMatch
+          ? texts.#writes.send(key, write, value)
+          : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
       delete: (_, write) => texts.delete(key, write),
     };
     return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
@@ -464,12 +476,12 @@ export class Bucket<Value, Input = Value> {
 
   /** One page of keys in byte order. */
   async list(options: PageOptions = {}): Promise<ListedPage> {
-    return listedPage(await this.#page(options, false, false));
+    return listedPage(await this.#page(this.#rangeOptions(options), false, false));
   }
 
   /** All keys in byte order. A key that is not UTF-8 comes as base64url: `entries` and `list` tell which those are. */
   keys(options: ListOptions = {}): AsyncGenerator<string, void, undefined> {
-    return this.#keys(takeOptions(options));
+    return this.#keys(this.#rangeOptions(options));
   }
 
   async *#keys(options: ListOptions): AsyncGenerator<string, void, undefined> {
@@ -484,7 +496,7 @@ export class Bucket<Value, Input = Value> {
   entries(
     options: ListOptions = {},
   ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
-    return this.#entries(takeOptions(options));
+    return this.#entries(this.#rangeOptions(options));
   }
 
   async *#entries(
@@ -506,7 +518,7 @@ export class Bucket<Value, Input = Value> {
    * @throws RequestError `too-old` if `since` is older than the retention of tombstones
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Changed<Value>, void, undefined> {
-    return this.#watch(takeOptions(options));
+    return this.#watch(this.#rangeOptions(options));
   }
 
   async *#watch(options: WatchOptions): AsyncGenerator<Changed<Value>, void, undefined> {
@@ -530,7 +542,7 @@ export class Bucket<Value, Input = Value> {
     operations: readonly BatchOperation<Input>[],
     options: CallOptions & { readonly idempotencyKey?: string } = {},
   ): Promise<BatchResult<Value>[]> {
-    warnOfIgnoredTtl(options, "batch()", this.#calls.platform);
+    warnOfUnknownOptions(options, "batch", this.#calls.platform);
     options = takeOptions(options);
     operations = operations.map(takeOptions);
     const calls = this.#calls;
@@ -662,15 +674,4 @@ export class Bucket<Value, Input = Value> {
 function commutes(change: Patch, { ifMatch, ifNoneMatch }: PatchOptions): boolean {
   // A JavaScript caller may pass anything, which the node refuses.
   return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
-}
-
-async function changedOf<Value, Input>(
-  line: WatchLine,
-  codecOf: (key: string) => Codec<Value, Input>,
-): Promise<Omit<Changed<Value>, "marker">> {
-  const { keyB64, deleted, expired } = line;
-  const key = line.key ?? keyB64 ?? "";
-  const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
-  const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
-  return { key, keyBytes, entry, ...(expired && { expired }) };
 }

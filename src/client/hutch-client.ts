@@ -16,6 +16,7 @@ import { probeHealth } from "./transport/probe.ts";
 import { badCa, trustingSend } from "./platform/trust.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
 import { json } from "./values/codecs.ts";
+import { warnOfUnknownOptions } from "./values/known-options.ts";
 import { Calls } from "./operations/calls.ts";
 import { RequestError } from "./values/errors.ts";
 import { RenderAwareReads } from "./platform/next-render.ts";
@@ -104,6 +105,7 @@ export class HutchClient {
     name: string,
     options: Partial<BucketOptions<unknown, unknown>> = {},
   ): Bucket<unknown, unknown> {
+    warnOfUnknownOptions(options, "bucket", this.#calls.platform);
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
 
@@ -117,6 +119,7 @@ export class HutchClient {
    * bucket is not empty, or if a cache would be emptied
    */
   ensure(buckets: BucketDeclarations, options: EnsureOptions = {}): Promise<string[]> {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
 
@@ -138,6 +141,7 @@ export class HutchClient {
 
   /** Any other JSON response of a node, such as `/v1/cluster`. */
   json(path: string, options: CallOptions = {}): Promise<unknown> {
+    warnOfUnknownOptions(options, "call", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }
@@ -157,6 +161,7 @@ function callsOf(options: HutchClientOptions): Calls {
     ...(options.platform?.alarm && { atEndOfTurn: undefined }),
     ...options.platform,
   };
+  warnOfUnknownOptions(options, "client", platform);
   // Workers have no background.
   const probe = IS_WORKERD ? undefined : (node: PoolNode): void => void probeHealth(platform, node);
   // Many clients that start at once do not all begin with the first address.

@@ -1,6 +1,8 @@
 /** Arguments that only JavaScript can pass. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type Bucket, HutchClient } from "../../src/client/index.ts";
+import { Readable } from "node:stream";
+import { type Bucket, HutchClient, ValueError, text } from "../../src/client/index.ts";
+import { hutchDriver } from "../../src/adapters/unstorage.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
 
 let node: LocalNode;
@@ -127,4 +129,107 @@ test("a handle and a batch warn of a TTL, and the index of map is none", async (
     "bucket",
     "batch",
   ]);
+});
+
+const LISTINGS: Readonly<
+  Record<string, (bucket: Bucket<unknown>, options: never) => Promise<readonly unknown[]>>
+> = {
+  keys: (bucket, options) => Array.fromAsync(bucket.keys(options)),
+  entries: (bucket, options) => Array.fromAsync(bucket.entries(options), ({ key }) => key),
+  list: async (bucket, options) => (await bucket.list(options)).keys.map(({ key }) => key),
+};
+
+test.each(Object.entries(LISTINGS))(
+  "%s takes a text as its prefix, and warns of an unknown option",
+  async (_, list) => {
+    const warnings: string[] = [];
+    const bucket = clientOf(warnings).bucket("tenants");
+    for (const key of ["acme/1", "other/1"]) await bucket.put(key, 1);
+    expect(await list(bucket, "acme/" as never)).toEqual(["acme/1"]);
+    await list(bucket, { match: "acme/*", limit: 5 } as never);
+    expect(warnings).toEqual(['the option "match" has no effect']);
+  },
+);
+
+test("every function warns once of an unknown option", async () => {
+  const warnings: string[] = [];
+  const bucket = clientOf(warnings).bucket("b");
+  const platform = { warn: (message: string) => void warnings.push(message) };
+  const options = { nx: true } as never;
+  const calls = [
+    ...Object.entries({ ...WITH_TTL, add }).map(
+      ([name, call]) =>
+        () =>
+          call(bucket, `nx-${name}`, options),
+    ),
+    ...(["get", "getEntry", "has", "download", "delete"] as const).map(
+      (name) => () => bucket[name]("nx", options),
+    ),
+    () => bucket.deletePrefix("nx", { nx: true, dryRun: true } as never),
+    () => bucket.batch([{ op: "get", key: "nx" }], options),
+    () => bucket.watch(options),
+    () => clientOf(warnings).bucket("b", options),
+    () => clientOf(warnings).ensure({}, options),
+    () => hutchDriver({ urls: [NODE_URL], platform, bucket: "b", ttl: 5, nx: true } as never),
+  ];
+  for (const call of calls) {
+    await call();
+    expect(warnings.splice(0), String(call)).toEqual([expect.stringMatching(/"nx".*ifNoneMatch/)]);
+  }
+});
+
+test("put and add store bytes as bytes", async () => {
+  const [bucket, texts] = [clientOf().bucket("b"), clientOf().bucket("b", { codec: text() })];
+  const { buffer } = new TextEncoder().encode("hi");
+  for (const [value, contentType] of [
+    [new Blob(["hi"], { type: "image/png" }), "image/png"],
+    [new File(["hi"], "name"), "application/octet-stream"],
+    [buffer, "application/octet-stream"],
+    [new DataView(buffer), "application/octet-stream"],
+  ])
+    for (const { key } of [await bucket.put("bytes", value), await bucket.add(value)])
+      expect(await texts.getEntry(key)).toMatchObject({ value: "hi", contentType });
+});
+
+test("a value whose contents would be lost is refused", async () => {
+  const [bucket, blob, map] = [clientOf().bucket("b"), new Blob(["hi"]), new Map([["a", 1]])];
+  const values = [
+    map,
+    new Set([1]),
+    map.keys(),
+    Promise.resolve(1),
+    blob.stream(),
+    Readable.from(["hi"]),
+  ];
+  const writes = [
+    ...values.map((value) => () => bucket.put("lost", value)),
+    () =>
+      clientOf()
+        .bucket("b", { codec: text() })
+        .put("lost", map as never),
+    ...[blob, map].flatMap((value) => [
+      () => bucket.update("lost", () => value),
+      () => bucket.getOrSet("lost", () => value),
+      () => bucket.batch([{ op: "put", key: "lost", value }]),
+    ]),
+  ];
+  for (const write of writes) await expect(write()).rejects.toBeInstanceOf(ValueError);
+  expect(await bucket.has("lost")).toBe(false);
+});
+
+test("values that JSON can hold are stored as before", async () => {
+  const bucket = clientOf().bucket("b");
+  const convertible = Object.assign(new Map(), { toJSON: () => ({}) });
+  for (const value of [
+    {},
+    Object.create(null),
+    null,
+    new Date(0),
+    Buffer.from("hi"),
+    Uint8Array.of(1),
+    convertible,
+  ]) {
+    await bucket.put("held", value);
+    expect(await bucket.get("held")).toEqual(JSON.parse(JSON.stringify(value)));
+  }
 });

@@ -1,7 +1,9 @@
 /** `getOrSet` with loaders that give nothing or are aborted, and with a node that hangs. The model test has its races. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type Platform, text } from "../../src/client/index.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { clientBeside } from "../support/client-beside.ts";
 import { FakeWorld, never, refuse, reply } from "./fake-world.ts";
 import { type LocalNode, NODE_URL, startLocalNode } from "./local-node.ts";
 
@@ -155,5 +157,66 @@ test.each(["resolve", "reject"] as const)(
     const bob = tenant.run("bob", () => bucket.getOrSet(end, () => 2));
     loader[end](1);
     expect([await ann.catch((thrown) => thrown), await bob]).toEqual([1, 2]);
+  },
+);
+
+test("twenty calls run a loader that aborts itself only twice", async () => {
+  const bucket = clientOf().bucket<number>("plain");
+  let count = 0;
+  const load = async (): Promise<number> => {
+    count++;
+    await bucket.has("timeout");
+    throw new DOMException("too slow", "AbortError");
+  };
+  const calls = Array.from({ length: 20 }, () =>
+    bucket.getOrSet("timeout", load).catch(({ name }) => name),
+  );
+  expect([await Promise.all(calls), count]).toEqual([Array(20).fill("AbortError"), 2]);
+});
+
+test("at ONE, a value is stored at once without a quorum, and an earlier write still wins", () => {
+  const cluster = new SimCluster(1, { nodes: 3 }).form();
+  const [client, other] = [clientBeside(cluster, 0), clientBeside(cluster, 0, 0)];
+  const run = <Result>(call: Promise<Result>): Result => cluster.world.runUntil(call);
+  run(
+    client.ensure({
+      one: { consistency: "ONE" },
+      sibling: { blindPut: "sibling" },
+      lww: { conflicts: "lww" },
+    }),
+  );
+  cluster.quiesce();
+  for (const index of [1, 2]) cluster.crash(index);
+  cluster.world.run(10_000);
+  const startMs = cluster.nowMs;
+  for (const name of ["plain", "one", "sibling", "lww"]) {
+    const level = name === "one" ? {} : { consistency: "ONE" };
+    const [bucket, rival] = [client.bucket<number>(name, level), other.bucket(name, level)];
+    for (const value of [1, 2]) {
+      expect([run(bucket.getOrSet("k", () => value)), run(rival.get("k"))]).toEqual([value, value]);
+      run(rival.delete("k"));
+    }
+    expect(run(bucket.getOrSet("raced", () => rival.put("raced", 2).then(() => 1)))).toBe(2);
+  }
+  expect(cluster.nowMs - startMs).toBeLessThan(500);
+});
+
+test.each([{}, { strong: true }])(
+  "at a quorum, a write of %j keeps its condition during an outage",
+  (properties) => {
+    const cluster = new SimCluster(1, { nodes: 3 }).form();
+    const client = clientBeside(cluster, 0);
+    cluster.world.runUntil(client.ensure({ b: properties }));
+    cluster.quiesce();
+    const send = spyOn(cluster, "send");
+    const load = () => {
+      for (const index of [1, 2]) cluster.crash(index);
+      return cluster.sleep(10_000).then(() => (send.mockClear(), 1));
+    };
+    cluster.world.runUntil(client.bucket("b").getOrSet("k", load, { onError: () => {} }));
+    const conditions = send.mock.calls
+      .filter(([, path]) => path === "/v1/kv/b/k")
+      .map(([, , init]) => new Headers(init!.headers).get("If-None-Match"));
+    expect(new Set(conditions)).toEqual(new Set(["*"]));
   },
 );

@@ -134,3 +134,47 @@ test("a DevNode needs no redisUrl, and a node that was started with a Redis port
     export const none: string = (await start()).redisUrl;`;
   expect(await typeErrorsOf(program, { lib: ["ESNext"], customConditions: ["bun"] })).toBe("");
 });
+
+test("wrappers of getOrSet and onReady compile, as in 0.4.0 and in 0.5.0", async () => {
+  const program = `
+    import { Bucket, type WatchOptions } from "hutch/client";
+    declare const pages: Bucket<string>;
+    type GetOrSet = Bucket<string>["getOrSet"];
+    export const named: GetOrSet = (key, compute, options) => pages.getOrSet(key, compute, options);
+    export const spread: GetOrSet = async (...args) => await pages.getOrSet(...args);
+    export const uncached: GetOrSet = async (_key, compute) => compute();
+    export const timed: GetOrSet = (key, compute) => pages.getOrSet(key, async () => await compute());
+    export const typed: GetOrSet = async (_key: string, compute: () => string | Promise<string>) => compute();
+    export const passed = (...args: Parameters<GetOrSet>): Promise<string> => pages.getOrSet(...args);
+    export const result = (value: ReturnType<GetOrSet>): Promise<string> => value;
+    export const bound: Promise<string> = pages.getOrSet.bind(pages)("k", () => "v");
+    export const called: Promise<string> = pages.getOrSet.call(pages, "k", () => "v");
+    export const generic = <T>(b: Bucket<T>, load: () => Promise<T>): Promise<T> => b.getOrSet("k", load);
+    export const maybe = <T>(b: Bucket<T>, load: () => Promise<T | undefined>): Promise<T | undefined> => b.getOrSet("k", load);
+    export const wrap = <T>(b: Bucket<T>): Bucket<T>["getOrSet"] => (key, load, options) => b.getOrSet(key, load, options);
+    export class Logged<T> extends Bucket<T> {
+      override getOrSet(key: string, load: () => T | Promise<T>): Promise<T> { return super.getOrSet(key, load); }
+    }
+    declare const find: () => Promise<string | undefined>;
+    declare const themes: Bucket<{ theme: "dark" }>;
+    (await themes.getOrSet("k", async () => ({ theme: "dark" }))).theme;
+    (await pages.getOrSet("k", () => JSON.parse(""))).length;
+    (await pages.getOrSet("k", async () => JSON.parse(""))).length;
+    (await pages.getOrSet("k", find))?.length;
+    (await pages.getOrSet("k", () => undefined))?.length;
+    (await pages.getOrSet("k", () => Math.random() ? find() : undefined))?.length;
+    // @ts-expect-error
+    (await pages.getOrSet("k", find)).length;
+    // @ts-expect-error
+    pages.getOrSet("k", () => 1);
+    pages.watch({ onReady: (...args) => args[0].length });
+    pages.watch({ onReady: (marker) => marker.length });
+    pages.watch({ onReady: (marker = "") => marker.length });
+    new Promise<void>((onReady) => pages.watch({ onReady }));
+    new Promise<string>((onReady) => pages.watch({ onReady }));
+    export const relay = (given: WatchOptions) => pages.watch({ onReady: (...args) => given.onReady?.(...args) });
+    // @ts-expect-error
+    pages.watch({ onReady: (marker: number) => marker });
+  `;
+  expect(await typeErrorsOf(program, { lib: ["ESNext"] })).toBe("");
+});

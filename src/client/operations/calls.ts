@@ -257,7 +257,7 @@ export class Calls {
     bucket: string,
     key: string,
     request: WireRequest,
-    options: CallOptions,
+    options: CallOptions & Pick<TransportCall, "hasFallback">,
     read: Read<Answer>,
     turn?: Turn,
   ): Promise<Answer> {
@@ -273,6 +273,7 @@ export class Calls {
       turn,
       lane: session?.laneOf(bucket, key),
       isSmall: read !== readBegun && !isOutgoing(request.body),
+      hasFallback: options.hasFallback,
       mayMove: isWrite && this.#mayMove(bucket, levelled),
     };
     if (!isWrite) return transport.run(levelled, call, read);

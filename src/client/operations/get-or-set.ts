@@ -8,6 +8,9 @@
  *
  * Invariant: a computed value replaces no write. Its condition protects the values of all clients. A delete leaves the
  * key absent, so the value is also dropped if its own client has written the key by the time of its turn.
+ *
+ * A condition needs a quorum. If there is none, and the call's level needs none, a second read takes its place. The
+ * write of another client can then be replaced, as by any `put` at that level.
  */
 
 import { utf8 } from "../../base/bytes.ts";
@@ -171,11 +174,15 @@ export class GetOrSet<Value, Input> {
   /**
    * A computation may use the signal of its caller, whose abort must not fail the other calls. Returns `undefined` if
    * this call may not see the outcome of another one.
+   *
+   * An `AbortError` may come from a signal that the caller has not passed, or from the loader's own timeout. So the
+   * first one is taken for an abort, and the second for the loader's failure.
    */
   async #share(
     round: Round,
     compute: Compute<Input>,
     takeoverCount: number = 0,
+    hasPresumedAbort: boolean = false,
   ): Promise<Computed | undefined> {
     if (!round.computed) return this.#lead(compute, round);
     const [{ signal }, { areApart }] = [this.#options, this.#calls];
@@ -184,12 +191,21 @@ export class GetOrSet<Value, Input> {
       return areApart ? undefined : computed;
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (!round.signal?.aborted && (thrown as Error | undefined)?.name !== "AbortError") {
+      const isUnsignalled = !round.signal?.aborted;
+      if (
+        isUnsignalled &&
+        (hasPresumedAbort || (thrown as Error | undefined)?.name !== "AbortError")
+      ) {
         if (areApart) return undefined;
         throw thrown;
       }
       if (takeoverCount === TAKEOVERS_MAX) return this.#lead(compute);
-      return this.#share(this.#openRound(), compute, takeoverCount + 1);
+      return this.#share(
+        this.#openRound(),
+        compute,
+        takeoverCount + 1,
+        hasPresumedAbort || isUnsignalled,
+      );
     }
   }
 
@@ -214,7 +230,7 @@ export class GetOrSet<Value, Input> {
     }
   }
 
-  /** Returns false if this client has written the key. */
+  /** Returns false if the key has been written since the miss. */
   #store(encoded: Uint8Array | string, miss: RawEntry): Promise<boolean> {
     const { key, writes } = this.#target;
     // Other callers wait for this write, so no signal ends it. With a context, it could be a sibling of a delete.
@@ -227,7 +243,20 @@ export class GetOrSet<Value, Input> {
         writes.send(key, { ...write, ...more }, body, turn);
       const { etag, context } = factsOf(miss.headers);
       // A value that cannot be decoded is replaced.
-      const written = await send(miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" });
+      const condition = miss.kind === "value" ? { ifMatch: etag } : { ifNoneMatch: "*" };
+      const conditional = { ...condition, hasFallback: isOfMinority(miss) };
+      let written: Written;
+      try {
+        written = await send(conditional);
+      } catch (thrown) {
+        const lacksQuorum = thrown instanceof RequestError && thrown.code === "unavailable";
+        if (!conditional.hasFallback || !lacksQuorum) throw thrown;
+        const current = await this.#target.read({ ...write, maxStalenessMs: 0 });
+        const facts = factsOf(current.headers);
+        if (current.kind !== "absent" && facts.etag !== etag) return false;
+        await send({ context: facts.context });
+        return true;
+      }
       // With `blindPut: "sibling"`, only a context replaces the tombstone that was read.
       if (written.siblingCount > 1 && context !== "")
         await send({ context, ifMatch: written.etag });
@@ -243,4 +272,11 @@ export class GetOrSet<Value, Input> {
       `getOrSet in bucket "${this.#target.bucket}" went on without the store: ${reason}`,
     );
   }
+}
+
+/** Whether the level of a read has let a minority of the replicas respond. That level may be the bucket's default. */
+function isOfMinority({ headers }: RawEntry): boolean {
+  const [, n, ok] = /n=(\d+), ok=(\d+)/.exec(headers.get("X-Replies") ?? "") ?? [];
+  // The leader of a strong key may respond alone.
+  return 2 * Number(ok) <= Number(n) && !headers.has("X-Fencing-Token");
 }

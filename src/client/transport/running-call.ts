@@ -73,6 +73,8 @@ export interface TransportCall {
   readonly mayMove?: boolean;
   /** Whether it waits for a node until its deadline, or not at all. Default: while the outage is young. */
   readonly awaitsNode?: boolean | undefined;
+  /** `unavailable` ends the call at once, because the caller can do with fewer replicas. */
+  readonly hasFallback?: boolean | undefined;
 }
 
 export interface Running extends FailureCounts {

@@ -213,6 +213,7 @@ export class Transport {
     // The caller's own reason, as it is.
     if (call.signal?.aborted || endsPrerender(thrown)) throw thrown;
     const error = asRequestError(thrown, running, node.url);
+    if (call.hasFallback && error.code === "unavailable") throw finalError(running, error);
     const failure = failureOf(error, call.isWrite);
     const nowMs = platform.nowMs();
     if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))

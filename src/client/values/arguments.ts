@@ -5,31 +5,14 @@
  */
 
 import { RequestError, ValueError } from "./errors.ts";
+import { KNOWN_OPTIONS } from "./known-options.ts";
 
-/** A spread misses these if they are inherited, as the getters of a class are. */
-const INHERITED_OPTIONS = [
-  ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
-  ...["ifMatch", "ifNoneMatch", "idempotencyKey", "contentType", "contentEncoding", "metadata"],
-  ...[
-    "ttl",
-    "expiresAt",
-    "range",
-    "dot",
-    "onProgress",
-    "since",
-    "onReady",
-    "onMarker",
-    "resizeCaches",
-    "wait",
-  ],
-  ...["touch", "onError"],
-];
-
+/** A spread alone would miss inherited options, such as the getters of a class. */
 export function takeOptions<Options extends object>(options: Options): Options {
   const taken = { ...options } as Record<string, unknown>;
   // `keys.map(bucket.get, bucket)` passes an index as the options.
   if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype)
-    for (const name of INHERITED_OPTIONS)
+    for (const name of KNOWN_OPTIONS.call)
       if (name in options) taken[name] = Reflect.get(options, name);
   const { metadata, range } = taken;
   if (metadata) taken["metadata"] = { ...metadata };
@@ -38,11 +21,16 @@ export function takeOptions<Options extends object>(options: Options): Options {
   return taken as Options;
 }
 
+/** The name of a built-in class, also from another realm; "Object" for the application's own. */
+export function classOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+
 /** Copies all bytes of a buffer or of any view, also from another realm. Returns `undefined` for other values. */
 export function takeBytes(value: unknown): Uint8Array | undefined {
   if (ArrayBuffer.isView(value))
     return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  const isBuffer = Object.prototype.toString.call(value).endsWith("ArrayBuffer]");
+  const isBuffer = classOf(value).endsWith("ArrayBuffer");
   return isBuffer ? new Uint8Array(value as ArrayBuffer).slice() : undefined;
 }
 
@@ -54,6 +42,8 @@ export async function takeBody(body: unknown): Promise<Uint8Array> {
     (body?.constructor === Object && !(Symbol.asyncIterator in Object(body)))
   )
     throw new ValueError("Cannot write an array or an object as bytes; use the codec json()");
+  if (/^(?:Map|Set|Response|Generator|.* Iterator)$/.test(classOf(body)))
+    throw new ValueError(`Cannot write this ${classOf(body)} as bytes: its contents would be lost`);
   try {
     return takeBytes(body) ?? new Uint8Array(await new Response(body as Blob).arrayBuffer());
   } catch (cause) {
@@ -100,31 +90,4 @@ export function wellFormed(text: string): string {
   throw new ValueError(
     `Cannot send the text ${JSON.stringify(text.slice(0, 64))}: it has half of a surrogate pair, want whole characters`,
   );
-}
-
-/** The names that other stores give an expiry. */
-const FOREIGN_TTL = /^(?:[ep]x(?:at)?|expiration(?:Ttl)?|expires?In)$/i;
-
-interface Warner {
-  readonly warn?: (message: string) => void;
-}
-
-/** For a function that takes no expiry at all. */
-export function warnOfIgnoredTtl(options: object, where: string, platform: Warner): void {
-  for (const name in options)
-    if (name === "ttl" || name === "expiresAt" || FOREIGN_TTL.test(name))
-      platform.warn?.(
-        `the option "${name}" of ${where} has no effect; give "ttl" to each write, or to ensure()`,
-      );
-}
-
-/** JavaScript accepts any option, and the value would then be stored for ever. */
-export function warnOfForeignTtl(options: object, platform: Warner): void {
-  if (typeof options === "string" || typeof options === "number")
-    platform.warn?.(
-      `a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`,
-    );
-  for (const name in options)
-    if (FOREIGN_TTL.test(name) && !("ttl" in options || "expiresAt" in options))
-      platform.warn?.(`the option "${name}" has no effect; use "ttl", in seconds or as "5m"`);
 }

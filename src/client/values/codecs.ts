@@ -9,7 +9,7 @@
  */
 
 import { utf8Text } from "../../base/bytes.ts";
-import { takeBody, wellFormed } from "./arguments.ts";
+import { classOf, takeBody, wellFormed } from "./arguments.ts";
 import { ValueError, type ValueIssue } from "./errors.ts";
 import type { InputOf, OutputOf, SchemaIssue, StandardSchema } from "./standard-schema.ts";
 
@@ -98,6 +98,25 @@ export function json(schema?: StandardSchema<unknown, unknown>): Codec<unknown> 
   };
 }
 
+/** Whether plain `json()` has got bytes of which JSON would keep nothing. */
+export function isOpaqueBytes(codec: Codec<unknown, never>, value: unknown): boolean {
+  return codec.encode === encodeJson && OPAQUE_BYTES.test(classOf(value));
+}
+
+const OPAQUE_BYTES = /^(?:Blob|File|DataView|(?:Shared)?ArrayBuffer)$/;
+
+/** What to do with a value whose contents `encoded` lacks; "" if it has them. */
+function lossRemedy(value: unknown, encoded: string): string {
+  if (typeof value !== "object" || value === null || "toJSON" in value) return "";
+  if ("then" in value && typeof value.then === "function") return "await it first";
+  if (Symbol.asyncIterator in value && ("pipe" in value || encoded === "{}"))
+    return "use upload() for a stream";
+  if (encoded !== "{}" || classOf(value) === "Object") return "";
+  return OPAQUE_BYTES.test(classOf(value))
+    ? "use the codec bytes()"
+    : "convert it to an object or an array";
+}
+
 function encodeJson(value: unknown): string {
   let encoded: string | undefined;
   try {
@@ -105,8 +124,13 @@ function encodeJson(value: unknown): string {
   } catch (cause) {
     throw new ValueError("Cannot write the value as JSON", [], cause);
   }
-  if (encoded !== undefined) return encoded;
-  throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+  if (encoded === undefined)
+    throw new ValueError(`Cannot write the value as JSON: JSON has no ${typeof value}`);
+  const remedy = lossRemedy(value, encoded);
+  if (remedy === "") return encoded;
+  throw new ValueError(
+    `Cannot write this ${classOf(value)} as JSON: its contents would be lost; ${remedy}`,
+  );
 }
 
 function decodeJson(value: Uint8Array): unknown {

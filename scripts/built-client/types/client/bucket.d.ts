@@ -5,6 +5,11 @@ import { type UploadSource } from "./operations/upload.js";
 import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
 import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
+/**
+* `undefined` if a computation may return that. Wrappers cannot implement overloads, and with a constraint in place of
+* this condition, `ReturnType` and `bind` would always see `undefined`.
+*/
+type Missing<Result> = Result extends undefined ? Result : never;
 export interface BucketOptions<
 	Value,
 	Input = Value
@@ -43,9 +48,7 @@ export declare class Bucket<
 	*
 	*   const html = await pages.getOrSet(path, () => render(path), { ttl: "5m" });
 	*/
-	getOrSet(key: string, compute: () => Input | Promise<Input>, options?: GetOrSetOptions): Promise<Value>;
-	getOrSet(key: string, compute: () => Input | undefined | Promise<Input | undefined>, options?: GetOrSetOptions): Promise<Value | undefined>;
-	getOrSet(key: string, compute: () => Input | Promise<Input>, options?: GetOrSetOptions): Promise<Value>;
+	getOrSet<Result = never>(key: string, compute: () => Input | Missing<Result> | Promise<Input | Missing<Result>>, options?: GetOrSetOptions): Promise<Value | Missing<Result>>;
 	/** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
 	put(key: string, value: Input, options?: WriteOptions): Promise<Written>;
 	/**
@@ -134,3 +137,4 @@ export declare class Bucket<
 		readonly idempotencyKey?: string;
 	}): Promise<BatchResult<Value>[]>;
 }
+export {};

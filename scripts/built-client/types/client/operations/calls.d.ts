@@ -7,7 +7,7 @@ import { type WatchLine } from "./watching.js";
 import { type Turn, WriteOrder } from "../transport/write-order.js";
 import { type Incoming } from "./download.js";
 import type { RingView } from "../transport/ring-view.js";
-import type { CallKind } from "../transport/running-call.js";
+import type { CallKind, TransportCall } from "../transport/running-call.js";
 import type { Session } from "../transport/session.js";
 import type { Transport } from "../transport/transport.js";
 import type { CallOptions, ConsistencyLevel, DownloadOptions, WatchOptions } from "../values/types.js";
@@ -91,7 +91,7 @@ export declare class Calls {
 	/** Drops the cached results of a key, or of all keys, after a write has ended. */
 	written(place?: string): void;
 	/** A request for one key. */
-	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
+	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions & Pick<TransportCall, "hasFallback">, read: Read<Answer>, turn?: Turn): Promise<Answer>;
 	/** A request that is not about one key. */
 	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
 }

@@ -27,3 +27,5 @@ export declare function text(contentType?: string): Codec<string>;
 export declare function json<Value = unknown>(): Codec<Value>;
 /** JSON that is checked by a schema on the way in and out. */
 export declare function json<Schema extends StandardSchema<any, any>>(schema: Schema): Codec<OutputOf<Schema>, InputOf<Schema>>;
+/** Whether plain `json()` has got bytes of which JSON would keep nothing. */
+export declare function isOpaqueBytes(codec: Codec<unknown, never>, value: unknown): boolean;

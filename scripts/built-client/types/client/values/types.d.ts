@@ -225,12 +225,17 @@ export interface ListedKey {
 	readonly expiresAt: string | undefined;
 	readonly siblingCount: number;
 }
+/** Such as the `resolve` of a `Promise<void>`. The second signature keeps it out of the inference of parameters. */
+interface PlainCallback {
+	(): void;
+	<_Unused>(): void;
+}
 export interface WatchOptions extends Pick<CallOptions, "signal"> {
 	readonly prefix?: string | undefined;
 	/** The `marker` of an earlier change, `10m`, an instant, or `0` for all that is there; left out: from now on. */
 	readonly since?: string | undefined;
 	/** Called when the backlog of changes has been delivered, each time that the watch starts or restarts. */
-	readonly onReady?: ((marker: string) => void) | (() => void) | undefined;
+	readonly onReady?: ((marker: string) => void) | PlainCallback | undefined;
 	/** Called about once a second with the newest position, which covers all changes that were delivered before. */
 	readonly onMarker?: ((marker: string) => void) | undefined;
 }
