@@ -226,6 +226,23 @@ groups:
           summary: "{{ $labels.instance }} rejects connections on its peer port"
           description: A caller keeps connecting with a missing or wrong cluster key, a wrong certificate, or from another cluster.
           runbook_url: docs/runbooks.md#peers-refused
+      # The service for recovery points reports to a few nodes, and the one with the latest report counts.
+      - alert: HutchPointsStopped
+        expr: max by (job) (hutch_backup_service_missed_points and topk by (job) (1, hutch_backup_service_report_timestamp_seconds)) >= 10
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has missed {{ $value }} recovery points"
+          description: The service for recovery points has stopped, or its points fail.
+          runbook_url: docs/runbooks.md#backup-overdue
+      - alert: HutchFullBackupFailing
+        expr: max by (job) (hutch_backup_service_full_failing and topk by (job) (1, hutch_backup_service_report_timestamp_seconds)) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The full backups of {{ $labels.job }} fail"
+          description: The service for recovery points cannot finish a full backup, so its chain grows and no old backup is removed.
+          runbook_url: docs/runbooks.md#backup-overdue
       # Both backup alerts expect one backup a day, of either kind, and allow six hours more. They look back over those 30
       # hours, so they stay silent even if every node that knew of the last backup is down or was replaced.
       - alert: HutchBackupStale

@@ -20,6 +20,8 @@ export const FINDING_CODES = [
   "link-missing",
   "backup-missing",
   "backup-stale",
+  "points-stopped",
+  "full-backup-failing",
   "memory-exhausted",
   "memory-rising",
   "cache-full",
@@ -137,6 +139,7 @@ export interface SelfFacts {
   readonly openFiles: { readonly count: number; readonly limit: number } | null;
   readonly lastBackupMs: number;
   readonly lastPointMs?: number;
+  readonly pointService?: PointService & { readonly reportedMs: number };
   readonly writeRefusal: string;
   readonly memoryRise?: MemoryRise;
   readonly skewedClocks?: SkewedClock[];
@@ -150,4 +153,12 @@ export interface SelfFacts {
   readonly removal?: PendingRemoval;
   readonly pastRemovals?: PastRemoval[];
   readonly snapshotBytes?: number;
+}
+
+/** The service of `save --every` reports this with each recovery point. */
+export interface PointService {
+  /** 0 after an operator has retired the service. */
+  readonly everyMs: number;
+  /** The last full backup has failed, or the next is hours late. */
+  readonly isFullFailing: boolean;
 }

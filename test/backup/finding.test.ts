@@ -50,13 +50,12 @@ testUnless(WHY_NO_S3)(
 
     const guess = await user.run("undelete");
     const unconfirmed = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/);
-    expect(expectExit(unconfirmed, 0).stdout).toStartWith("restored 0 keys");
-    expect(unconfirmed.stderr).toContain("older backups may have");
+    expectFailure(unconfirmed, "Write 1 key");
     const whole = await user.run("snapshot", "restore", place, "--undelete");
     expect(whole.stderr).toMatch(/older backups may have.*Write 0 keys/s);
     const merging = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/);
     expect(merging.stderr).toContain('Restore key "users/bob" of');
-    const newest = await follow(guess.stderr, /hutch (snapshot restore .*--undelete)/, "--yes");
+    const newest = await follow(guess.stderr, /hutch (snapshot restore .*) --undelete/, "--yes");
     expect(newest.stdout).toStartWith("restored 0 keys");
     const found = expectExit(await follow(newest.stderr, /`hutch (snapshot ls .*)`/), 0);
     expect(found.stdout.match(/ (deleted|value) {2}/g)?.map((state) => state.trim())).toEqual([

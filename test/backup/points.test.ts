@@ -125,11 +125,12 @@ test("a partial backup renews no metric, and neither hides nor rotates a whole o
   for (const bucket of ["some", "other"]) await store.put(`${bucket}/a`, "part");
   await point(store, place, "--bucket", "some");
   expect(await metric()).toEqual(before);
-  const [whole, part, ...more] = backupsIn(place).map((name) => join(place, name));
+  const [whole, _plain, part, ...more] = backupsIn(place).map((name) => join(place, name));
   expect(more).toEqual([]);
   expect(JSON.parse(readFileSync(join(whole!, MANIFEST), "utf8")).format).toBe(2);
   expect(Object.keys(filesIn(part!)).join()).not.toContain("other");
-  expect(await restored(target, place, "some")).toEqual({ a: "whole" });
+  expect(await restored(target, place, "other")).toEqual({ a: "whole" });
+  expect(await restored(target, place, "some")).toEqual({ a: "part" });
   expect(await restored(target, part!, "some")).toEqual({ a: "part" });
   expect(await listed(place)).toMatch(/has only some\n.*1 recovery point.*\n.*follows a gap/);
   expectFailure(

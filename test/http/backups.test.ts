@@ -6,6 +6,7 @@ test("a backup of a known kind is recorded, and any other kind is refused", asyn
   const { send, admin } = fixture();
   expect((await send("POST /v1/admin/backups/export")).status).toBe(204);
   expect((await send("POST /v1/admin/backups/snapshot")).status).toBe(204);
+  await problemOf(await send("POST /v1/admin/backups/point?everyMs=soon"), 400, "bad-request");
   await problemOf(await send("POST /v1/admin/backups/tape"), 400, "bad-request");
   await problemOf(await send("GET /v1/admin/backups/export"), 405, "method-not-allowed");
   expect(admin.recordedBackups).toEqual(["export", "snapshot"]);

@@ -83,6 +83,14 @@ const CAUSES = {
   HutchLinkDown: { 'hutch_link_up{bucket="shop",link="http://us:7001"}': "0x120" },
   HutchLinkIncomplete: { 'hutch_link_refused_keys{bucket="shop",link="http://us:7001"}': "1x120" },
   HutchPeersRefused: { hutch_peer_handshakes_refused_total: "0+60x120" },
+  HutchPointsStopped: {
+    hutch_backup_service_missed_points: "0+1x120",
+    hutch_backup_service_report_timestamp_seconds: "1x120",
+  },
+  HutchFullBackupFailing: {
+    hutch_backup_service_full_failing: "1x120",
+    hutch_backup_service_report_timestamp_seconds: "1+60x120",
+  },
 };
 
 const BACKUP = "hutch_backup_last_success_timestamp_seconds";
@@ -90,6 +98,16 @@ const exported = (node: string): string => `${BACKUP}{job="kv",instance="${node}
 
 /** The backup alerts need more than a day. Each case has its series, one value a minute, and the alerts that have fired by a given hour. */
 const BACKUP_CASES = [
+  {
+    name: "the service for points now reports to another node",
+    series: {
+      'hutch_backup_service_missed_points{job="kv",instance="a"}': "0+1x60",
+      'hutch_backup_service_report_timestamp_seconds{job="kv",instance="a"}': "1x60",
+      'hutch_backup_service_missed_points{job="kv",instance="b"}': "0x60",
+      'hutch_backup_service_report_timestamp_seconds{job="kv",instance="b"}': "2+60x60",
+    },
+    firedByHour: { 1: [] },
+  },
   {
     name: "the only backup grows old",
     series: { [exported("a")]: "60x2100", [exported("b")]: "0x2100" },

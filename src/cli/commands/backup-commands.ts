@@ -80,8 +80,9 @@ async function save(target: string, options: Options): Promise<void> {
 /** A place may hold backups, node snapshots or both. */
 async function verify(text: string): Promise<void> {
   const place = (await import("../backup/places/open-place.ts")).openPlace(text);
-  const { findFullBackup, noBackup } = await import("../backup/catalogue/backup-series.ts");
-  const backup = await findFullBackup(place);
+  const { noBackup, readCatalogue } = await import("../backup/catalogue/catalogue.ts");
+  const { findFullBackup } = await import("../backup/catalogue/find-backup.ts");
+  const backup = await findFullBackup(place, await readCatalogue(place));
   const { hasUploadedSnapshots, verifyUploadedSnapshots } = await import("../snapshots/verify.ts");
   const hasSnapshots = await hasUploadedSnapshots(place);
   if (backup === undefined && !hasSnapshots) throw noBackup("verify", place);

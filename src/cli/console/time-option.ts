@@ -2,7 +2,8 @@
 
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
-import { type Options, flagOf, optionValue } from "./option-values.ts";
+import { isLocalZoneKnown } from "./local-zone.ts";
+import { type Options, flagOf, optionValue, refusedOption } from "./option-values.ts";
 import { spanText } from "./progress.ts";
 import { note } from "./terminal.ts";
 
@@ -19,6 +20,12 @@ export function timeIfGiven(options: Options, name: string): number | undefined 
   const wanted = "a time such as 2026-12-29T14:05Z, or a duration ago such as 90m";
   const ms = optionValue(options, name, (text) => parseTime(text, nowMs), wanted);
   const typed = String(options[name]).trim();
+  if (WITHOUT_ZONE.test(typed) && !isLocalZoneKnown())
+    throw refusedOption(
+      options,
+      name,
+      "a time with Z or an offset such as +08:00, because hutch cannot read this machine's time zone",
+    );
   const zone = WITHOUT_ZONE.test(typed)
     ? ` in the zone ${Intl.DateTimeFormat().resolvedOptions().timeZone}`
     : "";

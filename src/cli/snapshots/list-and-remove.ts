@@ -2,12 +2,26 @@
 import { rfc3339 } from "../../base/text/dates.ts";
 import { HutchError } from "../../base/errors.ts";
 import { refuseBadName } from "../../storage/snapshot-files.ts";
-import { datedFolders, removeBackup } from "../backup/catalogue/backup-series.ts";
+import {
+  type Entry,
+  datedFolders,
+  readCatalogue,
+  removeBackup,
+} from "../backup/catalogue/catalogue.ts";
 import { pointEntriesIn } from "../backup/catalogue/chain.ts";
-import { backupLines, backupRows, keyLines } from "../backup/catalogue/list-backups.ts";
+import { type KeyVersion, historyOf } from "../backup/catalogue/key-history.ts";
+import {
+  type BackupRow,
+  KEY_HEADING,
+  backupLines,
+  keyAdvice,
+  keyLine,
+  rowOf,
+} from "../backup/catalogue/list-backups.ts";
 import { openPlace } from "../backup/places/open-place.ts";
 import type { Place } from "../backup/places/place.ts";
 import { confirmAsIs } from "../console/confirm.ts";
+import { splitAddress } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { printAnswer } from "../console/screen.ts";
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
@@ -36,7 +50,7 @@ export async function listUploaded(options: Options): Promise<void> {
   const place = placeIn(options);
   if (options["key"] !== undefined) return listKey(place, String(options["key"]), options);
   const archive = new SnapshotArchive(place);
-  const backups = await backupRows(place);
+  const backups = (await readCatalogue(place)).map(rowOf);
   const snapshots: Row[] = [];
   for (const name of await archive.names()) snapshots.push(...(await rowsOf(archive, name)));
   snapshots.sort((a, b) => (b.created ?? "").localeCompare(a.created ?? ""));
@@ -51,14 +65,28 @@ export async function listUploaded(options: Options): Promise<void> {
 }
 
 async function listKey(place: Place, address: string, options: Options): Promise<void> {
-  const backups = await backupRows(place, address);
-  if (backups.length === 0)
+  splitAddress(address);
+  const catalogue = await readCatalogue(place);
+  if (catalogue.length === 0)
     throw new HutchError(
       "no-such-snapshot",
       `Cannot search "${place.shown}": it has no backups of \`hutch snapshot save\``,
     );
-  printAnswer({ backups }, options, (_, width) => keyLines(backups, address, width));
-  if (!backups.some(({ key }) => key?.state === "value"))
+  const isText = options["json"] !== true;
+  if (isText) print(KEY_HEADING);
+  const entryRows = new Map<Entry, BackupRow>(catalogue.map((entry) => [entry, rowOf(entry)]));
+  const backups: BackupRow[] = [];
+  let newest: KeyVersion | undefined;
+  for await (const version of historyOf(catalogue, address)) {
+    const { entry, point, untilMs, key } = version;
+    const row = { ...entryRows.get(entry)!, ...(key && { created: rfc3339(untilMs), key }) };
+    // A key may change in every point, so only the row of the full backup lists them all.
+    backups.push(point === undefined ? row : { ...row, points: [rfc3339(untilMs)] });
+    if (isText) print(keyLine(row));
+    if (key?.state === "value") newest ??= version;
+  }
+  printAnswer({ backups }, options, () => (newest ? keyAdvice(backups, newest, address) : []));
+  if (newest === undefined)
     throw new HutchError(
       "key-not-found",
       `Cannot find a value of key "${visible(address)}" in any intact backup of "${place.shown}"`,

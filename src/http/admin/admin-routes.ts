@@ -22,7 +22,7 @@ import { NODE_HEADERS } from "../request/header-schema.ts";
 import { JSON_PROBLEMS, get, jsonBody, view } from "../exchange/route-rows.ts";
 import { preferredType, requireType } from "../text/accept.ts";
 import { keyMember } from "../text/problem.ts";
-import { querySwitch } from "../text/spelled.ts";
+import { querySwitch, spelledNumber } from "../text/spelled.ts";
 import { rfc3339 } from "../../base/text/dates.ts";
 import { machineJobs } from "./machine-jobs.ts";
 import { snapshotFileRoutes } from "./snapshot-file-routes.ts";
@@ -41,6 +41,15 @@ const METRICS_FORMS = {
 const SNAPSHOT_BODY = z.strictObject({
   name: z.string().optional().describe("1 to 63 of a-z, 0-9, . _ -; the current time by default"),
 });
+const BACKUP_QUERY = z.object({
+  everyMs: spelledNumber(z.number().int().min(0))
+    .optional()
+    .describe(
+      "for `point`: the period of its service; 0 retires the service, and records no point",
+    ),
+  fullFailing: querySwitch().optional().describe("the full backups of that service fail"),
+});
+
 const READY_QUERY = z.object({
   verbose: querySwitch()
     .optional()
@@ -143,6 +152,7 @@ const OF_A_NODE: readonly Route[] = [
       "Record on this node that a backup of the kind `export`, `snapshot` or `point` has just succeeded",
     answers: { 204: "the time is stored, and the node's metrics show it" },
     problems: ["bad-request", "disk-full", "write-indeterminate"],
+    query: BACKUP_QUERY,
     handle: recordBackup,
   },
   {
@@ -279,7 +289,12 @@ async function recordBackup(exchange: Exchange): Promise<Response> {
       "bad-request",
       `Cannot record a backup of the kind "${given.slice(0, 64)}": want ${BACKUP_KINDS.join(" or ")}`,
     );
-  await admin.backups.recordSuccess(backup);
+  const every = backup === "point" ? exchange.query.text("everyMs") : undefined;
+  const isFullFailing = exchange.query.flag("fullFailing");
+  await admin.backups.recordSuccess(
+    backup,
+    every ? { everyMs: Number(every), isFullFailing } : undefined,
+  );
   logger.info("admin_action", { kind: "backup_record", backup, requestId: exchange.id });
   return emptyAnswer(exchange, 204);
 }

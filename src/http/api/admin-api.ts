@@ -24,7 +24,12 @@ import type {
   SnapshotSummary,
   UpkeepKind,
 } from "../../administration/reports.ts";
-import type { SelfFacts, SurveyedNode, UncallableNode } from "../../administration/findings.ts";
+import type {
+  PointService,
+  SelfFacts,
+  SurveyedNode,
+  UncallableNode,
+} from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administration/transfers.ts";
 
@@ -38,7 +43,7 @@ export interface AdminApi {
   readonly transfers: TransferApi;
   readonly snapshots: SnapshotApi;
   /** Records durably that a backup has just succeeded. Rejects with `disk-full`. */
-  readonly backups: { recordSuccess(kind: BackupKind): Promise<void> };
+  readonly backups: { recordSuccess(kind: BackupKind, service?: PointService): Promise<void> };
   /** Collects the load of all nodes, and returns the recommended node count. */
   readonly scale: { summary(question: ScaleQuestion): Promise<ScaleSummary> };
   /** The storage engine's counters, which always include these. */

@@ -13,6 +13,7 @@ import type {
 } from "../../administration/findings.ts";
 import { thinNodeFindings } from "../../administration/thin-nodes.ts";
 import type { NodeFacts } from "./node-facts.ts";
+import { pointFindings } from "./point-findings.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -61,6 +62,7 @@ export function findingsOf(
     ...strongFindings(checked),
     ...collectionFindings(checked),
     ...backupFindings(checked, unchecked.length === 0, nowMs),
+    ...pointFindings(checked, nowMs),
     ...thinNodeFindings(layoutNodes),
   ].sort((a, b) => Number(b.severity === "problem") - Number(a.severity === "problem"));
   const versions = groupsOf(checked, ({ version }) => version).map(([version, nodes]) => ({

@@ -44,6 +44,10 @@ export const NODE_FACTS = z.object({
   openFiles: z.object({ count: z.number(), limit: z.number() }).nullable(),
   lastBackupMs: z.number().describe("Unix time of the last recorded backup, or 0"),
   lastPointMs: z.number().optional().describe("Unix time of the last recorded recovery point"),
+  pointService: z
+    .object({ everyMs: z.number(), isFullFailing: z.boolean(), reportedMs: z.number() })
+    .optional()
+    .describe("the last report of the service for recovery points"),
   writeRefusal: z.string().describe("empty while the node accepts writes"),
   collectionHeldUp: z
     .object({ forMs: z.number(), by: z.string() })

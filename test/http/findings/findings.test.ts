@@ -85,6 +85,18 @@ describe("rules", () => {
     ]);
   });
 
+  test("the service for points may miss ten periods, and its latest report counts", () => {
+    const of = (...reports: [ageMs: number, everyMs: number][]) => {
+      const nodes = reports.map(([ageMs, everyMs]) =>
+        node("a", { pointService: { everyMs, reportedMs: NOW - ageMs, isFullFailing: false } }),
+      );
+      return brief(findingsOf(nodes, [], NOW));
+    };
+    expect(of([HOUR, 1000], [10_000, 1000])).toEqual([]);
+    expect(of([HOUR, 0], [10_001, 1000])).toEqual(["points-stopped "]);
+    expect(of([HOUR, 1000], [10_001, 0])).toEqual([]);
+  });
+
   test("the latest backup of any node counts, and a throw-away cluster needs none", () => {
     const of = (...facts: Partial<CheckedNode>[]) =>
       brief(
@@ -110,6 +122,7 @@ describe("rules", () => {
         tokens: `t${at}`,
         ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,
+        pointService: { everyMs: 1000, reportedMs: NOW - HOUR, isFullFailing: true },
         collectionHeldUp: { forMs: 1000, by: `u${at}` },
         uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],
         skewedClocks: [{ name: `n${at}`, offsetMs: -7_200_000, isOutvoted: at % 2 === 0 }],

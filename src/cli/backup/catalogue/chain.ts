@@ -15,9 +15,8 @@ import { utf8Text } from "../../../base/bytes.ts";
 import { rfc3339 } from "../../../base/text/dates.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
-import { note, visible } from "../../console/terminal.ts";
 import { type Backup, type BackupLayer, type ChainStart, damageOf } from "../format/manifest.ts";
-import { type Place, shownIn } from "../places/place.ts";
+import { type Place, isRefused, shownIn } from "../places/place.ts";
 import {
   type PointEntry,
   type PointManifest,
@@ -32,16 +31,23 @@ export const PATH_LENGTH_MAX = 200;
 
 export type Point = PointManifest & BackupLayer;
 
+interface ListedPoint extends PointEntry {
+  /** The size and time of its manifest, which show a change. */
+  readonly stamp: string;
+}
+
 export class Chain {
   readonly place: Place;
   readonly start: ChainStart;
   /** The points that existed when the chain was listed, the oldest first. */
   readonly entries: readonly PointEntry[];
   readonly restorable: readonly PointEntry[];
-  readonly #byName: ReadonlyMap<string, PointEntry>;
+  readonly #byName: ReadonlyMap<string, ListedPoint>;
+  /** The result of the last `intactPath`, by name. */
+  #known = new Map<string, Point>();
   readonly #numbers: ReadonlySet<number>;
 
-  private constructor(place: Place, start: ChainStart, entries: readonly PointEntry[]) {
+  private constructor(place: Place, start: ChainStart, entries: readonly ListedPoint[]) {
     this.place = place;
     this.start = start;
     this.entries = entries;
@@ -58,6 +64,14 @@ export class Chain {
   /** Returns `undefined` for a plain backup. */
   static async of({ place, manifest }: Backup): Promise<Chain | undefined> {
     return manifest.chain && Chain.listed(place, manifest.chain);
+  }
+
+  /** Takes over the unchanged manifests that an earlier listing has read, so that a service reads each once. */
+  reuse(earlier: Chain): void {
+    if (earlier.place.shown !== this.place.shown) return;
+    for (const [name, point] of earlier.#known)
+      if (this.#byName.get(name)?.stamp === earlier.#byName.get(name)?.stamp)
+        this.#known.set(name, point);
   }
 
   folderOf(id: string): Place {
@@ -108,20 +122,27 @@ export class Chain {
       if (visited.has(name) || path.length === PATH_LENGTH_MAX)
         throw damaged(`Cannot use recovery point ${last}: it does not lead to the full backup`);
       visited.add(name);
-      path.unshift(await this.read(name));
+      path.unshift(this.#known.get(name) ?? (await this.read(name)));
     }
     return path;
   }
 
   /** The path to the last of these points whose manifests are whole. Each manifest is read at most once. */
-  async intactPath(entries = this.entries): Promise<readonly Point[]> {
+  async intactPath(
+    entries = this.entries,
+    onDamage?: (why: string) => void,
+  ): Promise<readonly Point[]> {
     const visited = new Set<string>();
     for (const { name } of entries.toReversed()) {
       const isFirst = visited.size === 0;
-      const path = await this.pathTo(name, visited).catch(damageOf);
-      if (typeof path !== "string") return path;
-      if (isFirst && entries === this.entries)
-        note(`hutch: warning: ${visible(path)}; going on from an earlier point`);
+      const path = await this.pathTo(name, visited).catch((error: unknown) =>
+        isRefused(error) ? error.message : damageOf(error),
+      );
+      if (typeof path !== "string") {
+        this.#known = new Map(path.map((point) => [point.name, point]));
+        return path;
+      }
+      if (isFirst) onDamage?.(path);
     }
     return [];
   }
@@ -136,16 +157,19 @@ export class Chain {
   }
 }
 
-export async function pointEntriesIn(place: Place): Promise<readonly PointEntry[]> {
+export async function pointEntriesIn(place: Place): Promise<readonly ListedPoint[]> {
   const files = await Array.fromAsync(place.child(POINTS).list());
   return files
-    .flatMap(({ name }) => entryNamed(name) ?? [])
+    .flatMap(({ name, bytes, modifiedMs }) => {
+      const entry = entryNamed(name);
+      return entry === undefined ? [] : { ...entry, stamp: `${bytes} ${modifiedMs}` };
+    })
     .sort((a, b) => a.number - b.number || a.startedMs - b.startedMs);
 }
 
 /** The backup at its last point that had ended by then, or the full backup. Rejects with `data-corrupt`. */
-export async function backupAt(full: Backup, atMs: number): Promise<Backup> {
-  const chain = await Chain.of(full);
+export async function backupAt(full: Backup, atMs: number, listed?: Chain): Promise<Backup> {
+  const chain = listed ?? (await Chain.of(full));
   if (chain === undefined) return full;
   const { place, manifest } = full;
   const entry = chain.lastBy(atMs);

@@ -5,7 +5,8 @@ import { HutchError } from "../../../base/errors.ts";
 import { Progress } from "../../console/progress.ts";
 import { counted } from "../../console/table.ts";
 import { note, print, visible } from "../../console/terminal.ts";
-import { Chain, lastGoodText } from "./chain.ts";
+import { type Chain, lastGoodText } from "./chain.ts";
+import type { Candidate } from "./choice.ts";
 import type { Backup } from "../format/manifest.ts";
 import { isDamage } from "../format/saved-file.ts";
 import { SavedKeys, contentsText, verifyLayer } from "../format/saved-keys.ts";
@@ -15,10 +16,9 @@ const DAMAGED_SHOWN_MAX = 20;
 const PROGRESS_KEYS = 256;
 
 /** @param backup a full backup; all its recovery points are verified too */
-export async function verifyBackup(backup: Backup): Promise<void> {
-  const { place, manifest } = backup;
+export async function verifyBackup(backup: Candidate): Promise<void> {
+  const { place, manifest, chain } = backup;
   const count = await verifyBuckets(backup, SavedKeys.of(backup));
-  const chain = await Chain.of(backup);
   if (chain !== undefined) await verifyPoints(backup, chain);
   const { buckets, contents, cluster, at } = manifest;
   const held = contents === undefined ? counted(count, "key") : contentsText(contents);

@@ -1,13 +1,21 @@
-/** Chooses the backup or recovery point of a restore, by `--at` and `--changed-since`. */
+/** Chooses the backup or recovery point of a restore, by its time, buckets, keys and cluster. */
 
 import { rfc3339 } from "../../../base/text/dates.ts";
 import { HutchError } from "../../../base/errors.ts";
+import { ask } from "../../console/answers.ts";
+import { ANSWER_TIMEOUT_MS, connect } from "../../console/connect.ts";
 import { type Options, refusedOption } from "../../console/option-values.ts";
-import { note } from "../../console/terminal.ts";
+import { spanText } from "../../console/progress.ts";
+import { note, visible } from "../../console/terminal.ts";
 import { timeIfGiven } from "../../console/time-option.ts";
-import { findBackup, noBackup } from "../catalogue/backup-series.ts";
+import { withRetries } from "../../console/with-retries.ts";
+import { Selection } from "../../transfer/selection.ts";
+import { noBackup, readCatalogue } from "../catalogue/catalogue.ts";
+import { backupAt } from "../catalogue/chain.ts";
+import { findFullBackup } from "../catalogue/find-backup.ts";
 import { type Backup, spanOf } from "../format/manifest.ts";
 import { NODE_SNAPSHOTS, type Place } from "../places/place.ts";
+import { withLastValues } from "./last-values.ts";
 
 /** Clocks differ by less than this, and time zones by more. */
 const AHEAD_MS_MAX = 5 * 60_000;
@@ -17,25 +25,68 @@ export interface RestoreSource {
   readonly changedSinceMs: number | undefined;
   /** The backup has recovery points, and no time was given. */
   readonly isNewestPoint: boolean;
+  /** The backup is of another cluster than the one that gets its keys. */
+  readonly isForeign: boolean;
+  /** The place has further backups. */
+  readonly hasOthers: boolean;
 }
 
 /** A backup from after `--changed-since` has the changes that are to be undone, so an earlier one is preferred. */
 export async function chooseSource(place: Place, options: Options): Promise<RestoreSource> {
   const atMs = pastTimeIfGiven(options, "at");
   const changedSinceMs = pastTimeIfGiven(options, "changedSince");
-  const backup = await findBackup(place, atMs ?? changedSinceMs).catch((error: unknown) => {
+  const timeMs = atMs ?? changedSinceMs;
+  const catalogue = await readCatalogue(place);
+  if (!catalogue.some(({ backup }) => backup))
+    throw catalogue.find(({ fault }) => fault)?.fault ?? (await nothingToRestore(place));
+  const { buckets, addresses } = new Selection(options);
+  const clusterId = await targetClusterId(options);
+  const isReplacing = options["exact"] === true || options["overwrite"] === true;
+  const findBy = async (byMs = Infinity): Promise<Backup> => {
+    const wanted = { atMs: byMs, buckets, clusterId, isReplacing };
+    const full = (await findFullBackup(place, catalogue, wanted))!; // one is finished
+    return backupAt(full, byMs, full.chain);
+  };
+  const newest = await findBy(timeMs).catch((error: unknown) => {
     const areAllLater = error instanceof HutchError && error.code === "no-such-snapshot";
     if (!areAllLater || atMs !== undefined) throw error;
-    return findBackup(place);
+    return findBy();
   });
-  if (backup === undefined) throw await nothingToRestore(place);
+  const isSearch = options["undelete"] === true && addresses.length > 0 && timeMs === undefined;
+  const backup = isSearch ? await withLastValues(catalogue, newest, addresses) : newest;
+  if (backup !== newest)
+    note(`going back to the last saved value, in ${visible(backup.place.shown)}`);
+  if (backup.manifest.chain !== undefined || timeMs !== undefined) note(timesText(backup, timeMs));
   if (changedSinceMs !== undefined && spanOf(backup.manifest).untilMs > changedSinceMs)
     note(
       `hutch: warning: the backup ended after ${rfc3339(changedSinceMs)}, so changes until ` +
         `${backup.manifest.at} may stay`,
     );
-  const isNewestPoint = backup.layers !== undefined && (atMs ?? changedSinceMs) === undefined;
-  return { backup, changedSinceMs, isNewestPoint };
+  return {
+    backup,
+    changedSinceMs,
+    isNewestPoint: backup === newest && backup.layers !== undefined && timeMs === undefined,
+    isForeign: clusterId !== "" && (backup.manifest.clusterId ?? clusterId) !== clusterId,
+    hasOthers: catalogue.length > 1,
+  };
+}
+
+/** Returns "" if the token may not ask. */
+async function targetClusterId(options: Options): Promise<string> {
+  const client = connect(options, ANSWER_TIMEOUT_MS);
+  try {
+    return (await withRetries(() => ask(client, "/v1/cluster"))).id;
+  } catch (error) {
+    if (error instanceof HutchError && error.code === "forbidden") return "";
+    throw error;
+  }
+}
+
+function timesText({ manifest, layers }: Backup, givenMs = 0): string {
+  const { at, startedAt = at } = manifest;
+  const earlierMs = givenMs - Date.parse(at);
+  const distance = earlierMs < 0 ? "" : `, ${spanText(earlierMs / 1000)} before the given time`;
+  return `the ${layers ? "recovery point" : "full backup"} began at ${startedAt} and ended at ${at}${distance}`;
 }
 
 /** A time in the wrong zone would select the newest point or no key, and the restore would undo nothing. */

@@ -17,7 +17,7 @@ import { note, print, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { adviceOn, countsText, writtenCount } from "../../transfer/report.ts";
 import { type KeyRange, type Selection, hasAllKeys } from "../../transfer/selection.ts";
-import { datedFolders } from "../catalogue/backup-series.ts";
+import { datedFolders } from "../catalogue/catalogue.ts";
 import type { Backup, Manifest } from "../format/manifest.ts";
 import { openPlace } from "../places/open-place.ts";
 import type { Place } from "../places/place.ts";

@@ -12,20 +12,19 @@ import { ANSWER_TIMEOUT_MS, connect } from "../../console/connect.ts";
 import { failureText } from "../../console/no-answer.ts";
 import { type Options, numberIfGiven } from "../../console/option-values.ts";
 import { note, print, visible } from "../../console/terminal.ts";
-import { datedFolders, finishedIn, removeOldBackups } from "../catalogue/backup-series.ts";
+import { type Entry, newestEntry } from "../catalogue/catalogue.ts";
 import { Chain, PATH_LENGTH_MAX, bucketsAfter } from "../catalogue/chain.ts";
 import { warnOfHints } from "./hint-warning.ts";
 import {
   type Backup,
   type BackupScope,
   type ChainStart,
-  MANIFEST,
   isSameSelection,
 } from "../format/manifest.ts";
 import type { Place } from "../places/place.ts";
 import { PointSaver } from "./point-saver.ts";
 import { reportBackup } from "./report-backup.ts";
-import { checkpointIn } from "../format/checkpoint.ts";
+import { removeOldBackups } from "./rotation.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { expectNoBackupIn, saveDated } from "./save.ts";
 import { contentsText } from "../format/saved-keys.ts";
@@ -38,6 +37,8 @@ const EARLY_POINTS_PER_LIFETIME = 4;
 const EARLY_EVERY_MS_MAX = 3_600_000;
 /** A running backup writes its checkpoint several times in this time. */
 const RUNNING_MS = 20_000;
+/** A full backup that takes longer is reported as failing. */
+const FULL_LATE_MS = 6 * 3_600_000;
 
 /** The reason for a new chain. */
 export interface FullDue {
@@ -54,15 +55,22 @@ export class ChainKeeper {
   readonly #keepCount: number | undefined;
   readonly #fullEveryMs: number;
   readonly #saver: PointSaver;
+  readonly #everyMs: number | undefined;
+  /** The chain as it was listed for the last point. */
+  #chain: Chain | undefined;
+  #hasLookedForLoss = false;
+  #hasFullFailed = false;
   #adding: Promise<unknown> = Promise.resolve();
 
-  constructor(series: Place, options: Options, fullEveryMs: number) {
+  /** @param everyMs the period of the service, if this is one */
+  constructor(series: Place, options: Options, fullEveryMs: number, everyMs?: number) {
     const only = selectionIn(options);
     this.#series = series;
     this.#options = options;
     this.#scope = { only };
     this.#keepCount = numberIfGiven(options, "keep");
     this.#fullEveryMs = fullEveryMs;
+    this.#everyMs = everyMs;
     this.#saver = new PointSaver({
       client: connect(options, PAGE_TIMEOUT_MS),
       patientClient: connect(options),
@@ -81,14 +89,14 @@ export class ChainKeeper {
     await expectNoBackupIn(this.#series);
     const client = connect(this.#options, ANSWER_TIMEOUT_MS);
     const cluster = await ask(client, "/v1/cluster");
-    const previous = await this.#newestChain(cluster);
-    const chain = previous && (await Chain.of(previous));
+    const { backup: previous, chain } = (await this.#newestChain(cluster)) ?? {};
+    await this.#follow(chain);
     if (previous === undefined || chain === undefined) return this.#firstChain(cluster);
     try {
       const path = await this.#saver.add(chain);
       const { at, contents } = path.at(-1)!;
       print(`saved a recovery point at ${at} to ${chain.place.shown}: ${contentsText(contents)}`);
-      await this.#report();
+      await this.#report(Date.now() - chain.start.takenMs > this.#fullEveryMs + FULL_LATE_MS);
       await warnOfHints(client, cluster, bucketsAfter(path)!).catch(warn);
       const isOld = Date.now() - chain.start.takenMs >= this.#fullEveryMs;
       return isOld || path.length >= PATH_LENGTH_DUE ? { cluster, previous } : undefined;
@@ -103,39 +111,65 @@ export class ChainKeeper {
     }
   }
 
+  /** An empty mount point looks like a new place, so the loss of a chain gets a warning. */
+  async #follow(chain: Chain | undefined): Promise<void> {
+    const earlier = this.#chain;
+    const isFirst = !this.#hasLookedForLoss;
+    this.#chain = chain;
+    this.#hasLookedForLoss = true;
+    if (chain?.start.id !== earlier?.start.id) this.#hasFullFailed = false;
+    if (chain !== undefined) return earlier && chain.reuse(earlier);
+    if (earlier === undefined && !(isFirst && (await this.#hasReportedPoints()))) return;
+    note(
+      `hutch: warning: the cluster's earlier recovery points are not in ${visible(this.#series.shown)}; ` +
+        "unless the place is new, check that it is mounted and readable",
+    );
+  }
+
+  async #hasReportedPoints(): Promise<boolean> {
+    if (this.#scope.only !== undefined) return false;
+    const client = connect(this.#options, ANSWER_TIMEOUT_MS);
+    return ask(client, "/v1/cluster/findings").then(
+      ({ pointAgeMs }) => pointAgeMs !== undefined,
+      (error: unknown) => {
+        warn(error);
+        return false;
+      },
+    );
+  }
+
   async #firstChain(cluster: ClusterSummary): Promise<FullDue> {
     await expectBuckets(this.#scope.only, this.#options);
-    for await (const { manifest } of this.#backups()) {
-      const why =
-        manifest.clusterId === cluster.id
-          ? "was saved without --incremental"
-          : "is of another cluster";
-      return { cluster, previous: undefined, gap: `the backup of ${manifest.at} ${why}` };
-    }
-    return { cluster, previous: undefined };
+    const newest = await newestEntry(this.#series, (entry) => this.#hasSameBuckets(entry));
+    if (newest?.backup === undefined) return { cluster, previous: undefined };
+    const { at, clusterId } = newest.backup.manifest;
+    const why =
+      clusterId === cluster.id ? "was saved without --incremental" : "is of another cluster";
+    return { cluster, previous: undefined, gap: `the backup of ${at} ${why}` };
   }
 
-  async #newestChain({ id }: ClusterSummary): Promise<Backup | undefined> {
-    for await (const backup of this.#backups())
-      if (backup.manifest.chain !== undefined && backup.manifest.clusterId === id) return backup;
-    return undefined;
+  #newestChain({ id }: ClusterSummary): Promise<Entry | undefined> {
+    return newestEntry(
+      this.#series,
+      (entry) =>
+        entry.chain !== undefined &&
+        entry.backup?.manifest.clusterId === id &&
+        this.#hasSameBuckets(entry),
+    );
   }
 
-  async *#backups(): AsyncGenerator<Backup> {
-    yield* finishedIn(this.#series, await datedFolders(this.#series), this.#scope);
+  #hasSameBuckets({ backup }: Entry): boolean {
+    return backup !== undefined && isSameSelection(backup.manifest, this.#scope);
   }
 
   /** Whether another command is saving a full backup, or has just finished the one that is due. */
   async isLeftToAnother({ cluster, previous }: FullDue): Promise<boolean> {
-    const [name] = await datedFolders(this.#series);
+    const { name, checkpoint: found } = (await newestEntry(this.#series)) ?? {};
     if (name === undefined) return false;
-    const folder = this.#series.child(name);
-    const found = await checkpointIn(folder);
     const isRunning =
       found?.clusterId === cluster.id &&
       isSameSelection(found, this.#scope) &&
-      Math.abs(Date.now() - found.savedMs) < RUNNING_MS &&
-      (await folder.read(MANIFEST)) === undefined;
+      Math.abs(Date.now() - found.savedMs) < RUNNING_MS;
     if (isRunning) note(`waiting for the backup in ${name}, which may still be running`);
     return isRunning || (await this.#newestChain(cluster))?.place.shown !== previous?.place.shown;
   }
@@ -161,15 +195,19 @@ export class ChainKeeper {
       this.#series,
       { cluster, chain, ...this.#scope, beside },
       this.#options,
-    );
-    await this.#report();
+    ).catch((error: unknown) => {
+      this.#hasFullFailed = true;
+      throw error;
+    });
+    this.#hasFullFailed = false;
+    await this.#report(false);
     if (this.#keepCount === undefined) return;
     // A point may still be on its way into the previous chain. Its caller reports a failure.
     await Promise.allSettled([this.#adding]);
     await removeOldBackups(
       this.#series,
       folder,
-      { clusterId: cluster.id, ...this.#scope },
+      { clusterId: cluster.id, chain, ...this.#scope },
       this.#keepCount,
     );
   }
@@ -185,8 +223,15 @@ export class ChainKeeper {
     }
   }
 
-  async #report(): Promise<void> {
-    if (this.#scope.only === undefined) await reportBackup("point", this.#options);
+  async #report(isFullLate: boolean): Promise<void> {
+    if (this.#scope.only !== undefined) return;
+    const everyMs = this.#everyMs;
+    const isFullFailing = isFullLate || this.#hasFullFailed;
+    await reportBackup(
+      "point",
+      this.#options,
+      everyMs === undefined ? undefined : { everyMs, isFullFailing },
+    );
   }
 }
 

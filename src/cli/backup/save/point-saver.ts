@@ -11,7 +11,7 @@ import type { PointMarker } from "../../../administration/recovery-points.ts";
 import { rfc3339 } from "../../../base/text/dates.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import { counted } from "../../console/table.ts";
-import { note } from "../../console/terminal.ts";
+import { note, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import {
@@ -62,7 +62,10 @@ export class PointSaver {
    * @param isEarly the full backup is not finished
    */
   async add(chain: Chain, isEarly = false): Promise<readonly Point[]> {
-    const { path, level } = this.#covering(chain, await chain.intactPath());
+    const intact = await chain.intactPath(chain.entries, (why) =>
+      note(`hutch: warning: ${visible(why)}; going on from an earlier point`),
+    );
+    const { path, level } = this.#covering(chain, intact);
     if (path.length >= PATH_LENGTH_MAX)
       throw new HutchError("too-old", "Cannot add a recovery point: the chain is too long");
     const parent = path.at(-1);

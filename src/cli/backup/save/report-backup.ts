@@ -6,6 +6,7 @@
  */
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import type { Client } from "../../../client/client.ts";
+import type { PointService } from "../../../administration/findings.ts";
 import type { BackupKind, NodeSummary } from "../../../administration/reports.ts";
 import { ask } from "../../console/answers.ts";
 import { ANSWER_TIMEOUT_MS, connect } from "../../console/connect.ts";
@@ -21,9 +22,16 @@ export const REPORTED_NODES_MAX = 8;
  *
  * @param options the command's options, for the address and the token
  */
-export async function reportBackup(kind: BackupKind, options: Options): Promise<void> {
+export async function reportBackup(
+  kind: BackupKind,
+  options: Options,
+  service?: PointService,
+): Promise<void> {
+  const query = service
+    ? `&everyMs=${Math.ceil(service.everyMs)}&fullFailing=${service.isFullFailing}`
+    : "";
   try {
-    await reportToNodes(connect(options, ANSWER_TIMEOUT_MS), kind);
+    await reportToNodes(connect(options, ANSWER_TIMEOUT_MS), kind, query);
   } catch (error) {
     note(
       "hutch: warning: the backup is complete, but no node has recorded its time, so the backup " +
@@ -33,11 +41,13 @@ export async function reportBackup(kind: BackupKind, options: Options): Promise<
 }
 
 /** Rejects if no node has recorded the backup, and warns if only some have. */
-async function reportToNodes(client: Client, kind: BackupKind): Promise<void> {
+async function reportToNodes(client: Client, kind: BackupKind, query: string): Promise<void> {
   const { nodes } = await ask(client, "/v1/cluster/nodes");
   const names = chooseNodes(nodes);
   const outcomes = await Promise.allSettled(
-    names.map((name) => client.post(`/v1/admin/backups/${kind}?node=${encodeURIComponent(name)}`)),
+    names.map((name) =>
+      client.post(`/v1/admin/backups/${kind}?node=${encodeURIComponent(name)}${query}`),
+    ),
   );
   const failures = outcomes.filter((outcome) => outcome.status === "rejected");
   const recordedCount = names.length - failures.length;

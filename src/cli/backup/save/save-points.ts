@@ -26,7 +26,7 @@ export async function savePoints(target: string, options: Options): Promise<void
   if (everyMs === undefined && options["incremental"] !== true)
     throw new HutchError("usage", "Cannot use --full-every alone: add --every or --incremental");
   const ageMsMax = fullEveryMs ?? (everyMs === undefined ? Infinity : DAY_MS);
-  const keeper = new ChainKeeper(openPlace(target), options, ageMsMax);
+  const keeper = new ChainKeeper(openPlace(target), options, ageMsMax, everyMs);
   if (everyMs !== undefined) return new PointService(keeper, everyMs).run();
   const due = await keeper.addPoint();
   if (due !== undefined) await keeper.saveFull(due);

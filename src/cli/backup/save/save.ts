@@ -14,12 +14,8 @@ import { type Options, numberIfGiven } from "../../console/option-values.ts";
 import { Progress } from "../../console/progress.ts";
 import { counted } from "../../console/table.ts";
 import { note, print } from "../../console/terminal.ts";
-import {
-  datedFolders,
-  hasChain,
-  nextFolder,
-  removeOldBackups,
-} from "../catalogue/backup-series.ts";
+import { type Entry, newestEntry } from "../catalogue/catalogue.ts";
+import { nextFolder, removeOldBackups } from "./rotation.ts";
 import { BucketSaver } from "./bucket-saver.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import { warnOfHints } from "./hint-warning.ts";
@@ -55,13 +51,17 @@ export async function saveSnapshot(target: string, options: Options): Promise<vo
   // A backup in the place itself would hide the dated ones, and end their recovery points.
   const isDated =
     keepCount !== undefined ||
-    (only === undefined ? await hasChain(series) : (await datedFolders(series)).length > 0);
+    (await newestEntry(series, (entry) => only !== undefined || mayBeChain(entry))) !== undefined;
   const cluster = await ask(connect(options, ANSWER_TIMEOUT_MS), "/v1/cluster");
   await expectBuckets(only, options);
   if (!isDated) return saveTo(series, { cluster, only }, options);
   const folder = await saveDated(series, { cluster, only }, options);
   if (keepCount !== undefined)
     await removeOldBackups(series, folder, { clusterId: cluster.id, only }, keepCount);
+}
+
+function mayBeChain({ state, chain, checkpoint }: Entry): boolean {
+  return state === "unreadable" || (chain ?? checkpoint?.chain) !== undefined;
 }
 
 export async function expectNoBackupIn(series: Place): Promise<void> {
