@@ -46,6 +46,13 @@ test("a shared place gives a cluster its own backups, and the question names a f
   expectFailure(await third.run("snapshot", "restore", place, "--yes"), "of different clusters");
 });
 
+test("the empty backup of a new cluster does not hide the later one of the cluster that it replaces", async () => {
+  const place = site.path("moving");
+  await production.put("moving/key", "1");
+  for (const store of [third, production]) await store.save(place, "--keep", "1");
+  expectFailure(await third.run("snapshot", "restore", place, "--yes"), "name one of them");
+});
+
 test("plain backups and chains are counted apart, and each listed time selects its backup", async () => {
   const place = site.path("kinds");
   await production.save(place, "--incremental");

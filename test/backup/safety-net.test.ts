@@ -7,13 +7,14 @@ import { syncCalls } from "../../src/bun/disk/durable-sync.ts";
 import { readSavedFile, writeSavedFile } from "../../src/cli/backup/format/saved-file.ts";
 import { DirectoryPlace } from "../../src/cli/backup/places/directory-place.ts";
 import { S3Place } from "../../src/cli/backup/places/s3-place.ts";
+import { EXCUSES } from "../harness/excuses.ts";
 import { testUnless } from "../harness/skips.ts";
 import { until } from "../harness/until.ts";
 import { refusal } from "../support/s3-proxy.ts";
 import { MANIFEST, Site, type Store, expectExit, expectFailure, verify } from "./fixture.ts";
 
 const PLACE = "s3://backups/p";
-const WHY_NOT_ROOT = process.geteuid?.() === 0 ? undefined : "needs root";
+const WHY_NOT_ROOT = process.geteuid?.() === 0 ? undefined : EXCUSES.owners;
 const site = new Site();
 let store: Store;
 

@@ -52,9 +52,10 @@ test("--exact refuses an empty prefix", async () => {
 });
 
 test("a restore of the newest point leads to the earlier ones", async () => {
-  expect((await restore("--key", "users/bob", "--undelete")).stderr).toMatch(
+  expect((await restore("--key", "users/bob", "--overwrite")).stderr).toMatch(
     /--at TIME.*snapshot ls/s,
   );
+  expect((await restore("--key", "users/bob", "--undelete")).stderr).toContain("Write 1 key");
   expect(expectExit(await restore("--bucket", "locks"), 64).stderr).toContain("--at TIME");
 });
 

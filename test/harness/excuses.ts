@@ -11,6 +11,7 @@ export const EXCUSES = {
   screenshots: "needs HUTCH_SCREENSHOTS",
   // A container or an ordinary user may lack these, and no package supplies them.
   mounts: "needs the privilege to mount",
+  owners: "needs the privilege to change the owner of a file",
   namespaces: "needs namespaces and their network devices",
   cgroups: "needs a writable cgroup v2 hierarchy",
   seccomp: "needs a seccomp filter",

@@ -32,8 +32,8 @@ export interface Candidate extends Backup {
 
 export interface Choice {
   readonly chosen: Candidate;
-  /** The last backup of another cluster before it. */
-  readonly predecessor: Candidate | undefined;
+  /** The last backup of another cluster with the same buckets. */
+  readonly foreign: Candidate | undefined;
   readonly notes: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export function choose(catalogue: Catalogue, shown: string, wanted: Wanted): Cho
   const all = candidatesOf(catalogue, atMs);
   const hasEnded = ({ untilMs }: Candidate): boolean => untilMs <= atMs;
   if (all[0]?.name === UNDATED && hasEnded(all[0]))
-    return { chosen: all[0], predecessor: undefined, notes: [] };
+    return { chosen: all[0], foreign: undefined, notes: [] };
   const suitable = withBuckets(all, shown, wanted.buckets);
   const ended = suitable.filter(hasEnded);
   const own = ended.filter(({ manifest }) => manifest.clusterId === wanted.clusterId);
@@ -74,13 +74,10 @@ export function choose(catalogue: Catalogue, shown: string, wanted: Wanted): Cho
     notes.push(`skipping ${ended[0]!.place.shown}, which is a backup of another cluster`);
   const partial = all.filter((one) => hasEnded(one) && !suitable.includes(one));
   notes.push(...skipLaterParts(partial, chosen, wanted));
-  const predecessor = ended.find(
-    (one) =>
-      one.name < chosen.name &&
-      !isSameCluster(one, chosen) &&
-      isSameSelection(one.manifest, chosen.manifest),
+  const foreign = ended.find(
+    (one) => !isSameCluster(one, chosen) && isSameSelection(one.manifest, chosen.manifest),
   );
-  return { chosen, predecessor, notes };
+  return { chosen, foreign, notes };
 }
 
 function candidatesOf(catalogue: Catalogue, atMs: number): readonly Candidate[] {

@@ -16,27 +16,32 @@ export async function findFullBackup(
 ): Promise<Candidate | undefined> {
   const choice = choose(catalogue, place.shown, wanted);
   if (choice === undefined) return undefined;
-  const { chosen, predecessor, notes } = choice;
+  const { chosen, foreign, notes } = choice;
   for (const text of notes) note(visible(text));
-  if (predecessor !== undefined) await expectNoSuccessor(chosen, predecessor, wanted.atMs);
+  if (foreign !== undefined) await expectNoSuccessor(chosen, foreign, wanted.atMs);
   const byThen = wanted.atMs === Infinity ? "" : "by then ";
   if (chosen.name !== UNDATED) note(`the newest backup ${byThen}is ${visible(chosen.place.shown)}`);
   return chosen;
 }
 
 /** The schedule may have saved the nearly empty successor of a lost cluster, before it was restored. */
-async function expectNoSuccessor(newest: Candidate, older: Candidate, atMs: number): Promise<void> {
-  const [own, earlier] = [await keysOf(newest, atMs), await keysOf(older, atMs)];
+async function expectNoSuccessor(
+  newest: Candidate,
+  foreign: Candidate,
+  atMs: number,
+): Promise<void> {
+  const [own, earlier] = [await keysOf(newest, atMs), await keysOf(foreign, atMs)];
+  const whose = foreign.name < newest.name ? "an earlier cluster" : "another cluster";
   if (2 * own < earlier)
     throw ambiguous(
-      `the newest, "${newest.place.shown}", has ${counted(own, "key")}, and ` +
-        `"${older.place.shown}" of an earlier cluster has ${countText(earlier)}; name one of them`,
+      `"${newest.place.shown}" has ${counted(own, "key")}, and ` +
+        `"${foreign.place.shown}" of ${whose} has ${countText(earlier)}; name one of them`,
     );
   // The schedule may also have saved a restore that was interrupted in its second half.
-  if (own < earlier)
+  if (own < earlier && foreign.name < newest.name)
     note(
-      `hutch: warning: the newest backup has ${counted(own, "key")}, and ${visible(older.place.shown)} ` +
-        `of an earlier cluster has ${countText(earlier)}; name that one to finish an interrupted restore`,
+      `hutch: warning: the newest backup has ${counted(own, "key")}, and ${visible(foreign.place.shown)} ` +
+        `of ${whose} has ${countText(earlier)}; name that one to finish an interrupted restore`,
     );
 }
 

@@ -8,8 +8,7 @@ import type { RestoreMode } from "../../../administration/restore.ts";
 import { checkBucket } from "../../console/connect.ts";
 import type { Options } from "../../console/option-values.ts";
 import { type KeyRange, Selection, hasAllKeys } from "../../transfer/selection.ts";
-import type { NamedBucket } from "../save/bucket-list.ts";
-import type { Backup } from "../format/manifest.ts";
+import type { Backup, NamedBucket } from "../format/manifest.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import { SavedKeys } from "../format/saved-keys.ts";
 

@@ -7,7 +7,7 @@ import { ask } from "../../console/answers.ts";
 import { note, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { isUsed } from "../../keys/export-lines.ts";
-import type { NamedBucket } from "../save/bucket-list.ts";
+import type { NamedBucket } from "../format/manifest.ts";
 import { explainOlderNode, takesProperties } from "./restore-route.ts";
 
 /** Returns the properties that `target` has now. Rejects with `bucket-not-empty` if it is of another kind. */

@@ -17,7 +17,6 @@ import { note, print, visible } from "../../console/terminal.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { adviceOn, countsText, writtenCount } from "../../transfer/report.ts";
 import { type KeyRange, type Selection, hasAllKeys } from "../../transfer/selection.ts";
-import { datedFolders } from "../catalogue/catalogue.ts";
 import type { Backup, Manifest } from "../format/manifest.ts";
 import { openPlace } from "../places/open-place.ts";
 import type { Place } from "../places/place.ts";
@@ -37,9 +36,12 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const { backup } = chosen;
   const plan = planOf(chosen, wish);
   const buckets = plan.buckets.map(({ saved }) => saved);
-  let search = await searchAdvice(place, chosen, selection);
+  let search = searchAdvice(place, chosen, selection);
   const isDryRun = options["dryRun"] === true || options["list"] === true;
-  const question = restoreQuestion({ ...backup.manifest, buckets }, selection);
+  const origin = chosen.isForeign ? `The backup is of another cluster (${originOf(backup)}). ` : "";
+  if (origin !== "" && (isDryRun || options["yes"] === true))
+    note(`the backup is of another cluster (${originOf(backup)})`);
+  const question = origin + restoreQuestion({ ...backup.manifest, buckets }, selection);
   if (mode === "merge" && !isDryRun && !(await confirm(question, options))) return;
   await verifyBuckets(backup, plan.keys);
   await checkDeletions(plan, options, isDryRun);
@@ -58,7 +60,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
       note(search);
       search = undefined;
     }
-    if (!(await confirm(planQuestion(planned, backup.manifest), options))) return;
+    if (!(await confirm(origin + planQuestion(planned, backup.manifest), options))) return;
   }
   const result = isDone ? planned : await (isDryRun ? previewPlan : applyPlan)(plan, options);
   if (options["json"] === true) print(JSON.stringify(result, null, 2));
@@ -91,6 +93,10 @@ async function noteUnsavedBuckets({ manifest }: Backup, options: Options): Promi
     note(`buckets that the backup lacks stay as they are: ${visible(listed(others))}`);
 }
 
+function originOf({ manifest: { cluster, clusterId = "" } }: Backup): string {
+  return visible(`${cluster}, ID ${clusterId.slice(0, 8)}`);
+}
+
 function planQuestion({ buckets, counts }: Result, { at }: Manifest): string {
   const deletes = counts.removed > 0 ? ` and delete ${counted(counts.removed, "key")}` : "";
   const names = buckets.filter((one) => changedCount(one.counts) > 0).map(({ name }) => name);
@@ -99,14 +105,12 @@ function planQuestion({ buckets, counts }: Result, { at }: Manifest): string {
 }
 
 /** Returns `undefined` unless the place has several backups, or earlier points of this one. */
-async function searchAdvice(
+function searchAdvice(
   place: Place,
-  { backup, isNewestPoint }: RestoreSource,
+  { hasOthers, isNewestPoint }: RestoreSource,
   { addresses }: Selection,
-): Promise<string | undefined> {
-  // A backup that was named by its own folder needs no listing.
-  const isAlone = backup.place === place || (await datedFolders(place)).length < 2;
-  if (isAlone && !isNewestPoint) return undefined;
+): string | undefined {
+  if (!hasOthers && !isNewestPoint) return undefined;
   const key = addresses.map((address) => shellWord(address)).join(" --key ") || "BUCKET/KEY";
   const command = `hutch snapshot ls --from ${shellWord(place.shown)} --key ${key}`;
   return `older backups may have values that this one lacks; \`${command}\` finds them`;

@@ -17,8 +17,6 @@ import { unionOfNodeLists } from "./node-bucket-lists.ts";
 /** The nodes seek once for each bucket in each partition, which takes a while with thousands of buckets. */
 const LIST_TIMEOUT_MS = 70_000;
 
-export type { NamedBucket };
-
 /**
  * Returns every bucket that holds a key or has properties, sorted by name. Paused and syncing nodes
  * are waited for, for about a minute.

@@ -5,7 +5,7 @@ import type { ClusterSummary } from "../../../administration/reports.ts";
 import { ask } from "../../console/answers.ts";
 import { counted } from "../../console/table.ts";
 import { note } from "../../console/terminal.ts";
-import type { NamedBucket } from "./bucket-list.ts";
+import type { NamedBucket } from "../format/manifest.ts";
 
 /** Call this before the first key is read. Hints are no reason to fail, because an outage is when a backup matters. */
 export async function warnOfHints(

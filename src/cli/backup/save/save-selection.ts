@@ -4,8 +4,8 @@ import { HutchError } from "../../../base/errors.ts";
 import { checkBucket } from "../../console/connect.ts";
 import { type Options, allValues } from "../../console/option-values.ts";
 import { note } from "../../console/terminal.ts";
-import { type NamedBucket, allBuckets } from "./bucket-list.ts";
-import type { BackupScope } from "../format/manifest.ts";
+import { allBuckets } from "./bucket-list.ts";
+import type { BackupScope, NamedBucket } from "../format/manifest.ts";
 
 type Only = BackupScope["only"];
 
