@@ -85,6 +85,19 @@ export class Amnesty {
     );
   }
 
+  /** After the forced removal of an only replica, a context may bring a dot to another disk, without its value. */
+  isValueBurnt(write: Operation, byMs: number): boolean {
+    const place = placeOf(write);
+    if (this.isBurnt(place, write.dot, byMs)) return true;
+    if (write.bucket.n !== 1) return false;
+    const bringers = this.byKey.get(place)!.filter(({ given }) => knows(given, write.dot));
+    return this.options.losses.some(
+      ({ atMs, removedMs = Infinity }) =>
+        removedMs <= byMs &&
+        bringers.some(({ startMs, endMs }) => endMs >= removedMs && startMs <= atMs),
+    );
+  }
+
   /** Was the dot only on lost disks? */
   private isBurnt(place: string, dot: string, byMs: number): boolean {
     const assignedMs = this.timeOf(dot);

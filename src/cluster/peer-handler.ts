@@ -99,7 +99,7 @@ export class NodePeerHandler {
       case "scan":
       case "list":
       case "resume":
-        return answerScan(this.node, request, this.clients.keptScans);
+        return answerScan(this.node, request, this.clients.listing.kept);
       case "status":
         return this.node.data.status();
       case "knock":

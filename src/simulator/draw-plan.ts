@@ -24,6 +24,7 @@ import {
   type PlannedCounter,
 } from "./plan.ts";
 import { BUCKETS, DEFAULT_WORKLOAD, type Workload, drawClient } from "./workload.ts";
+import { withScans } from "./scanning.ts";
 
 export interface DrawOptions {
   /** The number of founding nodes. */
@@ -33,6 +34,8 @@ export interface DrawOptions {
   readonly durationMs?: number;
   /** Clients that increment shared counters, only in a run that loses no disk. If omitted, the seed decides. */
   readonly counters?: number;
+  /** Whether a bucket is scanned, beside one more client. By default it is, unless clients or a workload are given. */
+  readonly hasScans?: boolean;
   /** Overrides the workload's value. */
   readonly keysPerBucket?: number;
   /** The kinds that may occur, all of them in this run; the seed picks of all kinds where left out. */
@@ -74,9 +77,11 @@ const CLOCK_OFFSET_MS_MAX = { fixed: 4800, changing: 400 };
 
 export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan {
   const prng = new Prng(`plan/${seed}`);
-  return isLongRun(prng.fork("long run"), options)
+  const { hasScans = options.clients === undefined && options.workload === undefined } = options;
+  const plan = isLongRun(prng.fork("long run"), options)
     ? drawLongPlan(seed, prng, options)
     : drawBriefPlan(seed, prng, options);
+  return hasScans ? withScans(prng.fork("scans"), plan) : plan;
 }
 
 function isLongRun(prng: Prng, options: DrawOptions): boolean {
@@ -197,7 +202,7 @@ function drawBriefPlan(seed: number | string, prng: Prng, options: DrawOptions):
  * A plan whose layout changes run while nodes are dead or cut off. Every second seed has no other faults, and there
  * each change that keeps its majorities has to complete before the nodes return.
  */
-export function drawOutagePlan(seed: number): Plan {
+export function drawOutagePlan(seed: number, hasScans = true): Plan {
   const prng = new Prng(`outages/${seed}`);
   const hasFaults = seed % 2 === 1;
   const small = prng.pick([3, 4, 5, 5]);
@@ -205,6 +210,7 @@ export function drawOutagePlan(seed: number): Plan {
   const nodes = seed % 10 >= 8 ? 10 : small;
   const plan = drawPlan(seed, {
     nodes,
+    hasScans,
     durationMs: 25_000,
     changes: ["join", "join", "leave", "reweigh", ...(nodes > 3 ? (["replace"] as const) : [])],
     knobs: { passOverAfterMs: prng.pick(["200ms", "1s", "2s"]) },

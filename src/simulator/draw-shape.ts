@@ -15,6 +15,7 @@ import {
   SECOND_EVENTS,
 } from "./plan.ts";
 import { DEFAULT_WORKLOAD, drawClient } from "./workload.ts";
+import { SCANNED_BUCKET } from "./scanning.ts";
 
 /** Many partitions cost real time, so they are rare. */
 const PARTITION_COUNTS = ["16", "16", "16", "32", "64", "256"];
@@ -61,7 +62,8 @@ function drawHosts(prng: Prng, seed: number | string, options: DrawOptions): Pla
  * failure, and a write to all replicas may fail at the end of a layout change (docs/consistency.md).
  */
 function withOtherCopies(prng: Prng, plan: Plan): Plan {
-  if (plan.faults.length === 0 || plan.buckets.some(({ n }) => n !== undefined)) return plan;
+  const hasSome = plan.buckets.some((own) => own.n !== undefined && own !== SCANNED_BUCKET);
+  if (plan.faults.length === 0 || hasSome) return plan;
   const buckets = drawOtherCopies(
     prng,
     plan.nodes,

@@ -22,6 +22,7 @@ import type { SimCluster } from "./cluster.ts";
 import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "./plan.ts";
 import { quarantinedDots, ringsOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
+import { type WholeScan, checkScans } from "../checkers/scans.ts";
 
 export interface Evidence {
   readonly plan: Plan;
@@ -35,6 +36,7 @@ export interface Evidence {
   readonly looks: readonly Holdings[];
   /** A read of every key at ALL, after everything has healed. */
   readonly finals: readonly Operation[];
+  readonly scans: readonly WholeScan[];
   /** A script has caused faults that the plan does not list. */
   readonly isScripted: boolean;
 }
@@ -67,6 +69,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkSessions(history, amnesty),
     ...checkSessionWrites(history, finals, amnesty),
     ...checkQuorumReads(history, amnesty),
+    ...checkScans(history, scansOfMembers(evidence), amnesty),
     ...checkCausality(history, amnesty),
     ...checkAnswered(waits),
     ...checkDamage(history, (fromMs, untilMs) => troubles.wasTrouble(fromMs, untilMs)),
@@ -92,6 +95,16 @@ function discountRemoved({ cluster, history, changes }: Evidence): void {
       if (isItsOwn && operation.bucket.n === 1 && operation.endMs >= removedMs)
         operation.primary = 0;
     }
+}
+
+/** As in `discountRemoved`, a node that was removed by force still takes itself for the only replica. */
+function scansOfMembers({ scans, plan, changes }: Evidence): readonly WholeScan[] {
+  const hasAskedRemoved = ({ nodes, endMs }: WholeScan): boolean =>
+    changes.losses.some(
+      ({ node, removedMs = Infinity }) => endMs >= removedMs && nodes.includes(node),
+    );
+  const single = plan.buckets.filter(({ n }) => n === 1).map(({ name }) => name);
+  return scans.filter((scan) => !single.includes(scan.bucket) || !hasAskedRemoved(scan));
 }
 
 /** The longest delays that are drawn. A handwritten plan may have longer ones, which make a node effectively dead. */

@@ -155,6 +155,24 @@ const counterSchema = z.strictObject({
   ),
 });
 
+export const SCAN_KINDS = ["listing", "export", "backup"] as const;
+
+/** A slow read of a whole bucket (`scanning.ts`). */
+const scanSchema = z.strictObject({
+  kind: z.enum(SCAN_KINDS),
+  atMs: ms,
+  bucket: count,
+  node: count,
+  pageKeys: count.min(1),
+  keyPauseMs: ms.min(1),
+  /** A further pause of an export or a backup, after its first key. */
+  stallMs: ms,
+  /** These three apply to a listing. */
+  prefix: z.string(),
+  isReverse: z.boolean(),
+  withValues: z.boolean(),
+});
+
 const whenSchema = z.union([
   z.strictObject({ atMs: ms }),
   z.strictObject({ everyMs: ms.min(1), fromMs: ms }),
@@ -265,6 +283,7 @@ export const planSchema = z.strictObject({
   buckets: z.array(bucketSchema).min(1),
   clients: z.array(clientSchema),
   counters: z.array(counterSchema).optional(),
+  scans: z.array(scanSchema).optional(),
   changes: z.array(changeSchema),
   faults: z.array(faultSchema),
   faultyHost: faultyHostSchema.optional(),
@@ -277,6 +296,7 @@ export type Plan = Readonly<z.infer<typeof planSchema>>;
 export type PlannedBucket = Plan["buckets"][number];
 export type PlannedClient = Plan["clients"][number];
 export type PlannedCounter = z.infer<typeof counterSchema>;
+export type PlannedScan = z.infer<typeof scanSchema>;
 export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];
 export type FaultyHost = z.infer<typeof faultyHostSchema>;

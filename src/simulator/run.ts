@@ -30,6 +30,7 @@ import type { Troubles } from "./troubles.ts";
 import type { Figures, Verdict } from "./verdict.ts";
 import { DisksWatch, spaced } from "./disks-watch.ts";
 import { drawColdDisks } from "./disks.ts";
+import { Scanning } from "./scanning.ts";
 
 export interface RunOptions {
   /** Lines of the logs that come with a violation. Default 30. */
@@ -63,6 +64,7 @@ class Run {
   private readonly changes: Changes;
   private readonly waits: Waited[] = [];
   private readonly counting: Counting;
+  private readonly scanning: Scanning;
   private readonly watch: DisksWatch;
   private readonly violations: Violation[] = [];
   private readonly script: RunOptions["script"];
@@ -84,6 +86,7 @@ class Run {
       tap: (record, kind) => this.book.noteRecord(record, `message ${kind}`),
     });
     this.counting = new Counting(this.cluster);
+    this.scanning = new Scanning(this.cluster, () => this.isOver);
     this.watch = new DisksWatch(this.cluster);
     this.nemesis = new Nemesis(this.cluster, plan);
     this.changes = new Changes(this.cluster, this.nemesis.troubles);
@@ -112,6 +115,7 @@ class Run {
     makeBuckets(cluster, [...plan.buckets, ...(counters.length > 0 ? COUNT_BUCKETS : [])]);
     nemesis.schedule(plan.faults);
     const clients = this.startClients();
+    const scanned = Promise.allSettled([this.scanning.run(plan)]);
     const changed = changes.run(plan.changes);
     this.watchHints();
     this.watch.begin();
@@ -122,6 +126,8 @@ class Run {
     nemesis.end();
     cluster.world.runUntil(clients, CLIENTS_END_MS);
     this.comeToRest(changed);
+    const [scans] = cluster.world.runUntil(scanned);
+    if (scans.status === "rejected") throw scans.reason;
   }
 
   private get isCalm(): boolean {
@@ -215,6 +221,7 @@ class Run {
       waits,
       looks: watch.looks,
       finals,
+      scans: this.scanning.whole,
       isScripted: this.script !== undefined,
     });
     this.burnt = found.burnt;
@@ -258,6 +265,7 @@ class Run {
       unknown: countOf("info"),
       dots: book.count,
       burnt,
+      scans: this.scanning.whole.length,
       recoveries: { ...cluster.recoveries },
       virtualMs: Math.round(cluster.nowMs),
       events: cluster.world.scheduler.trace.eventCount,

@@ -116,6 +116,8 @@ class Search {
     this.attempt("the end", lists.withoutTheRest(this.plan));
     this.list("faults", this.plan.faults, (plan, own) => ({ ...plan, faults: [...own] }));
     this.list("changes", lists.indexesOf(this.plan.changes), lists.withChanges);
+    if (this.plan.scans !== undefined)
+      this.list("scans", this.plan.scans, (plan, own) => ({ ...plan, scans: [...own] }));
     this.list("clients", this.plan.clients, (plan, own) => ({ ...plan, clients: [...own] }));
     this.list("steps", lists.stepsOf(this.plan), lists.withSteps);
     this.nodes();

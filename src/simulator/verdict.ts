@@ -11,6 +11,8 @@ export interface Figures {
   readonly dots: number;
   /** Acknowledged writes that were on lost disks only. */
   readonly burnt: number;
+  /** Listings, exports and backups that ended without a gap, and were checked. */
+  readonly scans: number;
   /** Processes that were started again, after a kill and after a power loss. */
   readonly recoveries: { readonly kills: number; readonly powerLosses: number };
   readonly virtualMs: number;

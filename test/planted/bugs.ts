@@ -44,6 +44,7 @@ import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
+import { SCAN_BUGS } from "./scan-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
 export interface Edit {
@@ -112,6 +113,7 @@ export const OWN_RUN_NAMES = [
   "harmless rollbacks",
   "prefix deletions",
   "pages",
+  "scans",
   "full disks",
   "full manifest",
   "short lives",
@@ -808,6 +810,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...PAGE_BUGS,
+  ...SCAN_BUGS,
   ...FULL_DISK_BUGS,
   ...SHIPPING,
   ...ABSENCES,

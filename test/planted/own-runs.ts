@@ -83,6 +83,7 @@ import { runUnlink } from "../support/scenarios/unlink-run.ts";
 import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.ts";
 import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
 import type { OwnRun } from "./bugs.ts";
+import { runScans } from "../support/scenarios/scans-run.ts";
 
 /** A store that loses its power at any of its calls. */
 async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
@@ -174,6 +175,7 @@ export const OWN_RUNS = {
   "recovery points": (seed) => runPoints(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
+  scans: (seed) => runScans(seed),
   pages: (seed) => runPages(seed),
   "full manifest": (seed) => runFullManifest(seed),
   "full disks": (seed) => runFullDisks(seed),

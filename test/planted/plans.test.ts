@@ -7,7 +7,7 @@
 import { describe, expect, test } from "bun:test";
 import { brokenBySavedPlan } from "./saved-plans.ts";
 
-const STURDY = ["dot-reused", "lww-by-arrival", "tree-misses-update"];
+const STURDY = ["dot-reused", "lww-by-arrival", "tree-misses-update", "scan-outlives-its-layout"];
 
 describe("plans of planted bugs", () => {
   test.each(STURDY)(

@@ -23,7 +23,7 @@ test("a layout change completes while a member is away, and all checkers hold", 
 }, 60_000);
 
 test("the next change completes after the returning member has caught up: seed 700044", () => {
-  const plan = drawOutagePlan(700044);
+  const plan = drawOutagePlan(700044, false);
   const changes = plan.changes.slice(0, 2);
   const { violations, faults } = runPlan({ ...plan, durationMs: 9000, changes });
   expect(violations).toEqual([]);

@@ -41,12 +41,12 @@ test("a flood makes its node refuse requests, and the node recovers", () => {
 
 test.each([2720006])(
   "a late response is excused while the work of a flood still stalls its node: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: false })).story).toBe(""),
+  (seed) => expect(runPlan(drawPlan(seed, { isLong: false, hasScans: false })).story).toBe(""),
 );
 
 test.each([2770025])(
   "a write that only a healing replica could coordinate is refused as unavailable: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: false })).story).toBe(""),
+  (seed) => expect(runPlan(drawPlan(seed, { isLong: false, hasScans: false })).story).toBe(""),
 );
 
 test("a cut link parts two nodes, and no others", () => {

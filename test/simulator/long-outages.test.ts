@@ -60,6 +60,6 @@ test.each(sliced([1, 2, 3, 4, 5, 6], [2]))(
 
 test.each([93, 99])(
   "a session does not go back behind a write on the other side of a long partition: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: true })).story).toBe(""),
+  (seed) => expect(runPlan(drawPlan(seed, { isLong: true, hasScans: false })).story).toBe(""),
   60_000,
 );

@@ -37,6 +37,7 @@ function check(verdicts: readonly Verdict[]): void {
   // Faults that hit nothing prove nothing.
   expect(sum(({ unknown }) => unknown)).toBeGreaterThan(verdicts.length);
   expect(sum(({ failed }) => failed)).toBeGreaterThan(verdicts.length);
+  expect(sum(({ scans }) => scans)).toBeGreaterThan(verdicts.length);
   expect(sum(({ dots }) => dots)).toBeGreaterThan(verdicts.length * 50);
 }
 
@@ -54,7 +55,7 @@ describe("every invariant holds:", () => {
     ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
     ["a node that leaves restarts behind a network partition", 904045356],
     ["expired siblings are trimmed, and keep their dots", 404585331],
-  ])("%s", (_, seed) => void held(seed), 120_000);
+  ])("%s", (_, seed) => void held(seed, { hasScans: false }), 120_000);
 
   test("seven nodes in three racks", () => {
     for (const seed of freshSeeds(1))

@@ -66,14 +66,15 @@ const KEPT_SEEDS = [
 
 test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
   "every invariant holds in the shape of seed %d",
-  (seed) => expect(runPlan(drawShapedPlan(seed)).story).toBe(""),
+  (seed) =>
+    expect(runPlan(drawShapedPlan(seed, { hasScans: !KEPT_SEEDS.includes(seed) })).story).toBe(""),
   120_000,
 );
 
 test("a node whose wrong clock only one member has heard at its start stores no wrong expiry", () => {
-  expect(runPlan(drawStrainedPlan(597512222)).story).toBe("");
+  expect(runPlan(drawStrainedPlan(597512222, { hasScans: false })).story).toBe("");
 }, 120_000);
 
 test("a client brings back the context of an only replica that was removed by force", () => {
-  expect(runPlan(drawStrainedPlan(691412231)).story).toBe("");
+  expect(runPlan(drawStrainedPlan(691412231, { hasScans: false })).story).toBe("");
 }, 120_000);

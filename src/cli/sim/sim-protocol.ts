@@ -64,6 +64,7 @@ export function failedReport(name: string, message: string, path = ""): SimRepor
       unknown: 0,
       dots: 0,
       burnt: 0,
+      scans: 0,
       recoveries: { kills: 0, powerLosses: 0 },
       virtualMs: 0,
       events: 0,

@@ -40,6 +40,7 @@ import { LIST } from "./one-node.ts";
 import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
 import { StillClock } from "../fakes/still-clock.ts";
 import { BUCKET_KINDS } from "../../../src/quorum/bucket-kind.ts";
+import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 
 export const ZONE = { dc: "d", rack: "r", host: "h" };
 
@@ -207,13 +208,16 @@ export class ScanCluster implements Peers {
     await Promise.all(nodes.map((node) => this.stores.get(node)!.store.apply(batch)));
   }
 
+  nodeOf(id: NodeId, view: ClusterView): LocalNode {
+    const { store } = this.stores.get(id)!;
+    const identity = { nodeId: Uint8Array.fromHex(id), q: this.layout.q };
+    const views = new ViewHolder(view);
+    return makeLocalNode({ store, clock: this.clock, peers: this, identity, views });
+  }
+
   get listing(): Listing {
-    const { store } = this.stores.get(this.self)!;
-    const nodeId = Uint8Array.fromHex(this.self);
-    const identity = { nodeId, q: this.layout.q };
-    const views = new ViewHolder(this.view);
-    const node = makeLocalNode({ store, clock: this.clock, peers: this, identity, views });
-    return new Listing(Object.assign(node, { store: this.wrapOwn(store) }));
+    const node = this.nodeOf(this.self, this.view);
+    return new Listing(Object.assign(node, { store: this.wrapOwn(node.store) }));
   }
 
   page(request: Partial<ListRequest> = {}, bucket = testBucket()): Promise<ListPage> {
@@ -231,8 +235,7 @@ export class ScanCluster implements Peers {
       // The scans of several nodes under way take turns.
       await Promise.resolve();
       if (this.unreachable.has(node)) throw new PeerError("not-sent", "unreachable", node);
-      const { store } = this.stores.get(node)!;
-      const own = { store, clock: this.clock, identity: { q: this.layout.q } } as never;
+      const own = this.nodeOf(node, viewOf(this.layout, node, this.phases));
       const keysMax = Math.min(request.keysMax, this.peerPageKeys);
       return this.onScan(node, await answerScan(own, { ...request, keysMax }), request);
     } finally {

@@ -27,7 +27,7 @@ export function runStrong(
 
 /** The layout changes run while nodes are dead or cut off. */
 export function runStrongBesideAbsent(seed: number): string {
-  const plan = drawOutagePlan(seed);
+  const plan = drawOutagePlan(seed, false);
   const knobs = { ...plan.knobs, gcDelayMs: "12s" };
   return runStrongPlan(seed, { ...plan, knobs }, 0, () => undefined);
 }

@@ -11,7 +11,6 @@ import { BucketAdmin } from "../../whole-buckets/bucket-changes/bucket-admin.ts"
 import { BucketInventory } from "../../whole-buckets/listing/bucket-inventory.ts";
 import { PrefixDeletions } from "../../whole-buckets/deletion/prefix-deletions.ts";
 import { PagedDeletes } from "../../whole-buckets/deletion/paged-deletes.ts";
-import type { KeptScans } from "../../whole-buckets/listing/kept-scans.ts";
 import { Listing } from "../../whole-buckets/listing/listing.ts";
 import type { PauseGuard } from "../../membership/pause-guard.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
@@ -46,7 +45,7 @@ export class ClientRequests implements Mechanism {
   readonly buckets: BucketRequests;
   readonly backups: KeyRestore;
   readonly deletions: PrefixDeletions;
-  readonly keptScans: KeptScans;
+  readonly listing: Listing;
   readonly topics: Topics;
   readonly replicated: ReplicatedKeys;
   readonly strong: StrongKeys;
@@ -80,8 +79,7 @@ export class ClientRequests implements Mechanism {
     this.repairs = shared.repairs;
     this.replicated = new ReplicatedKeys(shared);
 
-    const listing = new Listing(node);
-    this.keptScans = listing.kept;
+    const listing = (this.listing = new Listing(node));
     const inventory = new BucketInventory(node, listing);
     const feed = (this.feed = new ChangeFeed(node));
     this.points = new RecoveryPoints(node, gate, feed, listing.kept);
@@ -149,7 +147,7 @@ export class ClientRequests implements Mechanism {
     this.#gate.isClosed = true;
     const stopping = Promise.all([this.deletions.stop(), this.#kinds.stop()]);
     this.voter.stop();
-    this.keptScans.stop();
+    this.listing.kept.stop();
     this.#chunkWrites.stop();
     this.sweep.rounds.stop();
     this.#watching.stop();

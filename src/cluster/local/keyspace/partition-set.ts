@@ -27,6 +27,10 @@ export class PartitionSet {
     return byte < this.bytes.length && ((this.bytes[byte]! >> (partition & 7)) & 1) === 1;
   }
 
+  hasAll(other: PartitionSet): boolean {
+    return other.bytes.every((bits, at) => (bits & ~(this.bytes[at] ?? 0)) === 0);
+  }
+
   /** In ascending order. */
   members(): number[] {
     const members: number[] = [];

@@ -82,12 +82,15 @@ class Proposer {
   async #prepare(): Promise<Ballot | undefined> {
     const { id, buckets } = this.#node;
     const { bucket, base, allowed } = this.#change;
+    const layoutVersion = this.#node.view.readLayout.version;
     const fence = { ...this.#attempt, kind: "fence" } as const;
     if (!(await this.#allAgree(this.#members.slice(0, 1), fence))) return undefined;
     if (!(await this.#allAgree(this.#members.slice(1), fence))) return undefined;
     if (buckets.entryOf(bucket) !== base) return undefined;
     const inspect = { ...this.#attempt, kind: "inspect", allowed } as const;
     if (!(await this.#allAgree(this.#members, inspect))) return undefined;
+    // Keys may have moved to a member that was inspected before they arrived.
+    if (this.#node.view.readLayout.version !== layoutVersion) return undefined;
     const voters = this.#members.filter((member) => member !== id);
     const ballot = { ...this.#attempt, entry: await this.#change.propose(), voters };
     return (await this.#allAgree([id], { ...ballot, kind: "vote", allowed })) ? ballot : undefined;

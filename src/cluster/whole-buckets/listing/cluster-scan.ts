@@ -7,16 +7,25 @@
  *   that no source lists is on none of them.
  * - A source that fails or has lost data is replaced, from where it stopped, by another serving replica of each
  *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
+ * - Former replicas drop their keys once reads have moved to a new layout. Pages that arrive after that are discarded,
+ *   and the scan continues from its position with the new replicas.
  * - A digest counts only if another source has sent its record. Otherwise its source rewinds, and sends the record.
  * - Pages are read at different times: a key appears as it was at some moment during the scan, and a key written
  *   meanwhile may or may not appear.
  *
  * Memory: at most two pages per source, about `BUFFERED_BYTES_MAX` in total.
  */
-import { EMPTY_BYTES, compareBytes, equalBytes, prefixSuccessor } from "../../../base/bytes.ts";
+import {
+  EMPTY_BYTES,
+  compareBytes,
+  concatBytes,
+  equalBytes,
+  prefixSuccessor,
+} from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { ClusterView } from "../../local/view/cluster-view.ts";
+import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
+import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
 import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
 import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
@@ -30,6 +39,7 @@ const PAGE_BYTES_MIN = 4096;
 /** A source's first page has its share of the wanted keys, plus this many for variance and for deleted keys. */
 const SPARE_KEYS = 16;
 const FIRST_PAGE_KEYS_MAX = 1024;
+const ZERO = new Uint8Array([0]);
 
 export class ClusterScan implements KeyScan {
   key: Uint8Array = EMPTY_BYTES;
@@ -38,7 +48,12 @@ export class ClusterScan implements KeyScan {
   readonly sequence = 0;
   isValid = false;
   private readonly plan: ScanPlan;
-  private readonly view: ClusterView;
+  private readonly range: KeyRange;
+  /** The layout by which the sources were chosen, and the bucket's replication factor then. */
+  private layoutVersion = 0;
+  private copies: ReplicaCount = 0;
+  /** Where the last move has led if it skipped a group. Otherwise the scan is right behind `key`. */
+  private skippedTo: Uint8Array | undefined;
   /** Replacements follow the sources that failed. There is at most one per node and partition. */
   private readonly sources: ScanSource[] = [];
   /** Sources that hold the current key. */
@@ -49,19 +64,37 @@ export class ClusterScan implements KeyScan {
   private hasGap = false;
 
   constructor(plan: ScanPlan, range: KeyRange) {
-    const { view } = plan.local;
     this.plan = plan;
-    this.view = view;
-    if (isEmptyRange(range)) return;
-    const copies = view.copiesOf(plan.bucket);
-    const coverage = coverByQuorum(view, copies, (node) => this.isReachable(node));
-    this.hasGap = !coverage.partial.isEmpty || !coverage.missing.isEmpty;
-    this.addSources(coverage.nodes, range);
+    this.range = range;
+    this.chooseSources(plan.bucket);
+  }
+
+  private chooseSources(bucket: Bucket): void {
+    const { view } = this.plan.local;
+    const { rest } = this;
+    this.layoutVersion = view.readLayout.version;
+    this.copies = view.copiesOf(bucket);
+    this.sources.length = 0;
+    this.failed.clear();
+    this.replaced.clear();
+    if (isEmptyRange(rest)) return;
+    const coverage = coverByQuorum(view, this.copies, (node) => this.isReachable(node));
+    this.hasGap ||= !coverage.partial.isEmpty || !coverage.missing.isEmpty;
+    this.addSources(coverage.nodes, rest);
     const covered = PartitionSet.none(view.layout.q).bytes;
     for (const source of this.sources) {
       source.digested = covered.slice();
       source.partitions.bytes.forEach((bits, at) => (covered[at]! |= bits));
     }
+  }
+
+  /** The part of the range that the reader has not passed. */
+  private get rest(): KeyRange {
+    const { range, key, skippedTo } = this;
+    if (key === EMPTY_BYTES) return range;
+    return this.plan.isReverse
+      ? { lower: range.lower, upper: skippedTo ?? key }
+      : { lower: skippedTo ?? concatBytes(key, ZERO), upper: range.upper };
   }
 
   get gap(): HutchError | undefined {
@@ -81,12 +114,17 @@ export class ClusterScan implements KeyScan {
     return this.settle();
   }
 
-  /** Terminates because a node fails at most once, and a source is replaced only once. */
+  /** Terminates because under one layout a node fails at most once, and a source is replaced only once. */
   private async fill(): Promise<void> {
     for (;;) {
       const dry = this.sources.filter((source) => source.isDry);
       if (dry.length === 0) break;
       await Promise.all(dry.map((source) => source.fill()));
+      const { view, buckets } = this.plan.local;
+      if (view.readLayout.version !== this.layoutVersion) {
+        this.chooseSources(buckets.get(this.plan.bucket.name));
+        continue;
+      }
       for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
       for (const source of dry) this.replaceSource(source);
     }
@@ -95,11 +133,13 @@ export class ClusterScan implements KeyScan {
 
   next(): void {
     for (const source of this.holders) source.advance();
+    this.skippedTo = undefined;
     this.isSettled = false;
   }
 
   skip(group: Uint8Array): void {
     const behind = this.plan.isReverse ? group : prefixSuccessor(group);
+    this.skippedTo = behind;
     for (const source of this.sources)
       if (behind === undefined) source.end();
       else source.seek(behind);
@@ -167,9 +207,8 @@ export class ClusterScan implements KeyScan {
   private replaceSource(source: ScanSource): void {
     if (source.unanswered === undefined || this.replaced.has(source)) return;
     this.replaced.add(source);
-    const { view } = this;
-    const coverage = cover(view, {
-      n: view.copiesOf(this.plan.bucket),
+    const coverage = cover(this.plan.local.view, {
+      n: this.copies,
       partitions: source.partitions.members(),
       copies: 1,
       mayAsk: (node, partition) => this.mayReplace(node, partition),
@@ -188,14 +227,14 @@ export class ClusterScan implements KeyScan {
     const count = this.sources.length + nodes.length;
     const bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(PAGE_BYTES_MAX, budgetBytes(count)));
     for (const covering of nodes) {
-      const share = covering.partitions.members().length / this.view.layout.q;
+      const share = covering.partitions.members().length / this.plan.local.identity.q;
       const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + SPARE_KEYS);
       this.sources.push(new ScanSource(this.plan, covering, range, { firstKeys, bytesMax }));
     }
   }
 
   private isReachable(node: NodeId): boolean {
-    return node === this.view.self || this.plan.local.peers.isReachable(node);
+    return node === this.plan.local.id || this.plan.local.peers.isReachable(node);
   }
 }
 

@@ -31,7 +31,7 @@ import { type KeyRange, type KeyScan, ScanTurn } from "../../local/keyspace/key-
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { KeptScans } from "./kept-scans.ts";
 import { decodeCursor, encodeCursor } from "./list-cursor.ts";
-import { SCAN_TIMEOUT_MS } from "./scan-answer.ts";
+import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { sizeOf } from "../../../quorum/whole-value.ts";
@@ -45,6 +45,8 @@ const BACKGROUND_TURN_KEYS = 64;
 
 export class Listing {
   readonly kept: KeptScans;
+  /** The simulator lowers it, so that a scan of a few keys has many pages. */
+  pageKeysMax = PAGE_KEYS_MAX;
   private readonly node: LocalNode;
 
   constructor(node: LocalNode) {
@@ -176,8 +178,11 @@ export class Listing {
     if (view.isWhole)
       return new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse);
     const expiredByMs = trimmedByMs(this.node);
-    const { node: local, kept } = this;
-    return new ClusterScan({ local, kept, bucket, isReverse, wantedKeys, expiredByMs }, range);
+    const { node: local, kept, pageKeysMax } = this;
+    return new ClusterScan(
+      { local, kept, bucket, isReverse, wantedKeys, pageKeysMax, expiredByMs },
+      range,
+    );
   }
 }
 

@@ -20,8 +20,9 @@ import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { ScanMessage, ScanReply, ScannedEntry } from "../../peers/peer-messages.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
+import { expectFilled } from "./filled-partitions.ts";
 
-type NodeParts = NodeWith<"identity" | "clock" | "store" | "work">;
+type NodeParts = NodeWith<"identity" | "clock" | "store" | "work" | "view" | "buckets">;
 
 /** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
 export const PAGE_KEYS_MAX = 4096;
@@ -61,13 +62,16 @@ export async function answerScan(
 }
 
 function openScan(
-  { store, clock, identity }: NodeParts,
+  node: NodeParts,
   { bucket, partitions, lower, upper, isReverse }: ScanMessage,
 ): BucketScan | PartitionScan {
+  const { store, clock, identity } = node;
   const set = new PartitionSet(partitions);
   const range: KeyRange = { lower, upper: upper.length === 0 ? undefined : upper };
-  if (bucket !== "")
+  if (bucket !== "") {
+    expectFilled(node, bucket, set);
     return new BucketScan(store, clock, bucketPrefix(bucket), identity.q, range, isReverse, set);
+  }
   const known = set.members().filter((partition) => partition < identity.q);
   return new PartitionScan(store, known, range, isReverse);
 }

@@ -26,7 +26,16 @@ import type { KeptScans } from "./kept-scans.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, answerScan } from "./scan-answer.ts";
 
 type NodeParts = NodeWith<
-  "id" | "identity" | "clock" | "store" | "peers" | "work" | "view" | "cluster" | "ports"
+  | "id"
+  | "identity"
+  | "clock"
+  | "store"
+  | "peers"
+  | "work"
+  | "view"
+  | "cluster"
+  | "ports"
+  | "buckets"
 >;
 
 const FIRST_PAGE_BYTES = 256 * 1024;
@@ -46,6 +55,8 @@ export interface ScanPlan {
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
   readonly wantedKeys: number;
+  /** The most keys in one page of a source. */
+  readonly pageKeysMax: number;
   /** Values that have expired by this time come as tombstones; 0 for none. */
   readonly expiredByMs: number;
 }
@@ -150,7 +161,7 @@ export class ScanSource {
       lower: this.range.lower,
       upper: this.range.upper ?? EMPTY_BYTES,
       isReverse,
-      keysMax: this.pageKeys,
+      keysMax: Math.min(this.pageKeys, this.plan.pageKeysMax),
       bytesMax: this.pageBytes,
     };
     this.pageKeys = Math.min(2 * this.pageKeys, PAGE_KEYS_MAX);

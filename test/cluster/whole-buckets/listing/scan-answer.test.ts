@@ -57,7 +57,7 @@ const ROOMY = { memtableBytes: 16 << 20, walSegmentBytes: 64 << 20 };
 test("a scan unpacks large records only where it gives them", async () => {
   const compression = new CountingCompression();
   const { store, close } = await storeWithLargeRecords(compression);
-  const options = { store, clock: new StillClock(), identity: { q: Q } };
+  const options = makeLocalNode({ store, clock: new StillClock(), identity: { q: Q } });
   for (const isReverse of [false, true]) {
     const { entries } = await answerScan(options, { ...ALL, isReverse });
     expect(entries).toHaveLength(3 * Q);
