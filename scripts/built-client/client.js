@@ -194,7 +194,8 @@ var KNOWN_OPTIONS = {
     ...["ttl", "expiresAt", "touch", "ifMatch", "ifNoneMatch", "idempotencyKey", "metadata"],
     ...["contentType", "contentEncoding", "range", "dot", "onProgress", "onError", "wait"],
     ...["prefix", "start", "end", "isReverse", "limit", "cursor", "delimiter", "all", "dryRun"],
-    ...["since", "onReady", "onMarker", "resizeCaches"]
+    ...["since", "onReady", "onMarker", "resizeCaches"],
+    ...["kind", "key", "value", "etag"]
   ]
 };
 var EXPIRY = /^(?:ttl|[ep]x(?:at)?|expiration(?:Ttl)?|expires?(?:In|At))$/i;

@@ -159,15 +159,15 @@ export const CLIENT: readonly PlantedBug[] = [
   sceneBug(
     "bare-ttl-unreported",
     "A TTL in place of the options is dropped silently.",
-    "values/arguments.ts",
+    "bucket.ts",
     'typeof options === "string" || ',
     "",
   ),
   sceneBug(
     "handle-ttl-unreported",
     "The TTL of a handle is dropped silently.",
-    "bucket.ts",
-    'warnOfIgnoredTtl(options, "bucket()", calls.platform);',
+    "hutch-client.ts",
+    'warnOfUnknownOptions(options, "bucket", this.#calls.platform);',
     "",
   ),
   sceneBug(
