@@ -15,6 +15,8 @@ export interface ReplicaHealth {
   readonly serves: boolean;
   /** It may vote on strong keys. */
   readonly votes: boolean;
+  /** The other replicas that it cannot call. An earlier release does not report them. */
+  readonly unreached?: readonly string[] | undefined;
 }
 
 /** One node's part in the change to a layout version. The parts of all nodes add up to the whole transfer. */
@@ -27,7 +29,7 @@ export interface HandoverProgress {
 }
 
 /** Nodes of different versions exchange this JSON, so a later version may only add members. */
-export interface NodeTransfer extends ReplicaHealth {
+export interface NodeTransfer extends Omit<ReplicaHealth, "unreached"> {
   /** 0 for no limit. */
   readonly limitBytesPerSecond: number;
   readonly handover?: HandoverProgress | undefined;
@@ -52,6 +54,8 @@ export interface StopVerdict {
   readonly partitions: number;
   /** The other replicas of those partitions that do not count now. */
   readonly waitingFor: readonly string[];
+  /** The replicas that serve, but reach too few of each other. */
+  readonly disconnected?: readonly string[];
   /** The buckets that are affected however long one waits, because they need all replicas or are caches. */
   readonly bucketsWithoutSpare: readonly string[];
 }

@@ -151,6 +151,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 
   "GET /v1/admin/facts": json("getNodeFacts", "NodeFacts"),
   "GET /v1/admin/settings": json("getSettings", "Settings"),
+  "GET /v1/admin/reach": json("checkReach", "Reach"),
   "GET /v1/admin/transfer": json("getNodeTransfer", "NodeTransfer"),
   "POST /v1/admin/transfer/limit": json("limitNodeTransfers", "TransferLimit"),
   "GET /v1/admin/hints": json("listHints", "HintList"),

@@ -293,6 +293,7 @@ test("the responses about the cluster", async () => {
     await call(200, `POST /v1/${scope}/transfer/limit`, { bytesPerSecond: 0 });
   }
   await get("/v1/cluster/can-stop");
+  await get("/v1/admin/reach");
   await call(202, "POST /v1/admin/drain");
 });
 

@@ -271,8 +271,8 @@ const MOVING: readonly PlantedBug[] = [
     "transfer-limit-ignored",
     "Pages are sent without regard to the operator's limit.",
     "cluster/peers/pacing/transfer-pace.ts",
-    "if (this.bytesPerSecond === 0) return;",
-    "return;",
+    "if (this.bytesPerSecond === 0) return 0;",
+    "return 0;",
   ),
   moving(
     8,
@@ -321,6 +321,22 @@ const MOVING: readonly PlantedBug[] = [
     "cluster/repair/anti-entropy/anti-entropy.ts",
     "if (await this.repairTree(tree, options))",
     "if (missedSinceMs !== undefined || (await this.repairTree(tree, options)))",
+  ),
+  moving(
+    15,
+    "limited-sender-is-silent",
+    "A sender that waits for the limit lets its shipment lapse.",
+    "cluster/membership/shipping/ship-sender.ts",
+    "this.emptyPageAt(progress.cursor)",
+    "undefined",
+  ),
+  moving(
+    16,
+    "leave-ignores-disk-space",
+    "A node leaves although its data cannot fit on the others.",
+    "cluster/interface/admin/space-objection.ts",
+    "spareBytes < bytes",
+    "spareBytes < 0",
   ),
 ];
 

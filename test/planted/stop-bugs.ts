@@ -16,4 +16,10 @@ export const STOP_CHECKS: readonly PlantedBug[] = [
     foundBy: "stop checks",
     edits: [{ file: CHECK, find: "health?.serves !== true", replace: "health?.serves === false" }],
   },
+  {
+    name: "stop-ignores-partition",
+    what: "Two replicas that cannot reach each other count as a quorum.",
+    foundBy: "stop checks",
+    edits: [{ file: CHECK, find: "serving.length - apart.length", replace: "serving.length" }],
+  },
 ];

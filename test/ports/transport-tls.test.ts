@@ -253,3 +253,31 @@ function tlsCall(address: string, options: tls.ConnectionOptions): Promise<strin
     socket.on("close", () => resolve("closed"));
   });
 }
+
+test.each([
+  [false, false, "it responds like a client port"],
+  [true, true, "it responds like a client port"],
+  [true, false, "or be a client port"],
+  [false, true, "or it is a client port"],
+])(
+  "a client port (TLS: %p) is called so by a node (TLS: %p)",
+  async (hasPortTls, hasNodeTls, text) => {
+    const security = hasPortTls ? { tls: { cert: own.cert, key: own.key } } : {};
+    await using port = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      ...security,
+      fetch: () => new Response(""),
+    });
+    const other = bunPeers(hasNodeTls ? own : undefined);
+    const { transport } = await other.bind();
+    const connected = transport.connect(
+      `127.0.0.1:${port.port}`,
+      bytesOf("x"),
+      2000,
+      new Heard().open,
+    );
+    expect(await connected.catch((error: Error) => error.message)).toContain(text);
+    await other.closeAll();
+  },
+);

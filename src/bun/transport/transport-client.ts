@@ -41,6 +41,9 @@ const REFUSAL_BYTES_MAX = 64 * 1024;
 const RESET = "reset by the peer";
 /** Before a link is open. With TLS the handshake is over on this side when the other one looks at the certificate. */
 const MAY_WANT_TLS = "; it may want TLS, with peer-cert, peer-key and peer-ca";
+const CLIENT_PORT = "a client port; give the peer address of that node, which is its setting peer";
+/** The runtime's message for a server with TLS that has only HTTP/1.1. */
+const NO_HTTP2 = "h2 is not supported";
 const MAY_REFUSE = "; if it refuses the certificate of this node, its log says why";
 
 export interface Dial {
@@ -98,23 +101,32 @@ export class LinkConnection {
     if (this.isEnded) return;
     this.isEnded = true;
     clearTimeout(this.timer);
+    const { rstCode } = this.stream;
     this.session.destroy();
     this.link.end(reason);
     // Does nothing when it was open.
-    this.outcome.reject(this.failure(reason));
+    this.outcome.reject(this.failure(reason, rstCode));
     this.onEnded();
   }
 
   /** A caller that learns that the connection was refused knows that no process is there. */
-  private failure(reason: string): Error {
+  private failure(reason: string, resetCode: number | undefined): Error {
     const { address, systemCode } = this;
     const { tls: ownTls } = this.dial;
     if (systemCode === undefined) {
-      const hint = ownTls === undefined ? MAY_WANT_TLS : MAY_REFUSE;
+      // The runtime resets the stream with this code if the response is not HTTP/2.
+      const isGarbled =
+        reason === RESET &&
+        ownTls === undefined &&
+        resetCode === http2.constants.NGHTTP2_INTERNAL_ERROR;
+      if (isGarbled || reason === NO_HTTP2)
+        return new Error(`Cannot connect to "${address}": it responds like ${CLIENT_PORT}`);
+      const hint = ownTls === undefined ? `${MAY_WANT_TLS}, or be ${CLIENT_PORT}` : MAY_REFUSE;
       return new Error(`Cannot connect to "${address}": ${reason}${reason === RESET ? hint : ""}`);
     }
     const trouble = ownTls && handshakeTrouble(systemCode);
-    const error = new Error(`Cannot connect to "${address}": ${trouble ?? systemCode}`);
+    const doubt = systemCode === "ERR_SSL_WRONG_VERSION_NUMBER" ? `; or it is ${CLIENT_PORT}` : "";
+    const error = new Error(`Cannot connect to "${address}": ${trouble ?? systemCode}${doubt}`);
     return Object.assign(error, { code: systemCode });
   }
 

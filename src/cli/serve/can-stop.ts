@@ -25,17 +25,24 @@ export async function canStop(options: Options): Promise<void> {
 }
 
 function report(verdict: StopVerdict): void {
-  const { partitions, waitingFor, bucketsWithoutSpare } = verdict;
+  const { partitions, bucketsWithoutSpare } = verdict;
   const names = fewNames(verdict.nodes);
-  const remedy =
-    waitingFor.length > 0
-      ? `wait until the replicas of ${fewNames(waitingFor)} serve again`
-      : "stop fewer nodes at once, or let the layout change finish";
   if (!verdict.canStop)
-    throw refusal(names, `${counted(partitions, "partition")} would lack a quorum; ${remedy}`);
+    throw refusal(
+      names,
+      `${counted(partitions, "partition")} would lack a quorum; ${remedyOf(verdict)}`,
+    );
   print(`${visible(names)} can stop`);
   if (bucketsWithoutSpare.length > 0)
     print(`these buckets can never spare a replica: ${visible(bucketsWithoutSpare.join(", "))}`);
+}
+
+function remedyOf({ waitingFor, disconnected }: StopVerdict): string {
+  if (disconnected !== undefined)
+    return `${fewNames(disconnected)} cannot reach each other, so check the network between them`;
+  return waitingFor.length > 0
+    ? `wait until the replicas of ${fewNames(waitingFor)} serve again`
+    : "stop fewer nodes at once, or let the layout change finish";
 }
 
 /** A node without the route gets a stricter rule: all other nodes serve, and no layout change is in progress. */

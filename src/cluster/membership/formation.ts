@@ -129,7 +129,8 @@ export class Formation {
     const known = layouts?.members.values() ?? [self, ...waiting.values()];
     const isNamesake = ({ id, name }: LayoutMember): boolean =>
       name === member.name && id !== member.id && name !== replaces;
-    if ([...known].some(isNamesake)) throw nameTaken(member.name);
+    const namesake = [...known].find(isNamesake);
+    if (namesake !== undefined) throw nameTaken({ member, replaces }, namesake.id, local?.view);
     const life = { beforeMs, startedMs, nowMs: this.nowMs() };
     if (local !== undefined && layouts !== undefined) {
       const { clusterId, clusterSecret, fork } = local.identity;

@@ -23,7 +23,9 @@ import { spelledSize } from "../text/spelled.ts";
 
 const OF_NODE = "/v1/admin/transfer";
 const OF_CLUSTER = "/v1/cluster/transfer";
+const REACH_PATH = "/v1/admin/reach";
 
+const REACH = z.object({ unreached: z.array(z.string()) });
 const PROGRESS = z.object({ done: z.number(), total: z.number(), perSecond: z.number() });
 const NODE_TRANSFER = z.object({
   serves: z.boolean(),
@@ -72,6 +74,20 @@ export const transferRoutes: readonly Route[] = [
       "Check whether all partitions keep their quorums without a node; `canStop` has the result",
       verdictOf,
     ),
+    query: STOP_QUERY,
+  },
+  {
+    ...view(
+      REACH_PATH,
+      "List the replicas that this node cannot call, but needs once some nodes stop",
+      async (exchange) => ({
+        unreached: await exchange.services.admin.transfers
+          .stopCheck(stoppingIn(exchange))
+          .unreached(),
+      }),
+    ),
+    role: "admin",
+    headers: NODE_HEADERS,
     query: STOP_QUERY,
   },
   {
@@ -128,12 +144,15 @@ function reportsOf(
 ): Map<string, NodeTransfer> {
   const reports = new Map([[services.kv.nodeId, services.admin.transfers.own()]]);
   for (const node of surveyed) {
-    if (node.outcome !== "responded") continue;
-    const json: unknown = attempt(SyntaxError, () => JSON.parse(utf8Text(node.body) ?? ""));
-    const { data } = NODE_TRANSFER.safeParse(json);
+    const { data } = NODE_TRANSFER.safeParse(jsonOf(node));
     if (data !== undefined) reports.set(node.name, data);
   }
   return reports;
+}
+
+function jsonOf(node: SurveyedNode): unknown {
+  if (node.outcome !== "responded") return undefined;
+  return attempt(SyntaxError, () => JSON.parse(utf8Text(node.body) ?? ""));
 }
 
 function sumOf(parts: readonly Progress[]): Estimate {
@@ -173,18 +192,36 @@ async function limitAll(exchange: Exchange): Promise<LimitChange> {
   };
 }
 
+function stoppingIn({ services, query }: Exchange): readonly string[] {
+  return (
+    query.text("nodes")?.split(",") ?? [services.kv.nodeId, ...(services.neighbours?.() ?? [])]
+  );
+}
+
 async function verdictOf(exchange: Exchange): Promise<StopVerdict> {
-  const { services, query } = exchange;
-  const names = query.text("nodes")?.split(",") ?? [
-    services.kv.nodeId,
-    ...(services.neighbours?.() ?? []),
-  ];
+  const { services } = exchange;
+  const names = stoppingIn(exchange);
   const check = services.admin.transfers.stopCheck(names);
-  const request = { method: "GET", target: OF_NODE, headers: [], body: EMPTY_BYTES };
-  const surveyed = (await services.others?.sendToEach(request, check.neighbours())) ?? [];
+  const askNeighbours = async (target: string): Promise<readonly SurveyedNode[]> =>
+    services.others?.sendToEach(
+      { method: "GET", target, headers: [], body: EMPTY_BYTES },
+      check.neighbours(),
+    ) ?? [];
+  const [surveyed, probed, unreached] = await Promise.all([
+    askNeighbours(OF_NODE),
+    askNeighbours(`${REACH_PATH}?nodes=${[...new Set(names)].map(encodeURIComponent).join()}`),
+    check.unreached(),
+  ]);
   const heard = new Map<string, ReplicaHealth>(reportsOf(exchange, surveyed));
   // The refusal of an earlier release shows that the node runs, and gossip says whether it serves.
   for (const { name, outcome } of surveyed)
     if (outcome === "too-old") heard.set(name, { serves: true, votes: true });
+  const { nodeId } = services.kv;
+  heard.set(nodeId, { ...services.admin.transfers.own(), unreached });
+  for (const node of probed) {
+    const [health, reach] = [heard.get(node.name), REACH.safeParse(jsonOf(node)).data];
+    if (health !== undefined && reach !== undefined) heard.set(node.name, { ...health, ...reach });
+    else if (node.outcome !== "too-old") heard.delete(node.name);
+  }
   return check.verdict(heard);
 }

@@ -71,9 +71,12 @@ export interface TransferApi {
   limit(bytesPerSecond: number): void;
   /** The members that are catching up, and the lost ones whose replicas are still being rebuilt. */
   recovering(): readonly string[];
+  /** A clause with the command that replaces this member; `undefined` if it is none. */
+  replacementAdvice(name: string): string | undefined;
   /** The verdict needs the health of the `neighbours`, by name. Throws `bad-request` for an unknown name. */
   stopCheck(names: readonly string[]): {
     neighbours(): ReadonlySet<string>;
+    unreached(): Promise<readonly string[]>;
     verdict(heard: ReadonlyMap<string, ReplicaHealth>): StopVerdict;
   };
 }

@@ -189,6 +189,7 @@ export const ADMIN_SCHEMAS = {
     ),
     catchUp: optional(named("Progress")),
   }),
+  Reach: object({ unreached: list(TEXT) }),
   TransferLimit: objectOf<LimitChange>({
     bytesPerSecond: INTEGER,
     applied: about("These nodes keep the limit until they restart.", TEXTS),
@@ -197,6 +198,7 @@ export const ADMIN_SCHEMAS = {
   StopVerdict: objectOf<StopVerdict>({
     nodes: TEXTS,
     canStop: BOOLEAN,
+    disconnected: optional(list(TEXT)),
     partitions: about("The number of partitions that would lack a quorum.", INTEGER),
     waitingFor: about("Their other replicas that do not count now.", TEXTS),
     bucketsWithoutSpare: about("Caches, and the buckets that need all replicas.", TEXTS),

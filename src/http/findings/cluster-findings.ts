@@ -22,6 +22,12 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     const { name, outcome } = node;
     const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;
     if (facts !== undefined) checked.push({ ...facts, name });
+    else if (outcome === "down")
+      unchecked.push({
+        name,
+        outcome,
+        replacement: services.admin.transfers.replacementAdvice(name),
+      });
     else unchecked.push({ name, outcome: outcome === "responded" ? "silent" : outcome });
   }
   // A token with scopes learns nothing about other buckets.

@@ -26,14 +26,15 @@ const OPEN_FILES_EXHAUSTED_SHARE = 0.8;
 /** A message lists this many names or groups, and counts the rest. */
 const NAMES_SHOWN = 4;
 const LOST_NODE_REMEDY =
-  "If a node is lost for good, start an empty one with `hutch serve --seeds ADDRESS --replace NAME`, " +
-  "or run `hutch remove` if enough nodes remain.";
+  "If a node is lost for good, replace it with the command of the finding node-down, or remove it.";
 
 export type CheckedNode = NodeFacts & { readonly name: string };
 
 export interface UncheckedNode {
   readonly name: string;
   readonly outcome: "down" | "silent" | "too-old";
+  /** A clause with the command that replaces the node. */
+  readonly replacement?: string | undefined;
 }
 
 export function findingsOf(
@@ -91,6 +92,7 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
   const having = (wanted: UncheckedNode["outcome"]): UncheckedNode[] =>
     nodes.filter(({ outcome }) => outcome === wanted);
   const down = having("down");
+  const lost = down.find(({ replacement }) => replacement !== undefined);
   return [
     ...about(
       down,
@@ -98,7 +100,11 @@ function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         code: "node-down",
         severity: "problem",
         remedy:
-          "Start each such node, or read in its log why it cannot connect. " + LOST_NODE_REMEDY,
+          "Start each such node, or read in its log why it cannot connect. " +
+          (lost === undefined
+            ? "Run `hutch remove` for one that is lost for good."
+            : `If ${lost.name} is lost for good, ${lost.replacement}. ` +
+              `Or run \`hutch remove ${lost.name}\` if enough nodes remain.`),
       },
       (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
     ),
@@ -475,7 +481,8 @@ function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
       severity: "problem",
       remedy:
         "Free disk space, for example by removing old snapshots, or by deleting keys and running " +
-        "`hutch maintain compact`, or add a node. If the disk has room, the log says what fails.",
+        "`hutch maintain compact`, or add a node. If a layout change is filling the disk, undo it with " +
+        "`hutch layout revert`. If the disk has room, the log says what fails.",
     },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
   );

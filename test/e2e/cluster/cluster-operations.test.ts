@@ -106,6 +106,8 @@ describe("strangers", () => {
   test("a fresh node with a name that another has ends with 78 and says why", async () => {
     const { exitCode, stderr } = await hutch(stranger("n3").args);
     expect(stderr).toContain('another one is called "n3"');
+    expect(stderr).toContain("--node-id NAME");
+    expect(stderr).not.toContain("--force");
     expect(exitCode).toBe(78);
   });
 

@@ -586,8 +586,10 @@ export class FakeAdmin implements AdminApi {
     own: () => ({ serves: true, votes: true, limitBytesPerSecond: 0 }),
     limit: () => {},
     recovering: () => [],
+    replacementAdvice: () => undefined,
     stopCheck: (nodes) => ({
       neighbours: () => new Set(),
+      unreached: async () => [],
       verdict: () => ({
         nodes,
         canStop: true,

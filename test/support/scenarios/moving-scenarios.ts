@@ -1,7 +1,8 @@
 /** One scenario for each rule by which a replica is filled, is dropped or catches up. Each throws if its rule is broken. */
-import { deepStrictEqual as same, ok } from "node:assert";
+import { deepStrictEqual as same, match, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { OneByOne, SharedTurn } from "../../../src/base/concurrency/one-by-one.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { boundsIn } from "../../../src/cluster/local/keyspace/partition-scan.ts";
 import { dropRecords } from "../../../src/cluster/membership/layout/handover.ts";
@@ -13,6 +14,7 @@ import { WriteBatch } from "../../../src/storage/store.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { damageOf } from "../disk-damage.ts";
 import { RANGE_JOBS, boundsOf } from "../range-jobs.ts";
+import { sendJson } from "./stop-run.ts";
 
 const KEYS = 96;
 const VALUE = "x".repeat(1100);
@@ -329,6 +331,55 @@ function exchangeDecides(seed: number): void {
   ok(caughtUp(cluster, misdate) > 0);
 }
 
+function pauseAfterLargeValue(seed: number): void {
+  for (const isReceiverLimited of [false, true]) {
+    const cluster = formed(seed, 1, { tableBytes: "64KiB" });
+    write(cluster, "b/k", {}, 2 * KEYS);
+    write(cluster, "a/large", { body: "x".repeat(45_000) }, 2);
+    // At this rate, each large value takes 15 s.
+    const bytesPerSecond = 3000;
+    localOf(cluster, 0).work.transfers.bytesPerSecond = bytesPerSecond;
+    const added = cluster.add();
+    cluster.waitFor("the node starts", () => cluster.isStarted(added), WAIT_MS_MAX);
+    if (isReceiverLimited) localOf(cluster, added).work.transfers.bytesPerSecond = bytesPerSecond;
+    cluster.waitFor("the change", () => cluster.clusterOf(0).view.isChanging, WAIT_MS_MAX);
+    const [startMs, leastMs] = [
+      cluster.nowMs,
+      ((2 * KEYS * VALUE.length + 90_000) * 1000) / bytesPerSecond,
+    ];
+    cluster.waitFor("the transfer ends", () => cluster.isOneLayout(), 1.5 * leastMs);
+    ok(cluster.nowMs - startMs > leastMs);
+    same(differencesIn(cluster), []);
+  }
+}
+
+function dataMustFit(seed: number): void {
+  const cluster = formed(seed, 4);
+  write(cluster, "b/k", { body: new Prng(`${seed}`).bytes(50_000) }, 32);
+  cluster.quiesce();
+  const { faults, image } = cluster.machines[1]!.disk;
+  const leaveRoom = (bytes: number): void => {
+    faults.quotaBytes = image.usedBytes() + bytes;
+    cluster.world.run(6000);
+  };
+  const post = (path: string, body: object = {}) =>
+    sendJson(cluster, "POST", `/v1/cluster/${path}`, body);
+  const changes = [{ id: "n4", action: "leave" }];
+  const objection = /Cannot move about 0.\d MiB to node ..n2/;
+  leaveRoom(200_000);
+  match(post("nodes/n4/leave").text, objection);
+  match(post("layout/stage", { changes }).text, objection);
+  match(post("layout/apply", { version: 2 }).text, objection);
+  leaveRoom(2_000_000);
+  same(JSON.parse(post("layout/preview", { changes }).text).preview.objections, []);
+  leaveRoom(200_000);
+  same(post("layout/apply", { version: 2, force: true }).status, 202);
+  leaveRoom(0);
+  match(cluster.request(0, "/v1/cluster/findings").text, /hutch layout revert/);
+  const reverted = post("layout/revert");
+  same(reverted.status, 200, reverted.text);
+}
+
 export const MOVING_SCENARIOS = {
   "old values that no sender vouches for are shipped without a vote on each": agedWithoutVotes,
   "an old value that only its sender has is not shipped past the vote": deletedStaysDeleted,
@@ -346,6 +397,9 @@ export const MOVING_SCENARIOS = {
   "a former replica frees its space without a delete entry": dropByRange,
   "a returning member fetches what it has missed, and compares no leaf": missedWrites,
   "the Merkle exchange finds what that pass has left out": exchangeDecides,
+  "a shipment ends although the limit pauses it for longer than a receiver waits":
+    pauseAfterLargeValue,
+  "a change is refused if its data cannot fit": dataMustFit,
 };
 
 /** The seed also selects the scenario. */

@@ -66,6 +66,22 @@ export const STOP_SCENARIOS: Readonly<Record<string, (cluster: SimCluster) => vo
     expectWait(cluster, "n3", []);
   },
 
+  "the only node that reaches both others has to stay"(cluster) {
+    const { network } = cluster.world;
+    for (const cut of [() => network.partition(["n2"], ["n3"]), () => network.block("n3", "n2")]) {
+      const heal = cut();
+      for (const waitMs of [0, 20_000]) {
+        pass(cluster, waitMs);
+        const { canStop, disconnected } = verdictOn(cluster, "n1");
+        deepStrictEqual({ canStop, disconnected }, { canStop: false, disconnected: ["n2", "n3"] });
+        expectWait(cluster, "n2", []);
+      }
+      heal();
+      pass(cluster, 20_000);
+      expectWait(cluster, "n1", []);
+    }
+  },
+
   "a draining node does not count"(cluster) {
     cluster.request(1, "/v1/admin/drain", { method: "POST" });
     expectWait(cluster, "n1", ["n2"]);

@@ -28,8 +28,9 @@ import type { ClusterReport } from "./cluster-report.ts";
 import { previewOf } from "./layout-plan.ts";
 import { describeLayout } from "./layout-report.ts";
 import { changeOf, objectionsTo } from "./layout-requests.ts";
+import { spaceObjections } from "./space-objection.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "view">;
+type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "peers">;
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";
@@ -87,6 +88,7 @@ export class LayoutOperations {
 
   async apply(version: number, { isForced }: ChangeOptions): Promise<Job> {
     this.#changeable();
+    if (!isForced) await this.#checkSpace(this.#node.view.state);
     const plan = this.#plan(this.#node.view.state);
     if (plan === undefined) throw conflict(`to version ${version}`, "nothing is staged");
     if (plan.next.version !== version)
@@ -102,8 +104,8 @@ export class LayoutOperations {
   /** Stages one change and applies it; where that fails nothing stays staged. */
   async changeNode(request: NodeChange, { isForced }: ChangeOptions): Promise<Job> {
     const layouts = this.#changeable();
-    const wanted = this.#changesOf([request], "no-such-route");
-    const changes = [...this.#postponedJoins(wanted, request.id), ...wanted];
+    if (!isForced) await this.#checkSpace(this.#stateWith(this.#stepFor(request).changes));
+    const { wanted, changes } = this.#stepFor(request);
     const plan = this.#plan(this.#stateWith(changes))!; // a change is staged there
     refuse(plan.objections, isForced);
     await layouts.stage(changes);
@@ -115,6 +117,17 @@ export class LayoutOperations {
       await layouts.stage(taken).catch(() => undefined);
       throw error;
     }
+  }
+
+  #stepFor(request: NodeChange): Record<"wanted" | "changes", readonly LayoutChange[]> {
+    const wanted = this.#changesOf([request], "no-such-route");
+    return { wanted, changes: [...this.#postponedJoins(wanted, request.id), ...wanted] };
+  }
+
+  /** The layout may change while the nodes are asked, so the caller makes its plan afterwards. */
+  async #checkSpace(state: LayoutState): Promise<void> {
+    const plan = this.#plan(state);
+    if (plan?.objections.length === 0) refuse(await spaceObjections(this.#node, plan.next), false);
   }
 
   /**
@@ -198,7 +211,7 @@ export class LayoutOperations {
     const plan = state.conflicts.size > 0 ? undefined : this.#plan(state);
     const preview = plan && {
       ...previewOf(state.newest, plan.next, await this.#report.copyBytes()),
-      objections: plan.objections,
+      objections: [...plan.objections, ...(await spaceObjections(this.#node, plan.next))],
     };
     return describeLayout(this.#node.view, state, this.#layouts?.progress(), preview);
   }

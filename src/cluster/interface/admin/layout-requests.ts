@@ -11,6 +11,7 @@ import type { Layout, LayoutMember } from "../../../ring/layout.ts";
 import { lostBy } from "../../../ring/next-layout.ts";
 import type { LayoutChange } from "../../../ring/staged-changes.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { replacementAdvice } from "../../membership/layout/replacement-advice.ts";
 import { byName } from "./cluster-report.ts";
 
 /** The context in which a request is resolved. */
@@ -34,7 +35,7 @@ export function changeOf(request: ChangeRequest, context: RequestContext): Layou
       return { kind: "join", member: newcomer(request.id, context) };
     case "replace": {
       const replaces = findNode(request.id, context, "member");
-      const advice = replacementAdvice(context.view.nameOf(replaces));
+      const advice = replacementAdvice(context.view, replaces);
       const member = newcomer(request.with ?? "", { ...context, unknown: "bad-request" }, advice);
       return { kind: "join", member, replaces };
     }
@@ -64,10 +65,6 @@ function updateOf({ id, weight, zone }: ChangeRequest, context: RequestContext):
       },
     }),
   };
-}
-
-function replacementAdvice(lost: string): string {
-  return `start a node on an empty data directory with \`hutch serve --seeds ADDRESS --replace ${lost}\``;
 }
 
 /** A node that gossip knows and the layout does not, as it describes itself. */
@@ -153,18 +150,18 @@ export function objectionsTo(
     ...changes.flatMap((change) => objectionTo(change, view) ?? []),
     ...underreplication(
       move,
-      lostBy(changes).map((id) => view.nameOf(id)),
+      lostBy(changes).map((id) => replacementAdvice(view, id)),
     ),
   ];
 }
 
-function underreplication({ current, next, n }: Move, [lost]: readonly string[]): Objection[] {
+function underreplication({ current, next, n }: Move, [advice]: readonly string[]): Objection[] {
   const [before, after] = [current.members.length, next.members.length];
   if (after >= n || after >= before) return [];
   const nodes = after === 1 ? "1 node" : `${after} nodes`;
   const detail =
     `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; add a node first` +
-    (lost === undefined ? "" : `, or ${replacementAdvice(lost)}`);
+    (advice === undefined ? "" : `, or ${advice}`);
   return [{ code: "would-underreplicate", detail }];
 }
 

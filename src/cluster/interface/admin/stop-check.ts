@@ -3,11 +3,13 @@
  *
  * Rule: each replica set of these nodes, in every active layout, keeps a majority and the counts of each bucket's
  * default consistency. Reads use the old layout until a handover is complete, so a replacement does not stand in for a
- * lost replica before then. Fallback nodes do not count, because they lack the data.
+ * lost replica before then. Fallback nodes do not count, because they lack the data. The remaining replicas
+ * must also reach each other, because gossip keeps two nodes up for as long as a third one reaches both.
  *
  * A count that needs all replicas even in the newest layout is left out, because waiting would not help.
  */
 import type { ReplicaHealth, StopVerdict } from "../../../administration/transfers.ts";
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { kindOf } from "../../../quorum/bucket-kind.ts";
@@ -17,7 +19,12 @@ import type { Layout } from "../../../ring/layout.ts";
 import { type ReplicaCount, copiesIn } from "../../local/buckets/replica-count.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
+import { PeerError } from "../../peers/peer-messages.ts";
+import { ask, isExpected } from "../../peers/topics.ts";
 import { byName, isCompleteReplica, nameInLayouts } from "./cluster-report.ts";
+
+/** The node that surveys this one waits for a second. */
+const PROBE_TIMEOUT_MS = 800;
 
 /** Each set of `size` replicas in the layout has to keep `needed` of them. */
 interface Demand {
@@ -31,6 +38,7 @@ type ReplicaSets = ReadonlyMap<number, readonly NodeId[]>;
 
 export class StopCheck {
   readonly #view: ClusterView;
+  readonly #peers: LocalNode["peers"];
   readonly #names: readonly string[];
   readonly #stopping: ReadonlySet<NodeId>;
   /** Buckets with equal demands share an entry, so the partitions are not visited for each bucket. */
@@ -39,8 +47,9 @@ export class StopCheck {
   readonly #withoutSpare: string[] = [];
 
   /** Throws `bad-request` for an unknown name. */
-  constructor({ view, buckets }: LocalNode, names: readonly string[]) {
+  constructor({ view, buckets, peers }: LocalNode, names: readonly string[]) {
     this.#view = view;
+    this.#peers = peers;
     this.#names = names;
     this.#stopping = idsOf(names, view);
     // The first write creates a bucket, so the defaults always count.
@@ -59,11 +68,44 @@ export class StopCheck {
     return new Set(ids.values().map((id) => this.#view.nameOf(id)));
   }
 
+  /** Calls the replicas with which this node would have to form quorums. Returns the names of the silent ones. */
+  async unreached(): Promise<readonly string[]> {
+    const view = this.#view;
+    const sets = this.#demands.values().flatMap((demand) => this.#setsOf(demand).values());
+    const ids = new Set(sets.flatMap((owners) => (owners.includes(view.self) ? owners : [])));
+    const partners = [...ids.difference(this.#stopping)].filter(
+      (id) => id !== view.self && !view.state.removed.has(id),
+    );
+    const reached = await Promise.all(partners.map((id) => this.#reaches(id)));
+    return partners.filter((_, at) => !reached[at]).map((id) => view.nameOf(id));
+  }
+
+  /** Any cheap request serves, and the refusal of an earlier release is a response too. */
+  async #reaches(id: NodeId): Promise<boolean> {
+    if (!this.#view.isUp(id)) return false;
+    try {
+      await ask(
+        this.#peers,
+        id,
+        { topic: "outage", body: EMPTY_BYTES },
+        PROBE_TIMEOUT_MS,
+        "client",
+      );
+      return true;
+    } catch (thrown) {
+      if (!isExpected(thrown)) throw thrown;
+      return !(thrown instanceof PeerError);
+    }
+  }
+
   /** @param heard the neighbours that have just responded, since gossip notices a stop only after seconds */
   verdict(heard: ReadonlyMap<string, ReplicaHealth>): StopVerdict {
     const view = this.#view;
     const partitions = new Set<number>();
     const waitingFor = new Set<string>();
+    const disconnected = new Set<string>();
+    const reaches = (from: string, to: string): boolean =>
+      heard.get(from)?.unreached?.includes(to) !== true;
     for (const demand of this.#demands.values())
       for (const [partition, owners] of this.#setsOf(demand)) {
         const others = owners.filter((id) => !this.#stopping.has(id));
@@ -73,8 +115,15 @@ export class StopCheck {
           // A member that was passed over counts only when it has completed the layout change.
           return view.state.absences.has(id) || (demand.isStrong && !health.votes);
         });
-        if (others.length - missing.length >= demand.needed) continue;
+        const serving = others.filter((id) => !missing.includes(id)).map((id) => view.nameOf(id));
+        const apart = serving.filter(
+          (one) =>
+            serving.filter((other) => reaches(one, other) && reaches(other, one)).length <
+            demand.needed,
+        );
+        if (serving.length - apart.length >= demand.needed) continue;
         partitions.add(partition);
+        if (serving.length >= demand.needed) for (const name of apart) disconnected.add(name);
         for (const id of missing) waitingFor.add(nameInLayouts(id, view));
       }
     return {
@@ -82,6 +131,7 @@ export class StopCheck {
       canStop: partitions.size === 0,
       partitions: partitions.size,
       waitingFor: [...waitingFor].sort(byName),
+      ...(disconnected.size > 0 && { disconnected: [...disconnected].sort(byName) }),
       bucketsWithoutSpare: this.#withoutSpare,
     };
   }

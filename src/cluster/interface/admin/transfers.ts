@@ -1,6 +1,7 @@
 /** What this node knows about incomplete replicas without asking others. `http/admin/transfer-routes.ts` sums it up. */
 import type { NodeTransfer } from "../../../administration/transfers.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { replacementAdvice } from "../../membership/layout/replacement-advice.ts";
 import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 import { type ClusterReport, byName, isCompleteReplica, nameInLayouts } from "./cluster-report.ts";
 import { StopCheck } from "./stop-check.ts";
@@ -47,6 +48,12 @@ export class Transfers {
       .filter(({ id }) => !isCompleteReplica(id, view))
       .map(({ id }) => nameInLayouts(id, view))
       .sort(byName);
+  }
+
+  replacementAdvice(name: string): string | undefined {
+    const { view } = this.#node;
+    const lost = view.layout.members.find((member) => member.name === name);
+    return lost && replacementAdvice(view, lost.id);
   }
 
   stopCheck(names: readonly string[]): StopCheck {

@@ -30,6 +30,7 @@ import {
   OUTAGE_REPORT,
   type OutageReport,
   type OutageReports,
+  diskUseOf,
   factorsOf,
   majorityLeftMs,
   membershipObstacle,
@@ -137,15 +138,13 @@ export class AutomaticRemoval implements Mechanism {
     const { view, clock, store } = this.#node;
     const { copies } = this.#node.cluster;
     const { down } = this.#outage;
-    const { tableBytes, walBytes } = store.stats();
     const leftMs = Math.max(0, this.#outage.dueMs(this.#afterMs) - clock.monoMs());
     return {
       leftMs: this.#afterMs === 0 ? undefined : leftMs,
       down,
       layoutHash: layoutHash(view.layout),
       copiesVersion: copies.version(),
-      storedBytes: tableBytes + walBytes,
-      spareBytes: Math.min(store.spareBytes, Number.MAX_SAFE_INTEGER),
+      ...diskUseOf(store),
     };
   }
 

@@ -125,7 +125,8 @@ export class LayoutJoin {
     const namesake = newest.members.find(
       ({ id, name }) => name === member.name && id !== member.id,
     );
-    if (namesake !== undefined && namesake.id !== old?.id) throw nameTaken(member.name);
+    if (namesake !== undefined && namesake.id !== old?.id)
+      throw nameTaken({ member, replaces }, namesake.id, view);
     if (replaces === "" || newest.members.some(({ id }) => id === member.id)) return undefined;
     if (old === undefined)
       throw new HutchError(
@@ -185,7 +186,22 @@ export class LayoutJoin {
   }
 }
 
-export function nameTaken(name: string): HutchError {
+/** A member that is up at another address is healthy, so the error must not advise its removal. */
+export function nameTaken(
+  {
+    member: { name, peerAddress },
+    replaces,
+  }: { readonly member: LayoutMember; readonly replaces: string },
+  namesake: NodeId,
+  view: LocalNode["view"] | undefined,
+): HutchError {
+  const isElsewhere = view?.isUp(namesake) === true && view.addressOf(namesake) !== peerAddress;
+  if (isElsewhere || replaces !== "")
+    return new HutchError(
+      "duplicate-node-id",
+      `Cannot let the node in: another one is called "${name}"${isElsewhere ? ", and is up" : ""}; ` +
+        `give this one a name of its own with --node-id ${replaces || "NAME"}`,
+    );
   return new HutchError(
     "duplicate-node-id",
     `Cannot let the node in: another one is called "${name}"; use another name, the data ` +

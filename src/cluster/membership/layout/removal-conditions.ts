@@ -125,19 +125,39 @@ export function reportObstacle(
   return "";
 }
 
-/** Each new replica counts as the mean of the remaining ones. */
 export function spaceObstacle(view: ClusterView, next: Layout, reports: OutageReports): string {
-  const owned = ownedCounts(view.layout);
+  for (const [id, bytes] of incomingBytes(view.layout, next, reports))
+    if ((reports.get(id)?.spareBytes ?? 0) <= SPACE_FACTOR * bytes)
+      return `${view.nameOf(id)} lacks the disk space for its new replicas`;
+  return "";
+}
+
+export type DiskUse = Pick<OutageReport, "storedBytes" | "spareBytes">;
+
+export function diskUseOf(store: NodeWith<"store">["store"]): DiskUse {
+  const { tableBytes, walBytes } = store.stats();
+  return {
+    storedBytes: tableBytes + walBytes,
+    spareBytes: Math.min(store.spareBytes, Number.MAX_SAFE_INTEGER),
+  };
+}
+
+/** The bytes that each node would get. A new replica counts as the mean of the reported ones. */
+export function incomingBytes(
+  current: Layout,
+  next: Layout,
+  disks: ReadonlyMap<NodeId, DiskUse>,
+): ReadonlyMap<NodeId, number> {
+  const owned = ownedCounts(current);
   let [bytes, replicas] = [0, 0];
-  for (const [id, { storedBytes }] of reports) {
+  for (const [id, { storedBytes }] of disks) {
     bytes += storedBytes;
     replicas += owned.get(id) ?? 0;
   }
-  const incoming = Map.groupBy(planTransfers(view.layout, next), ({ target }) => target);
-  for (const [id, { length }] of incoming)
-    if ((reports.get(id)?.spareBytes ?? 0) <= (SPACE_FACTOR * length * bytes) / replicas)
-      return `${view.nameOf(id)} lacks the disk space for its new replicas`;
-  return "";
+  const incoming = Map.groupBy(planTransfers(current, next), ({ target }) => target);
+  return new Map(
+    [...incoming].map(([id, { length }]) => [id, (length * bytes) / Math.max(1, replicas)]),
+  );
 }
 
 /** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */

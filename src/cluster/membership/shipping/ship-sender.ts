@@ -16,7 +16,7 @@ import { boundsIn } from "../../local/keyspace/partition-scan.ts";
 import { Slices } from "../../peers/pacing/slices.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
-import { SHIP_FIELDS, SHIP_PROGRESS, type ShipProgress } from "./ship-messages.ts";
+import { SHIP_FIELDS, SHIP_PROGRESS, type ShipProgress, pageRecords } from "./ship-messages.ts";
 import { ShipPages, type VouchedPage } from "./ship-pages.ts";
 
 /** A tree that would fill less than this part of a table is not shipped: 512 KiB by default. */
@@ -27,6 +27,8 @@ const LARGE_SHARE = 1 / 16;
 const BUSY_PAUSE_MS = 100;
 /** A receiver that is busy for longer gets the tree by the Merkle exchange. */
 const BUSY_MS_MAX = 3_600_000;
+/** A receiver abandons a shipment after 10 s without a page. */
+const HEARTBEAT_MS = 2000;
 
 export class ShipSender {
   /** The receiver has the records before this key; empty at the start. */
@@ -116,9 +118,30 @@ export class ShipSender {
         continue;
       }
       this.cursor = progress.cursor.slice();
-      progress = await this.ask(await pages.read(this.cursor));
+      const page = await pages.read(this.cursor);
+      progress = await this.awaitLimit(await this.ask(page));
       wantedMs = clock.monoMs();
     }
+  }
+
+  /** Waits until the limit allows more than the last request. One large value can take it minutes. */
+  private async awaitLimit(progress: ShipProgress): Promise<ShipProgress> {
+    const { clock, work } = this.side.node;
+    const untilMs = clock.monoMs() + work.transfers.spend(this.body.view().length);
+    while (work.transfers.bytesPerSecond > 0 && this.mayContinue()) {
+      const leftMs = untilMs - clock.monoMs();
+      if (leftMs > 0) await this.calls.pause(Math.min(leftMs, HEARTBEAT_MS));
+      if (leftMs <= HEARTBEAT_MS) break;
+      if (progress.state !== "done") progress = await this.ask(this.emptyPageAt(progress.cursor));
+    }
+    return progress;
+  }
+
+  /** Keeps a shipment alive, also at an earlier release. A page with an empty cursor would be the last one. */
+  private emptyPageAt(cursor: Uint8Array): VouchedPage | undefined {
+    if (cursor.length === 0) return undefined;
+    const records = pageRecords(this.tree.partition).encode([]);
+    return { lower: cursor, upper: cursor, records, ownedSince: 0, readMs: 0 };
   }
 
   private async ask(page: VouchedPage | undefined): Promise<ShipProgress> {

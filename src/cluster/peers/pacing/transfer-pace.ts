@@ -9,7 +9,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import { type BackgroundPace, REST_MS_MAX } from "./background-pace.ts";
 import { Pace } from "./pace.ts";
 
-/** With a lower limit, a receiver would take the pause between two pages for the death of their sender. */
+/** With a lower limit, a receiver would take the pauses of a sender of 0.5.0 for its death. */
 export const TRANSFER_BYTES_PER_SECOND_MIN = 1024 * 1024;
 
 export class TransferPace {
@@ -44,7 +44,13 @@ export class TransferPace {
 
   /** Settles when the limit allows the next page. */
   async carry(bytes: number): Promise<void> {
-    if (this.bytesPerSecond === 0) return;
-    await this.#clock.sleep(this.#bytes.spend(bytes, this.bytesPerSecond, this.#clock.monoMs()));
+    const waitMs = this.spend(bytes);
+    if (waitMs > 0) await this.#clock.sleep(waitMs);
+  }
+
+  /** Counts a page, and returns the time in ms until the limit allows the next one. */
+  spend(bytes: number): number {
+    if (this.bytesPerSecond === 0) return 0;
+    return this.#bytes.spend(bytes, this.bytesPerSecond, this.#clock.monoMs());
   }
 }

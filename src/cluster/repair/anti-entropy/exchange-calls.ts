@@ -109,13 +109,14 @@ export class ExchangeCalls {
 
   private async askOnce(topic: Topic, body: Uint8Array): Promise<Uint8Array> {
     const { peers } = this.node;
-    const { pace, transfers } = this.node.work;
+    const { pace } = this.node.work;
     this.result.bytesSent += body.length;
     const answered = ask(peers, this.peer, { topic, body }, TIMEOUT_MS, "repair");
     const answer = await unlessAborted(answered, this.signal);
     this.result.bytesReceived += answer.length;
     const bytes = body.length + answer.length;
-    await (topic === "ship" ? transfers.carry(bytes) : pace.rest(0, bytes));
+    // A shipment keeps a pace of its own.
+    if (topic !== "ship") await pace.rest(0, bytes);
     return answer;
   }
 }

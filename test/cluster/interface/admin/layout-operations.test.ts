@@ -54,6 +54,10 @@ function setUp({ names = ["n1", "n2", "n3", "n4"], n = 3 } = {}) {
     get: () => new ClusterView(control.state(), idOf("n1"), byId),
   });
   const node = makeLocalNode({ clock, views, config: { n } });
+  Object.assign(node.store, {
+    stats: () => ({ tableBytes: BYTES, walBytes: 0 }),
+    spareBytes: Infinity,
+  });
   const operations = new LayoutOperations(node, REPORT, jobs, control as never);
   return { operations, control, clock, jobs, layout, members: byId };
 }

@@ -49,11 +49,15 @@ test("neither the route nor the setting allows a limit that shipping cannot bear
   expect(() => new SimCluster(1, { flags })).toThrow("1MiB");
 });
 
-test("the finding and the refusals for a dead node name serve --replace", () => {
+test("the finding and the refusals for a dead node have the whole command", () => {
   const cluster = new SimCluster(1, { nodes: 3 }).form();
+  const { config } = cluster.clusterOf(2).local;
   cluster.crash(2);
   cluster.waitFor("n3 is down", () => cluster.clusterOf(0).view.down.length > 0, 60_000);
-  const advice = "hutch serve --seeds ADDRESS --replace";
+  const { self, clientAddress } = config;
+  const advice =
+    `hutch serve --node-id n3 --listen ${clientAddress} --peer ${self.peerAddress} --dc ${self.zone.dc} ` +
+    `--rack ${self.zone.rack} --host ${self.zone.host} --seeds ${cluster.peerAddress(0)},${cluster.peerAddress(1)} --replace`;
   expect(cluster.request(0, "/v1/cluster/findings").text).toContain(advice);
   const refusal = (action: string, body: object) =>
     sendJson(cluster, "POST", `/v1/cluster/nodes/n3/${action}`, body).text;
