@@ -36,6 +36,9 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
     "splits bytes at newlines; `test/base/encoding/line-reader.test.ts`",
   "cli/backup/save/changes-saver.ts": "the first line of a page that a node has made",
   "cli/backup/format/manifest.ts readBackup": "a file, by `parseManifest`",
+  "cli/backup/catalogue/catalogue.ts readCatalogue":
+    "files, by `parseManifest` and `parseCheckpoint`",
+  "cli/backup/catalogue/read-ahead.ts readAhead": "orders reads, and decodes nothing",
   "cli/backup/places/s3-credentials.ts":
     "`JSON.parse` or `documentIn`, of which it takes only strings",
   "cli/backup/places/s3-place.ts open": "an address; `test/backup/places.test.ts`",
