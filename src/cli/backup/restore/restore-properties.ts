@@ -57,7 +57,9 @@ export async function previewProperties(
     if (isSet || (await withRetries(() => isTaken(client, target))))
       throw otherKind(target, here, bucket);
   }
-  if (isTaking === false) noteKept(target, differences);
+  // An operator stops the writers with `readOnly` before a rollback.
+  const notable = differences.filter(({ name }) => name !== "readOnly");
+  if (isTaking === false) noteKept(target, notable);
   if (isTaking !== true) return here;
   const changes = differences.map(({ name, now, saved }) => `${name} ${saved} (now: ${now})`);
   note(`bucket ${target} would get its saved properties: ${visible(changes.join(", "))}`);
