@@ -5,6 +5,8 @@
  * relates them to the names of the invariants.
  */
 export const INVARIANTS: Readonly<Record<string, string>> = {
+  "whole scan":
+    "a listing, export or backup has each key that was live throughout, and none deleted before",
   S1: "an acknowledged write is in the final state",
   S2: "no read returns a value that was never written or whose write failed",
   S3: "a version that a read has covered is not shown again",
