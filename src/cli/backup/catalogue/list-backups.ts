@@ -118,8 +118,8 @@ export function keyAdvice(
   return [
     "",
     ...clusterRemarks(rows),
+    'To restore a version, name its backup, and pass its time from the column "taken" to --at.',
     "This command restores the newest saved value of a deleted key; --overwrite replaces a live one:",
     `  ${undeleteCommand(newest, address)}`,
-    'For an older value, name its backup, and pass its time from the column "taken" to --at.',
   ];
 }
