@@ -46,7 +46,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 10 };
+export const VERSIONS: VersionRange = { min: 1, max: 11 };
 /** The first protocol version with CRDTs. The batch format is unchanged. */
 export const MERGING_VERSION = 2;
 /** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */

@@ -30,7 +30,7 @@ import { HttpCounters } from "../request/http-counters.ts";
 import { LargeAnswers } from "../request/large-answers.ts";
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from "../request/limits.ts";
 import { RequestIds } from "../request/request-context.ts";
-import { Turns } from "../request/turns.ts";
+import { Turns } from "../../base/concurrency/turns.ts";
 import { Channels } from "../../redis/pubsub/channels.ts";
 import { Admission } from "../gate/admission.ts";
 
@@ -95,7 +95,7 @@ export function httpServices(options: AppOptions) {
   const hotKeys = new HotKeys(clock);
   const slow = new SlowRequests(slowRequestMs, keyHash, clock, logger);
   const audit = new Audit(logger, clock, options.auditSink);
-  const [room, turns] = [new BodyRoom(clock, memory), new Turns(clock)];
+  const [room, turns] = [new BodyRoom(clock, memory), Turns.of(clock)];
   metrics?.count(
     "hutch_slow_requests",
     "Single-key operations that took longer than slow-request",

@@ -12,7 +12,7 @@ import { LastMinute } from "../../base/telemetry/last-minute.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
-import { FairQueue, type Lane } from "./fair-queue.ts";
+import { FairQueue, type Lane } from "../../base/concurrency/fair-queue.ts";
 
 const WAIT_MS = 500;
 /** The share of its timeout for which a request may wait. The rest of the default timeout is one `replica-timeout`. */

@@ -15,7 +15,7 @@ import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
 import { internalKeyOf } from "../../../ring/partition.ts";
 import { isPlainValue, isSingleTombstone } from "../../../causality/record.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { SAMPLE_SHARE, ScanTurn } from "./key-scan.ts";
+import { type Slice, Turns } from "../../../base/concurrency/turns.ts";
 import { PartitionScan } from "./partition-scan.ts";
 import { decodeStored } from "./replica-store.ts";
 
@@ -42,6 +42,7 @@ export class KeyCount {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #keysMax: number;
+  readonly #slice: Slice;
   #last: Count | undefined;
   #counting: Promise<number> | undefined;
   /** The progress of the latest count. */
@@ -51,6 +52,7 @@ export class KeyCount {
   constructor(store: Store, clock: Clock, keysMax = COUNTED_KEYS_MAX) {
     this.#store = store;
     this.#clock = clock;
+    this.#slice = Turns.of(clock).begin();
     this.#keysMax = keysMax;
   }
 
@@ -111,10 +113,10 @@ export class KeyCount {
   async #countIn(partition: number, tally: Tally): Promise<void> {
     const upper = internalKeyOf(partition, FIRST_CHUNK_BUCKET, EMPTY_BYTES);
     using scan = new PartitionScan(this.#store, [partition], { lower: EMPTY_BYTES, upper }, false);
-    if (tally.turn.add(0)) await this.#clock.sleep(0);
+    if (this.#slice.add(0)) await this.#slice.next();
     for (; !tally.isFull && (await scan.hasEntry()); scan.next()) {
       tally.add(scan.value);
-      if (tally.turn.add(scan.value.length)) await this.#clock.sleep(0);
+      if (this.#slice.add(scan.value.length)) await this.#slice.next();
     }
   }
 }
@@ -123,7 +125,6 @@ class Tally {
   keys = 0;
   /** The partitions that were counted to their end, and their keys. */
   readonly whole = { partitions: 0, keys: 0 };
-  readonly turn = new ScanTurn(SAMPLE_SHARE);
   readonly #nowMs: number;
   readonly #keysMax: number;
   #looked = 0;

@@ -4,33 +4,6 @@
  */
 import type { HutchError } from "../../../base/errors.ts";
 
-/** The maximum number of keys, and of record bytes, scanned in one turn of the event loop. */
-const TURN_KEYS = 512;
-const TURN_BYTES = 1024 * 1024;
-
-/** The share of a turn for a scan that only estimates. With compressed blocks it takes about a millisecond. */
-export const SAMPLE_SHARE = 1 / 8;
-
-export class ScanTurn {
-  private readonly share: number;
-  private keys = 0;
-  private bytes = 0;
-
-  constructor(share = 1) {
-    this.share = share;
-  }
-
-  /** Returns true if the turn is over, and starts the next one. */
-  add(recordBytes: number): boolean {
-    this.keys++;
-    this.bytes += recordBytes;
-    if (this.keys < TURN_KEYS * this.share && this.bytes < TURN_BYTES * this.share) return false;
-    this.keys = 0;
-    this.bytes = 0;
-    return true;
-  }
-}
-
 /** Keys k with lower <= k < upper; an `undefined` upper is no bound. */
 export interface KeyRange {
   readonly lower: Uint8Array;

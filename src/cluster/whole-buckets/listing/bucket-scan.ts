@@ -19,16 +19,15 @@ import { CorruptionError } from "../../../base/errors.ts";
 import { internalKeyOf, internalPrefixBytes, partitionIn } from "../../../ring/partition.ts";
 import type { ScanIterator, Store, Snapshot } from "../../../storage/store.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { type KeyRange, type KeyScan, ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
 import type { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 const ZERO = new Uint8Array([0]);
 /** Hundreds of partitions with large records could exhaust a node's memory. */
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum number of seeks that wait for the disk concurrently while a scan opens. */
 const PAUSED_SEEKS_MAX = 64;
-/** 32 seeks a turn. With fewer, the turns of a busy node would add up to the timeout of a page. */
-const BACKGROUND_SHARE = 1 / 16;
 
 /** A partition, at its next key. */
 class Run {
@@ -67,8 +66,6 @@ class Run {
 }
 
 export class BucketScan implements KeyScan {
-  /** Opening yields more often, which is slower, but keeps no client request waiting. */
-  isBackground = false;
   /** The monotonic time of the snapshot. */
   readonly openedMs: number;
   private readonly snapshot: Snapshot;
@@ -287,7 +284,7 @@ export class BucketScan implements KeyScan {
   private async open(): Promise<void> {
     const { partitionCount, isReverse } = this;
     const step = isReverse ? -1 : 1;
-    const turn = new ScanTurn(this.isBackground ? BACKGROUND_SHARE : 1);
+    const slice = Turns.of(this.clock).begin();
     const paused = new Map<number, ScanIterator>();
     let partition = isReverse ? partitionCount - 1 : 0;
     for (; partition >= 0 && partition < partitionCount; partition += step) {
@@ -304,7 +301,7 @@ export class BucketScan implements KeyScan {
         if (reached !== partition) partition = reached - step;
       }
       const bytes = iterator.isValid ? iterator.valueEnd - iterator.valueStart : 0;
-      if (turn.add(bytes)) await this.clock.sleep(0);
+      if (slice.add(bytes)) await slice.next();
       if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
     await this.addPausedRuns(paused);

@@ -7,7 +7,7 @@
  *   skipped, as are groups without a live key.
  * - With a delimiter, everything up to its first occurrence after the prefix is one entry of `prefixes`; the scan then
  *   seeks past the group instead of walking through it.
- * - A scan yields to the event loop (`ScanTurn`). After `SCANNED_KEYS_MAX` keys the page ends early with a cursor, so a
+ * - A scan yields to the event loop (`Turns`). After `SCANNED_KEYS_MAX` keys the page ends early with a cursor, so a
  *   bucket full of tombstones costs many small pages rather than one endless request. A page also ends when its values
  *   reach `PAGE_VALUE_BYTES_MAX`, because 10,000 values could exhaust a node's memory.
  * - Nothing is returned before it is durable.
@@ -27,7 +27,7 @@ import type {
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { BucketScan } from "./bucket-scan.ts";
 import { ClusterScan } from "./cluster-scan.ts";
-import { type KeyRange, type KeyScan, ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { KeptScans } from "./kept-scans.ts";
 import { decodeCursor, encodeCursor } from "./list-cursor.ts";
@@ -35,13 +35,12 @@ import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { sizeOf } from "../../../quorum/whole-value.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 export const SCANNED_KEYS_MAX = 100_000;
 /** The same as the limit of a batch. A page has at least one key. */
 export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
 const GROUPED_KEYS = 256;
-/** A scan for background work yields more often than one that a client waits for. */
-const BACKGROUND_TURN_KEYS = 64;
 
 export class Listing {
   readonly kept: KeptScans;
@@ -74,12 +73,12 @@ export class Listing {
     request: ListRequest,
     scan: KeyScan,
   ): Promise<void> {
-    const turn = new ScanTurn();
+    const slice = Turns.of(this.node.clock).begin();
     for (let scanned = 1; ; scanned++) {
       const settling = scan.settle();
       if (settling !== undefined) await settling;
       if (!scan.isValid) return;
-      if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
+      if (slice.add(scan.value.length)) await slice.next();
       if (scanned > SCANNED_KEYS_MAX) return page.stopHere();
       page.see(scan.sequence);
       const value = request.withValues ? scan.value.slice() : scan.value;
@@ -104,11 +103,11 @@ export class Listing {
     const expiredByMs = trimmedByMs(this.node);
     using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
     try {
-      for (const turn = new ScanTurn(); ; scan.next()) {
+      for (const slice = Turns.of(this.node.clock).begin(); ; scan.next()) {
         const settling = scan.settle();
         if (settling !== undefined) await settling;
         if (!scan.isValid || (isWhole && scan.gap !== undefined)) break;
-        if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
+        if (slice.add(scan.value.length)) await slice.next();
         const record = recordToJson(withoutExpired(decodeStored(scan.value), expiredByMs));
         const exported = { key: scan.key.slice(), record };
         const durable = this.untilDurable(scan, scan.sequence);
@@ -131,7 +130,7 @@ export class Listing {
   ): Promise<readonly Uint8Array[]> {
     const upper = prefix.length === 0 ? undefined : prefixSuccessor(prefix);
     using scan = this.scan(bucket, { lower: greater(prefix, start), upper }, false, limit);
-    if (scan instanceof BucketScan) scan.isBackground = true;
+    const slice = Turns.of(this.node.clock).begin();
     const keys: Uint8Array[] = [];
     try {
       for (; ; scan.next()) {
@@ -139,7 +138,7 @@ export class Listing {
         if (settling !== undefined) await settling;
         if (scan.gap !== undefined) throw scan.gap;
         if (!scan.isValid || keys.push(scan.key.slice()) === limit) return keys;
-        if (keys.length % BACKGROUND_TURN_KEYS === 0) await this.node.clock.sleep(0);
+        if (slice.add(0)) await slice.next();
       }
     } catch (thrown) {
       this.node.store.reportDamage(thrown);
@@ -154,11 +153,11 @@ export class Listing {
   ): Promise<Uint8Array | undefined> {
     using scan = this.scan(bucket, { lower: EMPTY_BYTES, upper: undefined }, false, Infinity);
     try {
-      for (const turn = new ScanTurn(); ; scan.next()) {
+      for (const slice = Turns.of(this.node.clock).begin(); ; scan.next()) {
         await scan.settle();
         if (!scan.isValid) break;
         if (isWanted(decodeStored(scan.value))) return scan.key.slice();
-        if (turn.add(scan.value.length)) await this.node.clock.sleep(0);
+        if (slice.add(scan.value.length)) await slice.next();
       }
       if (scan.gap !== undefined) throw scan.gap;
       return undefined;

@@ -8,10 +8,10 @@ import type { Record } from "../../../causality/record.ts";
 import { internalKeyOf } from "../../../ring/partition.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { HINTS, decodeHint } from "../../local/hints/hint-format.ts";
-import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { BucketScan } from "./bucket-scan.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 type NodeParts = NodeWith<"identity" | "clock" | "store" | "data">;
 
@@ -60,11 +60,11 @@ async function hasReplica(node: NodeParts, bucket: Bucket, counts: RecordTest): 
   const range = { lower: EMPTY_BYTES, upper: undefined };
   try {
     using scan = new BucketScan(store, clock, bucket.prefix, identity.q, range, false);
-    for (const turn = new ScanTurn(); ; scan.next()) {
+    for (const slice = Turns.of(clock).begin(); ; scan.next()) {
       await scan.settle();
       if (!scan.isValid) break;
       if (counts(scan.value)) return true;
-      if (turn.add(scan.value.length)) await clock.sleep(0);
+      if (slice.add(scan.value.length)) await slice.next();
     }
     if (scan.gap !== undefined) throw scan.gap;
     return false;

@@ -13,7 +13,7 @@ import { BucketScan } from "./bucket-scan.ts";
 import type { KeptScans } from "./kept-scans.ts";
 import { digestOf } from "./record-digest.ts";
 import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
-import { type KeyRange, ScanTurn } from "../../local/keyspace/key-scan.ts";
+import { type KeyRange } from "../../local/keyspace/key-scan.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
@@ -21,6 +21,7 @@ import { encodeState } from "../../local/replica/join-states.ts";
 import type { ScanMessage, ScanReply, ScannedEntry } from "../../peers/peer-messages.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { expectFilled } from "./filled-partitions.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 type NodeParts = NodeWith<"identity" | "clock" | "store" | "work" | "view" | "buckets">;
 
@@ -29,8 +30,6 @@ export const PAGE_KEYS_MAX = 4096;
 export const PAGE_BYTES_MAX = 1024 * 1024;
 /** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
 export const SCAN_TIMEOUT_MS = 2000;
-/** No client waits for one page of a long scan, so its turns are shorter. */
-const RESUMED_SHARE = 1 / 4;
 const ZERO = new Uint8Array([0]);
 
 /**
@@ -84,8 +83,7 @@ async function answerFrom(
   const keysMax = Math.min(message.keysMax, PAGE_KEYS_MAX);
   const bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
   const entries: ScannedEntry[] = [];
-  if (scan instanceof BucketScan) scan.isBackground = message.kind === "resume";
-  const turn = new ScanTurn(message.kind === "resume" ? RESUMED_SHARE : 1);
+  const slice = Turns.of(node.clock).begin();
   const digested = message.kind === "resume" ? new PartitionSet(message.digested) : undefined;
   let bytes = 0;
   let sequenceMax = 0;
@@ -104,7 +102,7 @@ async function answerFrom(
     entries.push({ key: key.slice(), record: isDigested ? digestOf(record) : pooledCopy(record) });
     bytes += entryBytes;
     if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
-    if (turn.add(entryBytes)) await node.clock.sleep(0);
+    if (slice.add(entryBytes)) await slice.next();
   }
   const { isValid: hasMore, isIncomplete } = scan;
   const durable = scan.whenDurable(sequenceMax);

@@ -11,7 +11,6 @@ import { HutchError } from "../../../base/errors.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";
 import type { Store } from "../../../storage/store.ts";
 import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
-import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { BucketScan } from "../listing/bucket-scan.ts";
@@ -28,6 +27,7 @@ import {
   RECORDS,
 } from "./point-messages.ts";
 import { TombstoneHold } from "./tombstone-hold.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 /** The limit of a response, whatever the request says. */
 const RESPONSE_BYTES_MAX = 2 * 1024 * 1024;
@@ -129,7 +129,7 @@ export class PointAnswers {
     whole: PartitionSet,
   ): Promise<Uint8Array> {
     const { clock } = this.#node;
-    const turn = new ScanTurn();
+    const slice = Turns.of(clock).begin();
     await scan.settle();
     const endMs = clock.monoMs() + READ_MS_MAX;
     let end: Uint8Array = EMPTY_BYTES;
@@ -143,9 +143,9 @@ export class PointAnswers {
         page.add(pooledCopy(scan.key), isWhole ? pooledCopy(value) : digestOf(value), value.length);
       }
       sequenceMax = Math.max(sequenceMax, scan.sequence);
-      const isTurnOver = turn.add(scan.valueLength);
+      const isTurnOver = slice.add(scan.valueLength);
       if (page.isFull || (isTurnOver && clock.monoMs() >= endMs)) end = scan.key.slice();
-      if (isTurnOver) await clock.sleep(0);
+      if (isTurnOver) await slice.next();
     }
     await scan.whenDurable(sequenceMax);
     return end;
@@ -165,7 +165,7 @@ export class PointAnswers {
     const { buckets, data, clock } = this.#node;
     const bucket = buckets.get(name);
     const page = new PageOfRecords(PAGE_KEYS_MAX, bytesMax);
-    const turn = new ScanTurn();
+    const slice = Turns.of(clock).begin();
     const endMs = clock.monoMs() + READ_MS_MAX;
     for (const key of keys) {
       const place = buckets.placeOf(bucket, key);
@@ -174,7 +174,7 @@ export class PointAnswers {
       if (value !== undefined) page.add(key, value);
       await durable;
       if (page.isFull || clock.monoMs() >= endMs) return { entries: page.entries, end: key };
-      if (turn.add(value?.length ?? 0)) await clock.sleep(0);
+      if (slice.add(value?.length ?? 0)) await slice.next();
     }
     return { entries: page.entries, end: EMPTY_BYTES };
   }

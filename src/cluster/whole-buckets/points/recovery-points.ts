@@ -26,7 +26,6 @@ import { isLive } from "../../../causality/restore-plan.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES, type ExportedKey } from "../../../quorum/operation.ts";
 import type { RequestGate } from "../../keys/request/request-gate.ts";
-import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
@@ -38,6 +37,7 @@ import { type ChangedState, ChangedStates, type NodeSpan } from "./changed-state
 import { PointAnswers } from "./point-answers.ts";
 import { POINT_QUESTION, POSITION, POSITIONS, type Positions } from "./point-messages.ts";
 import { PointRound, tooOld } from "./point-round.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 /** The clocks of two serving nodes differ by at most this many times `drift-max`. */
 const CLOCK_DRIFTS_MAX = 3;
@@ -121,9 +121,9 @@ export class RecoveryPoints implements RecoveryPointApi {
     const large: string[] = [];
     const head = { marker, next, keys: 0, tombstones: 0, large, writtenByMs: 0 };
     const keys: ExportedKey[] = [];
-    const turn = new ScanTurn();
+    const slice = Turns.of(this.#node.clock).begin();
     for (const { key, record: stored } of states) {
-      if (turn.add(stored.length)) await this.#node.clock.sleep(0);
+      if (slice.add(stored.length)) await slice.next();
       const record = withoutExpired(decodeStored(stored), nowMs);
       head.writtenByMs = Math.max(head.writtenByMs, wallMsOfHlc(maxHlc(record)) + 1);
       if (record.some(({ values }) => values.some(({ payload }) => isManifest(payload))))

@@ -10,6 +10,7 @@ import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
 import { SizeSample } from "./size-sample.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 /** A node reuses its own count for this long, and the sum of all nodes for as long again. */
 export const SIZE_AGE_MS = 2000;
@@ -177,7 +178,13 @@ export class LocalSizes {
       return { bucket: name, keys, bytes, partitions: 0 };
     }
     const partitions = this.#partitionsOf(bucket);
-    const sample = new SizeSample(node.store, prefix, node.nowMs(), () => this.#pause());
+    const sample = new SizeSample(
+      node.store,
+      prefix,
+      node.nowMs(),
+      Turns.of(node.clock).begin(),
+      () => this.#pause(),
+    );
     return { bucket: name, ...(await sample.of(partitions)), partitions: partitions.length };
   }
 
@@ -196,7 +203,7 @@ export class LocalSizes {
     const { clock } = this.#node;
     const turnMs = this.#waitingCount > 0 ? 0 : clock.monoMs() - this.#turnStartMs;
     const sleepMs = Math.min(Math.floor(turnMs * UNAWAITED_SLEEP), SLEEP_MS_MAX);
-    if (!this.#isStopped) await clock.sleep(sleepMs);
+    if (!this.#isStopped) await (sleepMs > 0 ? clock.sleep(sleepMs) : Turns.of(clock).next());
     this.#sleptMs += sleepMs;
     this.#turnStartMs = clock.monoMs();
     if (this.#isStopped)

@@ -12,7 +12,7 @@ import { isSingleTombstone } from "../../../causality/record.ts";
 import { liveValues } from "../../../causality/restore-plan.ts";
 import { internalKeyOf, internalPrefixBytes } from "../../../ring/partition.ts";
 import type { Segment, Store } from "../../../storage/store.ts";
-import { SAMPLE_SHARE, ScanTurn } from "../../local/keyspace/key-scan.ts";
+import type { Slice } from "../../../base/concurrency/turns.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 
@@ -37,7 +37,7 @@ export class SizeSample {
   readonly #prefix: Uint8Array;
   readonly #nowMs: number;
   readonly #pause: () => Promise<void>;
-  readonly #turn = new ScanTurn(SAMPLE_SHARE);
+  readonly #slice: Slice;
   readonly #live: Amount = { keys: 0, bytes: 0 };
   /** The long records that were read, the live part of these, and the ones that were not read. */
   readonly #read: Amount = { keys: 0, bytes: 0 };
@@ -46,9 +46,16 @@ export class SizeSample {
   #scannedBytes = 0;
 
   /** @param pause yields to the event loop, and throws to abandon the estimate */
-  constructor(store: Store, prefix: Uint8Array, nowMs: number, pause: () => Promise<void>) {
+  constructor(
+    store: Store,
+    prefix: Uint8Array,
+    nowMs: number,
+    slice: Slice,
+    pause: () => Promise<void>,
+  ) {
     this.#store = store;
     this.#prefix = prefix;
+    this.#slice = slice;
     this.#nowMs = nowMs;
     this.#pause = pause;
   }
@@ -75,7 +82,7 @@ export class SizeSample {
   }
 
   async #scan(partition: number, segment: Segment): Promise<void> {
-    if (this.#turn.add(SEEK_BYTES)) await this.#pause();
+    if (this.#slice.add(SEEK_BYTES)) await this.#pause();
     using scan = new PartitionScan(this.#store, [partition], segment, false);
     if (scan.isIncomplete)
       throw new HutchError("unavailable", "Cannot count the keys: some are lost and being healed");
@@ -90,7 +97,7 @@ export class SizeSample {
         await scan.whenValueCached();
         this.#count(scan.value, keyBytes, segment.weight);
       } else add(this.#unread, keyBytes + valueLength, segment.weight);
-      if (this.#turn.add(isRead ? valueLength : 0)) await this.#pause();
+      if (this.#slice.add(isRead ? valueLength : 0)) await this.#pause();
     }
   }
 

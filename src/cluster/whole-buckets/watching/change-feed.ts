@@ -22,7 +22,6 @@ import type { Timer } from "../../../ports/clock.ts";
 import { bucketNameOf, internalKeyOf, isPrefixAt } from "../../../ring/partition.ts";
 import type { Store, WriteBatch } from "../../../storage/store.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
-import { ScanTurn } from "../../local/keyspace/key-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { RecordObserver } from "../../local/replica/record-writer.ts";
@@ -42,6 +41,7 @@ import { dueByMs, eventAtMs, expiredEtag } from "../../local/node/expiry-events.
 import { type IsMoved, MovedRecords } from "./moved-records.ts";
 import { LostHistory } from "./lost-history.ts";
 import { SequenceClock } from "./sequence-clock.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 /** After this long without a request, changes are no longer noted. */
 const IDLE_MS = 30_000;
@@ -224,7 +224,7 @@ export class ChangeFeed implements RecordObserver {
   ): Promise<Changes> {
     const { store, clock } = this.#node;
     const endMs = clock.monoMs() + SCAN_MS_MAX;
-    const turn = new ScanTurn();
+    const slice = Turns.of(clock).begin();
     using scan = new ChangeScan(store, since, prefix, after);
     const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position.ms));
     try {
@@ -232,7 +232,7 @@ export class ChangeFeed implements RecordObserver {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
         if (isFull && scan.passed.length > 0) break;
         if (scan.sequence > since) news.add(scan.key, scan.value, scan.sequence);
-        if (turn.add(scan.valueLength)) await clock.sleep(0);
+        if (slice.add(scan.valueLength)) await slice.next();
       }
       return {
         reached,

@@ -11,6 +11,8 @@ import { WriteBatch } from "../../../../src/storage/store.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { expectStatus, freshSize, runQuotas } from "../../../support/scenarios/quota-run.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
+import { Turns } from "../../../../src/base/concurrency/turns.ts";
+import { StillClock } from "../../../harness/fakes/still-clock.ts";
 
 const MIB = 1024 * 1024;
 const ROOMY = { memtableBytes: "8MiB", walSegmentBytes: "8MiB", memtableAgeMs: "1h" };
@@ -103,7 +105,9 @@ test("a large partition is estimated within 15 % from a part of its records", ()
     world.runUntil(store.flush());
   };
   const expectAbout = (keys: number): void => {
-    const sample = new SizeSample(store, prefix, 0, () => Promise.resolve());
+    const sample = new SizeSample(store, prefix, 0, Turns.of(new StillClock()).begin(), () =>
+      Promise.resolve(),
+    );
     const size = world.runUntil(sample.of([0]));
     expect(Math.abs(size.keys / keys - 1)).toBeLessThan(0.15);
     expect(Math.abs(size.bytes / (1000 * keys) - 1)).toBeLessThan(0.15);
@@ -125,7 +129,7 @@ test("a count sleeps between its turns after a scrape, but not while a request w
   const { local } = cluster.clusterOf(0);
   const sleepsOf = (count: (sizes: LocalSizes) => void) => {
     const clock = new ManualClock();
-    const sleeps = spyOn(clock, "sleep").mockResolvedValue();
+    const sleeps = spyOn(clock, "sleep").mockImplementation(() => local.clock.sleep(0));
     // Work takes no virtual time, so each partition is charged a millisecond.
     const sample = (...range) => (clock.advance(1), local.store.sample(...range));
     const store = new Proxy(local.store, { get: (of, name) => ({ sample })[name] ?? of[name] });

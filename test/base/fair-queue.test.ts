@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FairQueue } from "../../src/http/gate/fair-queue.ts";
+import { FairQueue } from "../../src/base/concurrency/fair-queue.ts";
 
 test("tokens take turns, and so do the buckets of a token; one lane is first in, first out", () => {
   const queue = new FairQueue<string>();
