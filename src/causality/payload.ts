@@ -67,7 +67,7 @@ const CONTENT_TYPES = [
 const CODE_OF_CONTENT_TYPE = new Map<string, number>(
   CONTENT_TYPES.map((type, code) => [type, code]),
 );
-const SPELLED_OUT = 255;
+export const SPELLED_OUT = 255;
 
 /** A payload whose value has not been read yet. */
 export type NewPayload = { -readonly [Name in keyof Payload]: Payload[Name] };
@@ -78,7 +78,7 @@ const PART_KIND = 2;
 const MEMO_KIND = 3;
 const HAS_HLC = 1 << 2;
 export const HAS_EXPIRY = 1 << 3;
-const HAS_CONTENT_TYPE = 1 << 4;
+export const HAS_CONTENT_TYPE = 1 << 4;
 const HAS_CONTENT_ENCODING = 1 << 5;
 const HAS_METADATA = 1 << 6;
 const RESERVED = 1 << 7;

@@ -42,7 +42,7 @@ import type { DottedValue, Entry, Siblings } from "./siblings.ts";
 export type Record = Siblings<Payload>;
 
 const ANY_STATE = 1;
-const ONE_VALUE = 2;
+export const ONE_VALUE = 2;
 /** The bytes before a plain value in a record of version 2: version, node id, incarnation, counter, flags. */
 export const PLAIN_HEAD_BYTES = 1 + NODE_ID_BYTES + 4 + 8 + 1;
 const INCARNATION_AT = 1 + NODE_ID_BYTES;

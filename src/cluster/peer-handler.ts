@@ -27,7 +27,6 @@ import type {
   MergeMessage,
 } from "./peers/peer-messages.ts";
 import { type Question, type Topics, refusalOf } from "./peers/topics.ts";
-import { answerScan } from "./whole-buckets/listing/scan-answer.ts";
 import type { KeyPlace } from "./local/buckets/bucket-properties.ts";
 import { purposeOfWrite } from "./local/node/disk-reserve.ts";
 
@@ -99,7 +98,8 @@ export class NodePeerHandler {
       case "scan":
       case "list":
       case "resume":
-        return answerScan(this.node, request, this.clients.listing.kept);
+      case "range":
+        return this.clients.listing.answers.answer(request, budgetMs);
       case "status":
         return this.node.data.status();
       case "knock":

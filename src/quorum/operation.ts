@@ -242,6 +242,10 @@ export interface ListRequest {
   readonly isReverse: boolean;
   /** Fill `state` of each entry. */
   readonly withValues: boolean;
+  /** How long the page may wait behind other listings. If omitted, it waits for its turn. */
+  readonly patienceMs?: number;
+  /** Is told the bytes of values while a large page grows, and throws to end it. */
+  readonly expectRoomFor?: (valueBytes: number) => void;
 }
 
 /** The first keys of a bucket. */

@@ -67,7 +67,7 @@ export const PAGE_BUGS: readonly PlantedBug[] = [
     "A scan reads a snapshot from before its start.",
     "cluster/whole-buckets/listing/scan-answer.ts",
     "? message.reader :",
-    '? "" :',
+    '? "any" :',
   ),
   bug(
     "scan-ignores-digests",

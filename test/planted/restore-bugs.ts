@@ -61,8 +61,8 @@ export const RESTORES: readonly PlantedBug[] = [
   }),
   ofExpiry("scan-trims-by-own-clock", "A replica whose clock is ahead hides a live value.", {
     file: "cluster/whole-buckets/listing/scan-answer.ts",
-    find: "sentRecord(scan.value, message)",
-    replace: "sentRecord(scan.value, { ...message, expiredByMs: node.nowMs() })",
+    find: "trimmed(stored, message.expiredByMs)",
+    replace: "trimmed(stored, this.#clock.wallMs())",
   }),
   ofExpiry("early-tombstone-imported", "The export of a wrong clock destroys a live value.", {
     file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",

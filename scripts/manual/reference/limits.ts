@@ -24,7 +24,9 @@ import { METERED_BUCKETS_MAX } from "../../../src/cluster/whole-buckets/sizes/lo
 import { CACHES_MAX } from "../../../src/cluster/keys/cache/cache-counts.ts";
 import { QUEUE_BYTES_MAX } from "../../../src/cluster/whole-buckets/broadcast/shared-channels.ts";
 import { HINTS_BYTES_MAX } from "../../../src/cluster/local/hints/hint-store.ts";
-import * as listing from "../../../src/cluster/whole-buckets/listing/listing.ts";
+import { SCANNED_KEYS_MAX } from "../../../src/cluster/whole-buckets/listing/live-scan.ts";
+import { PAGE_VALUE_BYTES_MAX } from "../../../src/cluster/whole-buckets/listing/page-builder.ts";
+import { SCAN_BYTES_MAX } from "../../../src/cluster/whole-buckets/listing/scan-memory.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
 import * as keyRing from "../../../src/cluster/peers/sealed/key-ring.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
@@ -41,7 +43,7 @@ import * as deletion from "../../../src/administration/prefix-deletion.ts";
 import { PLACE_BYTES } from "../../../src/http/exchange/streams.ts";
 import { FAILING_LINKS_MAX } from "../../../src/http/findings/node-facts.ts";
 import * as admission from "../../../src/http/gate/admission.ts";
-import { LIST_LIMIT_MAX } from "../../../src/http/keys/list-routes.ts";
+import { LIST_LIMIT_MAX, PAGE_PATIENCE_MS } from "../../../src/http/keys/list-routes.ts";
 import * as unstorage from "../../../src/http/keys/unstorage-routes.ts";
 import { LISTENERS_MAX } from "../../../src/http/observe/live-feed.ts";
 import { STREAMS_MAX } from "../../../src/http/request/answer-places.ts";
@@ -127,7 +129,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["batch", `${count(http.batchOperationsMax)} operations and ${size(http.batchBytesMax)}`, TOO_LARGE],
     ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
     ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
-    ["one page of a listing", `${size(listing.PAGE_VALUE_BYTES_MAX)} of values, or ${count(listing.SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
+    ["one page of a listing", `${size(PAGE_VALUE_BYTES_MAX)} of values, or ${count(SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
+    ["memory of the pages that a node is reading", `an eighth of its memory limit, at most ${size(SCAN_BYTES_MAX)}`, `further pages wait; over REST for ${duration(PAGE_PATIENCE_MS)}, then ${OVERLOADED}`],
     ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
     ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
     ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],

@@ -91,6 +91,7 @@ const COORDINATED_FLAGS = 0b111;
 
 const HAS_MORE = 1;
 const IS_INCOMPLETE = 1 << 1;
+const HAS_SKIPPED = 1 << 2;
 
 const RARE = kinds(REPLY_CODES, RARE_REPLIES);
 
@@ -141,9 +142,14 @@ function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
 }
 
 function encodeScanReply(writer: ByteWriter, reply: ScanReply): void {
-  const { entries } = reply;
+  const { entries, skippedCount } = reply;
   assert(entries.length <= SCAN_ENTRIES_MAX, "a page of a scan has at most 65,536 entries");
-  writer.u8((reply.hasMore ? HAS_MORE : 0) | (reply.isIncomplete ? IS_INCOMPLETE : 0));
+  writer.u8(
+    (reply.hasMore ? HAS_MORE : 0) |
+      (reply.isIncomplete ? IS_INCOMPLETE : 0) |
+      (skippedCount === undefined ? 0 : HAS_SKIPPED),
+  );
+  if (skippedCount !== undefined) writer.varint(skippedCount);
   writer.varint(entries.length);
   for (const { key, record } of entries) {
     writer.bytes(key);
@@ -206,7 +212,8 @@ function decodeAcks(reader: ByteReader): AckCounts {
 }
 
 function decodeScanReply(reader: ByteReader): ScanReply {
-  const flags = readFlags(reader, HAS_MORE | IS_INCOMPLETE);
+  const flags = readFlags(reader, HAS_MORE | IS_INCOMPLETE | HAS_SKIPPED);
+  const skipped = (flags & HAS_SKIPPED) !== 0 && { skippedCount: reader.varint() };
   const count = readCount(reader, SCAN_ENTRIES_MAX, 2);
   const entries: ScannedEntry[] = [];
   for (let i = 0; i < count; i++) entries.push({ key: reader.view(), record: reader.view() });
@@ -215,5 +222,6 @@ function decodeScanReply(reader: ByteReader): ScanReply {
     entries,
     hasMore: (flags & HAS_MORE) !== 0,
     isIncomplete: (flags & IS_INCOMPLETE) !== 0,
+    ...skipped,
   };
 }

@@ -75,6 +75,7 @@ export const REQUEST_CODES = {
   revoke: 36,
   page: 37,
   resume: 38,
+  range: 41,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -424,5 +424,6 @@ export class PeerLink implements ConnectionEvents, Flushable {
 
 function replyKindOf(request: PeerRequest): PeerReply["kind"] {
   if (isTraceable(request)) return REPLY_TO[request.kind];
-  return request.kind === "list" || request.kind === "resume" ? "scan" : request.kind;
+  const { kind } = request;
+  return kind === "list" || kind === "resume" || kind === "range" ? "scan" : kind;
 }

@@ -185,6 +185,19 @@ const SCAN_FIELDS = {
   bytesMax: whole,
 };
 
+const RESUME_FIELDS = {
+  ...SCAN_FIELDS,
+  expiredByMs: whole,
+  /** "" if the scan is not to be kept. */
+  reader: text(TEXT_BYTES_MAX),
+  /** The partitions whose records may come as digests (`listing/record-digest.ts`). */
+  digested: SCAN_FIELDS.partitions,
+};
+
+/** All records, those of live keys, or summaries of live keys (`listing/live-scan.ts`). Frozen. */
+const SCAN_CONTENTS = ["records", "values", "names"] as const;
+export type ScanContent = (typeof SCAN_CONTENTS)[number];
+
 /** Infrequent requests, each defined by its table. */
 export const RARE_REQUESTS = {
   /** Does the receiver hold hints for the sender, which has just come up? */
@@ -199,13 +212,9 @@ export const RARE_REQUESTS = {
   /** A scan whose reply has tombstones for the values that have expired by the sender's clock. */
   list: struct({ ...SCAN_FIELDS, expiredByMs: whole }),
   /** A `list` whose receiver may keep its position for the reader's next page (`listing/kept-scans.ts`). */
-  resume: struct({
-    ...SCAN_FIELDS,
-    expiredByMs: whole,
-    reader: text(TEXT_BYTES_MAX),
-    /** The partitions whose records may come as digests (`listing/record-digest.ts`). */
-    digested: SCAN_FIELDS.partitions,
-  }),
+  resume: struct(RESUME_FIELDS),
+  /** A `resume` in either direction, which may leave out what a page does not show. Since version 11. */
+  range: struct({ ...RESUME_FIELDS, content: choice(SCAN_CONTENTS, "content") }),
   exchange: struct({ topic: choice(EXCHANGE_TOPICS, "topic"), body: bytes }),
   /** A node's status for `/v1/cluster/nodes` and `/v1/admin/hints`. */
   status: struct({}),
@@ -219,7 +228,7 @@ export type FrequentRequest = ReadMessage | MergeMessage | HintMessage | Coordin
 export type PeerRequest = FrequentRequest | KindsOf<typeof RARE_REQUESTS>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
-export type ScanMessage = RequestOf<"scan" | "list" | "resume">;
+export type ScanMessage = RequestOf<"scan" | "list" | "resume" | "range">;
 export type KnockMessage = RequestOf<"knock">;
 
 export interface RecordReply {
@@ -259,6 +268,8 @@ export interface ScanReply {
   readonly entries: readonly ScannedEntry[];
   /** More may follow after the last entry. */
   readonly hasMore: boolean;
+  /** Only for `range`, and omitted if 0: the dead keys that were left out. */
+  readonly skippedCount?: number;
   /** Part of the range is lost here. */
   readonly isIncomplete: boolean;
 }

@@ -4,7 +4,6 @@
  */
 import type { LastMinute } from "../../base/telemetry/last-minute.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
-import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { MemoryPressure } from "../../ports/memory.ts";
@@ -81,8 +80,6 @@ export interface AppOptions {
 export const WATCHERS_MAX = 256;
 /** The limit on downloads of large values, each with some MiB in memory. An upload counts as four. */
 export const TRANSFERS_MAX = 64;
-/** Pages with values that are read at once: each takes 16 MiB, and in a cluster twice as much besides. */
-const VALUE_PAGES_MAX = 2;
 
 export type HttpServices = ReturnType<typeof httpServices>;
 
@@ -132,8 +129,6 @@ export function httpServices(options: AppOptions) {
     transfers: new AnswerPlaces(memory, TRANSFERS_MAX),
     turns,
     readGuard: readGuardOf(room, turns, clock),
-    /** For pages of listings with values. */
-    valuePages: new Semaphore(VALUE_PAGES_MAX),
     slow,
     audit,
     commands: new CommandMonitor(counters, audit, options),

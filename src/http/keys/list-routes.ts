@@ -30,10 +30,9 @@ import {
 } from "../exchange/streams.ts";
 import { listPieces } from "../text/json-pieces.ts";
 import { keyMember } from "../text/problem.ts";
-import { WHOLE_VALUE_BYTES_MAX } from "../../quorum/whole-value.ts";
 
-/** The limit on waiting pages with values. With more, the last would wait longer than clients do. */
-const PAGES_WAITING_MAX = 256;
+/** A page waits this long behind others. The server closes a connection that is silent for ten seconds. */
+export const PAGE_PATIENCE_MS = 6000;
 /** The largest `limit`; the pattern in `LIST_QUERY` accepts the numbers up to it. */
 export const LIST_LIMIT_MAX = 10_000;
 
@@ -65,45 +64,20 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
   const answer = async (): Promise<Response> =>
     type === NDJSON_TYPE
       ? ndjsonAnswer(exchange, listLines(exchange, request))
-      : answerPage(exchange, await pageOf(exchange, request));
+      : answerPage(exchange, request);
   // An export as CSV begins with this request.
   const isExport = request.withValues && request.prefix.length === 0 && request.cursor === "";
   if (!isExport) return answer();
   return exchange.services.audit.during(exchange, "list with values", bucket, answer);
 }
 
-/**
- * Pages with values may be large, so few are read at once, and when slots are scarce, none that
- * would not get a slot.
- */
-function pageOf(exchange: Exchange, request: ListRequest): Promise<ListPage> {
-  const { bucket, services } = exchange;
-  const { kv, values, valuePages } = services;
-  if (!request.withValues) return kv.listings.list(bucket, request);
-  values.requireMemory();
-  if (valuePages.waitingCount >= PAGES_WAITING_MAX)
-    throw new HutchError(
-      "overloaded",
-      `Cannot begin: ${valuePages.waitingCount} requests of this kind wait already`,
-    );
-  return valuePages.run(async () => {
-    if (values.isCrowded) await requirePlace(exchange, request);
-    return kv.listings.list(bucket, request);
-  });
+function pageOf({ bucket, services }: Exchange, request: ListRequest): Promise<ListPage> {
+  if (request.withValues) services.values.requireMemory();
+  return services.kv.listings.list(bucket, request);
 }
 
-/** Sizes are available without values. A value above the limit for whole values is not held in memory. */
-async function requirePlace(exchange: Exchange, request: ListRequest): Promise<void> {
-  const { kv } = exchange.services;
-  const { keys } = await kv.listings.list(exchange.bucket, { ...request, withValues: false });
-  const held = new HeldValues(exchange);
-  const whole = keys.filter(({ sizeBytes }) => sizeBytes <= WHOLE_VALUE_BYTES_MAX);
-  held.add(whole.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0));
-  held.release();
-}
-
-/** The page is discarded if there is no slot for it. */
-function answerPage(exchange: Exchange, page: ListPage): Promise<Response> {
+async function answerPage(exchange: Exchange, request: ListRequest): Promise<Response> {
+  const page = await pageOf(exchange, request);
   const held = new HeldValues(exchange);
   held.add(page.keys.reduce((bytes, { state }) => bytes + valueBytesOf(state), 0));
   const { prefixes, cursor, isPartial } = page;
@@ -112,7 +86,15 @@ function answerPage(exchange: Exchange, page: ListPage): Promise<Response> {
   return longAnswer(exchange, 200, typedHeaders(exchange, "application/json"), pieces, held);
 }
 
-function listRequestOf({ query }: Exchange): ListRequest {
+/** A page ends as soon as its response would get no slot. */
+function expectSlots(exchange: Exchange, valueBytes: number): void {
+  const held = new HeldValues(exchange);
+  held.add(valueBytes);
+  held.release();
+}
+
+function listRequestOf(exchange: Exchange): ListRequest {
+  const { query } = exchange;
   return {
     prefix: query.bytes("prefix") ?? EMPTY_BYTES,
     start: query.bytes("start") ?? EMPTY_BYTES,
@@ -122,6 +104,8 @@ function listRequestOf({ query }: Exchange): ListRequest {
     delimiter: query.bytes("delimiter") ?? EMPTY_BYTES,
     isReverse: query.flag("reverse"),
     withValues: query.flag("values"),
+    patienceMs: PAGE_PATIENCE_MS,
+    expectRoomFor: (valueBytes) => expectSlots(exchange, valueBytes),
   };
 }
 

@@ -53,11 +53,6 @@ export class AnswerPlaces {
     else this.#held.set(token, held);
   }
 
-  /** Whether fewer slots are free than one token may hold. */
-  get isCrowded(): boolean {
-    return this.#taken + this.#count / 2 > this.#count;
-  }
-
   /** Throws `overloaded` where the node has no memory left for a response with so many bytes of values. */
   requireMemory(bytes = Infinity): void {
     if (bytes > LARGE_VALUE_BYTES_MIN && this.#memory?.isOver === true)

@@ -7,6 +7,8 @@
 
 /** Strings above this are written in pieces. */
 const SHORT_STRING_CHARACTERS_MAX = 64 * 1024;
+/** Short entries of a list share a piece of about this length. */
+const LIST_PIECE_CHARACTERS = 16 * 1024;
 /** The placeholder for a string. */
 const MARK = "\0";
 const MARK_ESCAPED = "\\u0000";
@@ -57,14 +59,20 @@ export function* listPieces(
   entries: Iterable<unknown>,
   others: object = {},
 ): Generator<string, void, undefined> {
-  let before = `{"${name}":[`;
+  let text = `{"${name}":[`;
+  let separator = "";
   for (const entry of entries) {
-    yield before;
-    yield* jsonPieces(entry);
-    before = ",";
+    text += separator;
+    separator = ",";
+    const isLong = hasLongString(entry);
+    if (!isLong) text += JSON.stringify(entry);
+    if (!isLong && text.length < LIST_PIECE_CHARACTERS) continue;
+    yield text;
+    text = "";
+    if (isLong) yield* jsonPieces(entry);
   }
   const rest = JSON.stringify(others).slice(1);
-  yield `${before === "," ? "" : before}]${rest === "}" ? "" : ","}${rest}\n`;
+  yield `${text}]${rest === "}" ? "" : ","}${rest}\n`;
 }
 
 function* stringPieces(string: string): Generator<string, void, undefined> {

@@ -55,6 +55,11 @@ export abstract class EntryIterator {
     return true;
   }
 
+  /** The first bytes of a value that lies in a blob, which cost no read. Requires `isValid`. */
+  blobHead(): Uint8Array | undefined {
+    return undefined;
+  }
+
   seekToFirst(): void {
     this.seek(EMPTY_BYTES);
   }

@@ -34,6 +34,10 @@ export class LevelIterator extends EntryIterator {
     return this.standing().isValueCached();
   }
 
+  override blobHead(): Uint8Array | undefined {
+    return this.standing().blobHead();
+  }
+
   seek(key: Uint8Array): void {
     const { tables } = this;
     const endsBefore = (at: number): boolean =>

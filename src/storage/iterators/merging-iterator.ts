@@ -42,6 +42,10 @@ export class MergingIterator extends EntryIterator {
     return this.runs[this.heap[0]!]!.isValueCached();
   }
 
+  override blobHead(): Uint8Array | undefined {
+    return this.runs[this.heap[0]!]!.blobHead();
+  }
+
   seek(key: Uint8Array): void {
     this.isValid = false;
     for (const run of this.runs) run.seek(key);

@@ -24,6 +24,10 @@ export class VisibleIterator extends EntryIterator {
     return this.source.valueBytes;
   }
 
+  override blobHead(): Uint8Array | undefined {
+    return this.source.blobHead();
+  }
+
   seek(key: Uint8Array): void {
     this.isForward = true;
     this.jump(key);

@@ -42,6 +42,10 @@ export class MemtableIterator extends EntryIterator {
     return (this.blobValue ??= this.table.blob!.read(this.reference));
   }
 
+  override blobHead(): Uint8Array | undefined {
+    return this.reference?.head;
+  }
+
   seek(key: Uint8Array): void {
     this.enter(groupOf(key));
     this.index = this.lowerBound(key);

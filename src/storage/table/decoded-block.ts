@@ -3,12 +3,14 @@
  * Keys are copied one after the other; values stay where they are in the block.
  */
 import { bisect } from "../../base/collections/bisect.ts";
-import { compareRanges } from "../../base/bytes.ts";
+import { EMPTY_BYTES, compareRanges } from "../../base/bytes.ts";
 import type { BlockCursor } from "../../kernels/block-kernels.ts";
+
+const KEYS_BYTES_MIN = 512;
 
 export class DecodedBlock {
   count = 0;
-  keys: Uint8Array = new Uint8Array(4096);
+  keys: Uint8Array = EMPTY_BYTES;
   /** Key `i` is `keys[keyStarts[i], keyStarts[i + 1])`. */
   readonly keyStarts: number[] = [];
   readonly kinds: number[] = [];
@@ -48,7 +50,7 @@ export class DecodedBlock {
   private appendKey(at: number, cursor: BlockCursor): void {
     const { keyBytes, keyLength } = cursor;
     if (at + keyLength > this.keys.length) {
-      const larger = new Uint8Array((at + keyLength) * 2);
+      const larger = new Uint8Array(Math.max(KEYS_BYTES_MIN, (at + keyLength) * 2));
       larger.set(this.keys.subarray(0, at));
       this.keys = larger;
     }

@@ -112,6 +112,10 @@ export class TableIterator extends EntryIterator {
     return whole.bytes.subarray(whole.start, whole.end);
   }
 
+  override blobHead(): Uint8Array | undefined {
+    return this.reference?.head;
+  }
+
   seek(key: Uint8Array): void {
     if (this.isIndexCold(key, "find")) return this.end();
     const index = this.table.index.find(key);

@@ -22,7 +22,7 @@ import {
   type ScanMessage,
   type ScanReply,
 } from "../../../src/cluster/peers/peer-messages.ts";
-import { answerScan } from "../../../src/cluster/whole-buckets/listing/scan-answer.ts";
+import { ScanAnswers } from "../../../src/cluster/whole-buckets/listing/scan-answer.ts";
 import type { Member, MemberRecord, NodeId } from "../../../src/gossip/member.ts";
 import {
   type BucketProperties,
@@ -41,6 +41,13 @@ import { type OpenStore, SMALL_OPTIONS, openStore } from "./open-store.ts";
 import { StillClock } from "../fakes/still-clock.ts";
 import { BUCKET_KINDS } from "../../../src/quorum/bucket-kind.ts";
 import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { ByteReader } from "../../../src/base/encoding/byte-reader.ts";
+import {
+  REQUEST_CODES,
+  decodeRequest,
+  encodeRequest,
+} from "../../../src/cluster/peers/peer-codec-requests.ts";
 
 export const ZONE = { dc: "d", rack: "r", host: "h" };
 
@@ -157,6 +164,10 @@ export class ScanCluster implements Peers {
   next: Layout | undefined = undefined;
   /** Peers answer with no more than this at a time. */
   peerPageKeys = Infinity;
+  /** The protocol version of the peers; 0 for unknown. */
+  version = VERSIONS.max;
+  /** The single keys that peers were asked for. */
+  readCount = 0;
   inFlightMax = 0;
   private readonly inFlight = new Map<NodeId, number>();
 
@@ -225,8 +236,8 @@ export class ScanCluster implements Peers {
   }
 
   async call(node: NodeId, request: PeerRequest): Promise<PeerReply> {
-    if (request.kind !== "scan" && request.kind !== "list")
-      throw new Error(`no such message here: ${request.kind}`);
+    if (request.kind === "read") return this.read(node, request.internalKey);
+    if (!("keysMax" in request)) throw new Error(`no such message here: ${request.kind}`);
     this.asked.push({ node, message: request });
     const inFlight = (this.inFlight.get(node) ?? 0) + 1;
     this.inFlight.set(node, inFlight);
@@ -236,8 +247,16 @@ export class ScanCluster implements Peers {
       await Promise.resolve();
       if (this.unreachable.has(node)) throw new PeerError("not-sent", "unreachable", node);
       const own = this.nodeOf(node, viewOf(this.layout, node, this.phases));
+      const answers = new ScanAnswers(own);
+      answers.kept.stop();
+      const writer = new ByteWriter();
+      encodeRequest(writer, request);
+      const received = decodeRequest(
+        REQUEST_CODES[request.kind],
+        new ByteReader(writer.view()),
+      ) as ScanMessage;
       const keysMax = Math.min(request.keysMax, this.peerPageKeys);
-      return this.onScan(node, await answerScan(own, { ...request, keysMax }), request);
+      return this.onScan(node, await answers.answer({ ...received, keysMax }), request);
     } finally {
       this.inFlight.set(node, this.inFlight.get(node)! - 1);
     }
@@ -251,8 +270,20 @@ export class ScanCluster implements Peers {
     return false;
   }
 
-  versionsOf(): undefined {
-    return undefined;
+  private read(node: NodeId, internalKey: Uint8Array): PeerReply {
+    this.readCount++;
+    const record =
+      this.stores.get(node)!.store.get(internalKey)?.value.slice() ?? new Uint8Array(0);
+    return {
+      kind: "record",
+      isServing: true,
+      state: record.length > 0 ? "present" : "absent",
+      record,
+    };
+  }
+
+  versionsOf(): { min: number; max: number } | undefined {
+    return this.version === 0 ? undefined : { min: 1, max: this.version };
   }
 
   latencyP95Ms(): undefined {

@@ -137,6 +137,20 @@ export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
     digested: bytes,
   }),
   fc.record({
+    kind: fc.constant("range" as const),
+    content: fc.constantFrom("records", "values", "names"),
+    bucket: text,
+    partitions: bytes,
+    lower: bytes,
+    upper: bytes,
+    isReverse: fc.boolean(),
+    keysMax: whole,
+    bytesMax: whole,
+    expiredByMs: whole,
+    reader: text,
+    digested: bytes,
+  }),
+  fc.record({
     kind: fc.constant("exchange" as const),
     topic: fc.constantFrom(
       "members" as const,
@@ -226,12 +240,16 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
     lastGeneration: whole,
     isIncomplete: fc.boolean(),
   }),
-  fc.record({
-    kind: fc.constant("scan" as const),
-    entries: fc.array(fc.record({ key: bytes, record: bytes }), { maxLength: 4 }),
-    hasMore: fc.boolean(),
-    isIncomplete: fc.boolean(),
-  }),
+  fc.record(
+    {
+      kind: fc.constant("scan" as const),
+      entries: fc.array(fc.record({ key: bytes, record: bytes }), { maxLength: 4 }),
+      hasMore: fc.boolean(),
+      isIncomplete: fc.boolean(),
+      skippedCount: whole,
+    },
+    { requiredKeys: ["kind", "entries", "hasMore", "isIncomplete"] },
+  ),
   fc.record({ kind: fc.constant("exchange" as const), body: bytes }),
   fc.record({
     kind: fc.constant("status" as const),

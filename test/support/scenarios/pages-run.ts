@@ -156,7 +156,9 @@ export const PAGE_SCENES: Record<
     same(exported(), wanted);
     for (const failing of cluster.nodes) {
       cluster.intercept = (sent) =>
-        sent.request.kind === "resume" && sent.to === failing ? "cut" : onMerges("lost", a)(sent);
+        sent.request.kind === "range" && sent.request.reader !== "" && sent.to === failing
+          ? "cut"
+          : onMerges("lost", a)(sent);
       same(exported(), wanted);
     }
   },

@@ -82,7 +82,7 @@ export class ClientRequests implements Mechanism {
     const listing = (this.listing = new Listing(node));
     const inventory = new BucketInventory(node, listing);
     const feed = (this.feed = new ChangeFeed(node));
-    this.points = new RecoveryPoints(node, gate, feed, listing.kept);
+    this.points = new RecoveryPoints(node, gate, feed, listing.answers.kept);
     this.#watching = new Watching(node, feed, this.replicated.reads, listing);
     this.listings = new ListingRequests(node, gate, listing, this.#watching);
 
@@ -147,7 +147,7 @@ export class ClientRequests implements Mechanism {
     this.#gate.isClosed = true;
     const stopping = Promise.all([this.deletions.stop(), this.#kinds.stop()]);
     this.voter.stop();
-    this.listing.kept.stop();
+    this.listing.answers.kept.stop();
     this.#chunkWrites.stop();
     this.sweep.rounds.stop();
     this.#watching.stop();

@@ -15,9 +15,9 @@ export interface KeyScan extends Disposable {
   settle(): Promise<void> | undefined;
   /** On a key, as opposed to past the last one. */
   readonly isValid: boolean;
-  /** Views until the next move; require `isValid`. */
+  /** The caller may keep it. Requires `isValid`. */
   readonly key: Uint8Array;
-  /** The encoded record. */
+  /** The encoded record, as a view until the next move. A scan for a page gives less (`live-scan.ts`). */
   readonly value: Uint8Array;
   /** For the local store: the key may be returned once this sequence number is durable. 0 if it already is. */
   readonly sequence: number;
@@ -25,6 +25,8 @@ export interface KeyScan extends Disposable {
   whenDurable(sequence: number): Promise<void> | undefined;
   /** The error that explains why keys up to this position may be missing, or `undefined`. */
   readonly gap: HutchError | undefined;
+  /** The dead keys that the scan has passed over by itself. */
+  readonly skippedCount: number;
   next(): void;
   /** Moves past every key that starts with `group`. The current key must start with it. */
   skip(group: Uint8Array): void;

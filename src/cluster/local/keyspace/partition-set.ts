@@ -39,6 +39,14 @@ export class PartitionSet {
     return members;
   }
 
+  get size(): number {
+    const { bytes } = this;
+    let size = 0;
+    for (let at = 0; at < bytes.length; at++)
+      for (let bits = bytes[at]!; bits !== 0; bits &= bits - 1) size++;
+    return size;
+  }
+
   get isEmpty(): boolean {
     return this.bytes.every((byte) => byte === 0);
   }

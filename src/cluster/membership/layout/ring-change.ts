@@ -23,6 +23,7 @@ const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
   "scan",
   "list",
   "resume",
+  "range",
   "page",
   "point",
   "strong",

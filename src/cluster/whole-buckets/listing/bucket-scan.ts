@@ -21,11 +21,16 @@ import type { ScanIterator, Store, Snapshot } from "../../../storage/store.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
 import type { PartitionSet } from "../../local/keyspace/partition-set.ts";
-import { Turns } from "../../../base/concurrency/turns.ts";
+import { type Slice, Turns } from "../../../base/concurrency/turns.ts";
+import { pooledBytes } from "../../../base/collections/byte-pool.ts";
 
 const ZERO = new Uint8Array([0]);
 /** Hundreds of partitions with large records could exhaust a node's memory. */
-const HELD_BYTES_MAX = 16 * 1024 * 1024;
+export const HELD_BYTES_MAX = 4 * 1024 * 1024;
+/** A shorter record is not worth asking whether it lies in a blob. */
+export const SMALL_BYTES = 1024;
+/** A seek reads a block. */
+const SEEK_BYTES = 4096;
 /** The maximum number of seeks that wait for the disk concurrently while a scan opens. */
 const PAUSED_SEEKS_MAX = 64;
 
@@ -37,7 +42,7 @@ class Run {
   keyBytes: Uint8Array = EMPTY_BYTES;
   keyStart = 0;
   keyEnd = 0;
-  /** The size of the record under the iterator. */
+  /** The size of the record under the iterator. A blob is not read while its run waits. */
   heldBytes = 0;
 
   constructor(partition: number) {
@@ -50,7 +55,8 @@ class Run {
     this.keyBytes = iterator.keyBytes;
     this.keyStart = iterator.keyStart;
     this.keyEnd = iterator.keyEnd;
-    this.heldBytes = iterator.valueEnd - iterator.valueStart;
+    const bytes = iterator.valueEnd - iterator.valueStart;
+    this.heldBytes = bytes < SMALL_BYTES || iterator.blobHead() === undefined ? bytes : 0;
   }
 
   /** Releases the iterator, and with it the record. */
@@ -68,6 +74,9 @@ class Run {
 export class BucketScan implements KeyScan {
   /** The monotonic time of the snapshot. */
   readonly openedMs: number;
+  /** Its reader yields through it too. */
+  readonly slice: Slice;
+  skippedCount = 0;
   private readonly snapshot: Snapshot;
   private readonly bucketPrefix: Uint8Array;
   /** Where the key starts inside an internal key. */
@@ -77,7 +86,6 @@ export class BucketScan implements KeyScan {
   private readonly isReverse: boolean;
   private readonly partitions: PartitionSet | undefined;
   private readonly heap: Run[] = [];
-  private readonly clock: Clock;
   /** An iterator that no run is using. */
   private spare: ScanIterator | undefined = undefined;
   /** The iterator of the first run, from its move until the heap order is restored. */
@@ -106,7 +114,7 @@ export class BucketScan implements KeyScan {
     this.range = range;
     this.isReverse = isReverse;
     this.partitions = partitions;
-    this.clock = clock;
+    this.slice = Turns.of(clock).begin(String.fromCharCode(...bucketPrefix).slice(0, -1));
     this.heldBytesMax = heldBytesMax;
     this.openedMs = clock.monoMs();
     this.snapshot = store.snapshot();
@@ -123,7 +131,23 @@ export class BucketScan implements KeyScan {
     }
     const paused = this.proceed() ?? this.reloadTop();
     if (paused !== undefined) return paused.settle()?.then(() => this.settle());
-    return this.heap[0]?.iterator?.whenValueCached()?.then(() => undefined);
+    const iterator = this.heap[0]?.iterator;
+    if (iterator === undefined || !this.readsValue(iterator)) return undefined;
+    return iterator.whenValueCached()?.then(() => undefined);
+  }
+
+  protected readsValue(_iterator: ScanIterator): boolean {
+    return true;
+  }
+
+  /** Whether `next` passes over this entry, which spares it the merge. */
+  protected passes(_iterator: ScanIterator): boolean {
+    return false;
+  }
+
+  /** The partitions that have further keys. */
+  protected get runCount(): number {
+    return this.heap.length;
   }
 
   /** As `PartitionScan.hasEntry`. */
@@ -138,10 +162,13 @@ export class BucketScan implements KeyScan {
     return this.heap.length > 0;
   }
 
-  /** A view of the current key; requires `isValid`. */
+  /** A copy, which costs less than the first view of a cursor's small array. Requires `isValid`. */
   get key(): Uint8Array {
     const { keyBytes, keyStart, keyEnd } = this.heap[0]!;
-    return keyBytes.subarray(keyStart + this.keyAt, keyEnd);
+    const start = keyStart + this.keyAt;
+    const key = pooledBytes(keyEnd - start);
+    for (let at = 0; at < key.length; at++) key[at] = keyBytes[start + at]!;
+    return key;
   }
 
   /** A view of the current record. */
@@ -205,14 +232,16 @@ export class BucketScan implements KeyScan {
 
   next(): void {
     const iterator = this.first();
-    if (this.isReverse) iterator.previous();
-    else iterator.next();
+    do {
+      if (this.isReverse) iterator.previous();
+      else iterator.next();
+    } while (iterator.isValid && this.passes(iterator));
     this.moved = iterator;
     this.proceed();
   }
 
   /** The iterator on the current record. */
-  private first(): ScanIterator {
+  protected first(): ScanIterator {
     if (this.reloadTop() !== undefined) assert(this.isValid, "a snapshot keeps its entries");
     return this.heap[0]!.iterator!; // `reloadTop` has given it one
   }
@@ -282,9 +311,8 @@ export class BucketScan implements KeyScan {
 
   /** Seeks that have to wait for the disk do so concurrently. */
   private async open(): Promise<void> {
-    const { partitionCount, isReverse } = this;
+    const { partitionCount, isReverse, slice } = this;
     const step = isReverse ? -1 : 1;
-    const slice = Turns.of(this.clock).begin();
     const paused = new Map<number, ScanIterator>();
     let partition = isReverse ? partitionCount - 1 : 0;
     for (; partition >= 0 && partition < partitionCount; partition += step) {
@@ -300,8 +328,7 @@ export class BucketScan implements KeyScan {
         // The partitions in between are empty.
         if (reached !== partition) partition = reached - step;
       }
-      const bytes = iterator.isValid ? iterator.valueEnd - iterator.valueStart : 0;
-      if (slice.add(bytes)) await slice.next();
+      if (slice.add(SEEK_BYTES)) await slice.next();
       if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
     await this.addPausedRuns(paused);

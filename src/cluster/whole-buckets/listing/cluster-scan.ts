@@ -9,7 +9,9 @@
  *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
  * - Former replicas drop their keys once reads have moved to a new layout. Pages that arrive after that are discarded,
  *   and the scan continues from its position with the new replicas.
- * - A digest counts only if another source has sent its record. Otherwise its source rewinds, and sends the record.
+ * - Sources may send less than their records: digests, summaries, or nothing for a dead key. That counts only if they
+ *   all agree. Otherwise the key is *disputed*, and its records are read (`disputed-key.ts`). A replica that has missed
+ *   a delete would else bring the key back.
  * - Pages are read at different times: a key appears as it was at some moment during the scan, and a key written
  *   meanwhile may or may not appear.
  *
@@ -21,25 +23,39 @@ import {
   concatBytes,
   equalBytes,
   prefixSuccessor,
+  startsWith,
 } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
-import { joinStates } from "../../local/replica/join-states.ts";
+import { quorumOf } from "../../../quorum/parse-consistency.ts";
+import { joinRecords, readDisputed } from "./disputed-key.ts";
+import { isSummary, readSummary } from "./key-summary.ts";
 import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
 import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { isDigest, isDigestOf } from "./record-digest.ts";
-import { PAGE_BYTES_MAX } from "./scan-answer.ts";
+import { PAGE_BYTES_MAX, trimmed } from "./scan-answer.ts";
 import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
 
-const BUFFERED_BYTES_MAX = 32 * 1024 * 1024;
+export const BUFFERED_BYTES_MAX = 8 * 1024 * 1024;
 const PAGE_BYTES_MIN = 4096;
 /** A source's first page has its share of the wanted keys, plus this many for variance and for deleted keys. */
 const SPARE_KEYS = 16;
 const FIRST_PAGE_KEYS_MAX = 1024;
+/** From a disputed key on, the merge runs this far ahead of its reader, to read the disputed keys together. */
+const AHEAD_KEYS_MAX = 32;
+const AHEAD_BYTES_MAX = 512 * 1024;
+/** A digest tells no size. */
+const UNKNOWN_BYTES = 64 * 1024;
 const ZERO = new Uint8Array([0]);
+
+interface MergedKey {
+  readonly key: Uint8Array;
+  /** `undefined` while it is disputed. */
+  value: Uint8Array | undefined;
+}
 
 export class ClusterScan implements KeyScan {
   key: Uint8Array = EMPTY_BYTES;
@@ -56,8 +72,11 @@ export class ClusterScan implements KeyScan {
   private skippedTo: Uint8Array | undefined;
   /** Replacements follow the sources that failed. There is at most one per node and partition. */
   private readonly sources: ScanSource[] = [];
-  /** Sources that hold the current key. */
-  private holders: ScanSource[] = [];
+  /** What the sources have sent of the key that was merged last. */
+  private readonly sent: Uint8Array[] = [];
+  /** Keys that have left the sources, and that the reader has not reached. */
+  private ahead: MergedKey[] = [];
+  private quorum = 0;
   private readonly failed = new Set<NodeId>();
   private readonly replaced = new Set<ScanSource>();
   private isSettled = false;
@@ -74,11 +93,13 @@ export class ClusterScan implements KeyScan {
     const { rest } = this;
     this.layoutVersion = view.readLayout.version;
     this.copies = view.copiesOf(bucket);
+    this.quorum = quorumOf(view.effectiveN(this.copies));
+    this.ahead = [];
     this.sources.length = 0;
     this.failed.clear();
     this.replaced.clear();
     if (isEmptyRange(rest)) return;
-    const coverage = coverByQuorum(view, this.copies, (node) => this.isReachable(node));
+    const coverage = coverByQuorum(view, this.copies, (node) => this.mayAsk(node));
     this.hasGap ||= !coverage.partial.isEmpty || !coverage.missing.isEmpty;
     this.addSources(coverage.nodes, rest);
     const covered = PartitionSet.none(view.layout.q).bytes;
@@ -105,13 +126,29 @@ export class ClusterScan implements KeyScan {
     );
   }
 
+  /** Each dead key counts once, although several replicas have left it out. */
+  get skippedCount(): number {
+    return this.sources.reduce((sum, source) => sum + source.skippedCount, 0) / this.quorum;
+  }
+
   whenDurable(): undefined {}
 
   settle(): Promise<void> | undefined {
     if (this.isSettled) return undefined;
-    if (this.sources.some((source) => source.isDry)) return this.fill();
-    this.choose();
-    return this.settle();
+    if (this.ahead.length === 0 && this.isAnyDry) return this.fill();
+    const merged = this.ahead.shift() ?? this.merge();
+    this.isValid = merged !== undefined;
+    if (merged !== undefined) {
+      if (merged.value === undefined) return this.settleDisputes(merged);
+      this.key = merged.key;
+      this.value = merged.value;
+    }
+    this.isSettled = true;
+    return undefined;
+  }
+
+  private get isAnyDry(): boolean {
+    return this.sources.some((source) => source.isDry);
   }
 
   /** Terminates because under one layout a node fails at most once, and a source is replaced only once. */
@@ -120,19 +157,22 @@ export class ClusterScan implements KeyScan {
       const dry = this.sources.filter((source) => source.isDry);
       if (dry.length === 0) break;
       await Promise.all(dry.map((source) => source.fill()));
-      const { view, buckets } = this.plan.local;
-      if (view.readLayout.version !== this.layoutVersion) {
-        this.chooseSources(buckets.get(this.plan.bucket.name));
-        continue;
-      }
+      if (this.followsLayout()) continue;
       for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
       for (const source of dry) this.replaceSource(source);
     }
     return this.settle();
   }
 
+  /** Starts over from the reader's position if reads have moved to another layout. */
+  private followsLayout(): boolean {
+    const { view, buckets } = this.plan.local;
+    const hasMoved = view.readLayout.version !== this.layoutVersion;
+    if (hasMoved) this.chooseSources(buckets.get(this.plan.bucket.name));
+    return hasMoved;
+  }
+
   next(): void {
-    for (const source of this.holders) source.advance();
     this.skippedTo = undefined;
     this.isSettled = false;
   }
@@ -140,6 +180,7 @@ export class ClusterScan implements KeyScan {
   skip(group: Uint8Array): void {
     const behind = this.plan.isReverse ? group : prefixSuccessor(group);
     this.skippedTo = behind;
+    this.ahead = this.ahead.filter(({ key }) => !startsWith(key, group));
     for (const source of this.sources)
       if (behind === undefined) source.end();
       else source.seek(behind);
@@ -155,49 +196,84 @@ export class ClusterScan implements KeyScan {
    * Each source is sorted, so the smallest head is the next key. A linear pass suffices: either sources are few, or
    * each returns few keys.
    */
-  private choose(): void {
-    this.isSettled = true;
-    this.holders.length = 0;
-    for (const source of this.sources) {
-      if (source.head === undefined) continue;
-      const order = this.holders.length === 0 ? -1 : this.order(source, this.holders[0]!);
-      if (order < 0) this.holders.length = 0;
-      if (order <= 0) this.holders.push(source);
+  private merge(): MergedKey | undefined {
+    const { sources, sent } = this;
+    const sign = this.plan.isReverse ? -1 : 1;
+    let key: Uint8Array | undefined;
+    for (const { head } of sources)
+      if (head !== undefined && (key === undefined || sign * compareBytes(head.key, key) < 0))
+        key = head.key;
+    if (key === undefined) return undefined;
+    sent.length = 0;
+    for (const source of sources) {
+      const { head } = source;
+      if (head === undefined || (head.key !== key && !equalBytes(head.key, key))) continue;
+      if (head.record.length > 0) sent.push(head.record);
+      source.advance();
     }
-    this.isValid = this.holders.length > 0;
-    if (!this.isValid) return;
-    const unmatched = this.holders.find(({ head }) => !this.isKnown(head!.record));
-    if (unmatched !== undefined) {
-      this.isSettled = false;
-      return unmatched.rewind();
-    }
-    this.key = this.holders[0]!.head!.key;
-    this.value = this.joined();
+    return { key, value: sent.length === 0 ? EMPTY_BYTES : this.agreed() };
   }
 
-  private isKnown(sent: Uint8Array): boolean {
-    if (!isDigest(sent)) return true;
-    return this.holders.some(
-      ({ head }) => !isDigest(head!.record) && isDigestOf(sent, head!.record),
-    );
-  }
-
-  private order(a: ScanSource, b: ScanSource): number {
-    const order = compareBytes(a.head!.key, b.head!.key);
-    return this.plan.isReverse ? -order : order;
-  }
-
-  /** Equal states have equal bytes, so replicas that agree, as nearly all do, are not decoded here. */
-  private joined(): Uint8Array {
+  private agreed(): Uint8Array | undefined {
+    const { sent, plan } = this;
+    if (plan.content !== "records" && sent.length < this.quorum) return undefined;
     let joined: Uint8Array = EMPTY_BYTES;
-    for (const { head } of this.holders) {
-      const { record } = head!;
-      if (isDigest(record)) continue;
-      if (joined === EMPTY_BYTES) joined = record;
-      else if (!equalBytes(record, joined))
-        joined = joinStates(this.plan.bucket.properties.conflicts, joined, record);
+    for (const one of sent)
+      if (isSummary(one))
+        return sent.every((other) => other === one || equalBytes(other, one)) ? one : undefined;
+      else if (!isDigest(one)) joined = joinRecords(plan.bucket, joined, one);
+    return sent.every((one) => !isDigest(one) || isDigestOf(one, joined)) ? joined : undefined;
+  }
+
+  private async settleDisputes(first: MergedKey): Promise<void> {
+    const ahead = [first];
+    for (
+      let bytes = this.sentBytes;
+      ahead.length < AHEAD_KEYS_MAX && bytes < AHEAD_BYTES_MAX;
+      bytes += this.sentBytes
+    ) {
+      const merged = this.isAnyDry ? undefined : this.merge();
+      if (merged === undefined) break;
+      ahead.push(merged);
     }
-    return joined;
+    const quorums = await Promise.all(
+      ahead.filter(({ value }) => value === undefined).map((merged) => this.read(merged)),
+    );
+    if (!this.followsLayout()) {
+      this.hasGap ||= quorums.includes(false);
+      // The key's tombstone may have been collected since.
+      this.ahead = ahead.filter(
+        ({ value }) => value!.length > 0 || this.plan.content !== "records",
+      );
+    }
+    return this.settle();
+  }
+
+  /** About the size of the record that was merged last. */
+  private get sentBytes(): number {
+    const [one = EMPTY_BYTES] = this.sent;
+    if (isSummary(one)) return readSummary(EMPTY_BYTES, one).sizeBytes;
+    return isDigest(one) ? UNKNOWN_BYTES : one.length;
+  }
+
+  /** Asks the key's sources first. Returns whether a quorum has responded. */
+  private async read(merged: MergedKey): Promise<boolean> {
+    const { local, bucket, expiredByMs } = this.plan;
+    const place = local.buckets.placeOf(bucket, merged.key);
+    const rankOf = (node: NodeId): number => (this.isSource(node, place.partition) ? 0 : 1);
+    const replicas = local.view
+      .owners(place.partition, this.copies)
+      .filter((node) => local.view.isServing(node) && this.mayAsk(node))
+      .sort((a, b) => rankOf(a) - rankOf(b));
+    const { record, hasQuorum } = await readDisputed(
+      local,
+      place,
+      replicas,
+      this.quorum,
+      this.failed,
+    );
+    merged.value = record.length === 0 ? record : trimmed(record, expiredByMs);
+    return hasQuorum;
   }
 
   /**
@@ -211,15 +287,14 @@ export class ClusterScan implements KeyScan {
       n: this.copies,
       partitions: source.partitions.members(),
       copies: 1,
-      mayAsk: (node, partition) => this.mayReplace(node, partition),
+      mayAsk: (node, partition) => this.mayAsk(node) && !this.isSource(node, partition),
     });
     if (!coverage.missing.isEmpty) this.hasGap = true;
     this.addSources(coverage.nodes, source.unanswered);
   }
 
-  private mayReplace(node: NodeId, partition: number): boolean {
-    if (this.failed.has(node) || !this.isReachable(node)) return false;
-    return !this.sources.some((source) => source.node === node && source.partitions.has(partition));
+  private isSource(node: NodeId, partition: number): boolean {
+    return this.sources.some((source) => source.node === node && source.partitions.has(partition));
   }
 
   private addSources(nodes: readonly CoveringNode[], range: KeyRange): void {
@@ -227,13 +302,14 @@ export class ClusterScan implements KeyScan {
     const count = this.sources.length + nodes.length;
     const bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(PAGE_BYTES_MAX, budgetBytes(count)));
     for (const covering of nodes) {
-      const share = covering.partitions.members().length / this.plan.local.identity.q;
+      const share = covering.partitions.size / this.plan.local.identity.q;
       const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + SPARE_KEYS);
       this.sources.push(new ScanSource(this.plan, covering, range, { firstKeys, bytesMax }));
     }
   }
 
-  private isReachable(node: NodeId): boolean {
+  private mayAsk(node: NodeId): boolean {
+    if (this.failed.has(node)) return false;
     return node === this.plan.local.id || this.plan.local.peers.isReachable(node);
   }
 }

@@ -10,12 +10,12 @@ import type { BucketScan } from "./bucket-scan.ts";
 
 /** A snapshot pins memtables and SSTables, so it is closed at this age, or at the end of the page in progress. */
 export const KEPT_SCAN_MS_MAX = 5000;
-/** Further readers open a scan for each page. */
+/** A further one replaces the scan that has waited longest, whose reader has most likely ended. */
 export const KEPT_SCANS_MAX = 8;
 
 interface KeptScan {
   readonly scan: BucketScan;
-  readonly lower: Uint8Array;
+  readonly bound: Uint8Array;
   readonly timer: Timer;
 }
 
@@ -29,18 +29,19 @@ export class KeptScans {
   }
 
   /** The caller closes the scan, or passes it to `keep` again. */
-  take(reader: string, lower: Uint8Array): BucketScan | undefined {
+  take(reader: string, bound: Uint8Array): BucketScan | undefined {
     const kept = this.#byReader.get(reader);
-    return kept !== undefined && equalBytes(kept.lower, lower) ? this.#remove(reader) : undefined;
+    return kept !== undefined && equalBytes(kept.bound, bound) ? this.#remove(reader) : undefined;
   }
 
-  /** Returns false if the caller has to close the scan. @param lower the bound of the next page */
-  keep(reader: string, lower: Uint8Array, scan: BucketScan): boolean {
+  /** Returns false if the caller has to close the scan. @param bound where the next page begins */
+  keep(reader: string, bound: Uint8Array, scan: BucketScan): boolean {
     this.#close(reader);
     const leftMs = scan.openedMs + KEPT_SCAN_MS_MAX - this.#clock.monoMs();
-    if (leftMs <= 0 || this.#isStopped || this.#byReader.size >= KEPT_SCANS_MAX) return false;
+    if (leftMs <= 0 || this.#isStopped) return false;
+    if (this.#byReader.size >= KEPT_SCANS_MAX) this.#close(this.#byReader.keys().next().value!);
     const timer = this.#clock.after(leftMs, () => this.#close(reader));
-    this.#byReader.set(reader, { scan, lower, timer });
+    this.#byReader.set(reader, { scan, bound, timer });
     return true;
   }
 

@@ -17,78 +17,93 @@ import { withoutExpired } from "../../../causality/expired.ts";
 import { recordToJson } from "../../../causality/record-json.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import type {
-  ExportedKey,
-  KeyState,
-  ListPage,
-  ListRequest,
-  ListedKey,
-} from "../../../quorum/operation.ts";
+import type { ExportedKey, ListPage, ListRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { BucketScan } from "./bucket-scan.ts";
-import { ClusterScan } from "./cluster-scan.ts";
+import { BUFFERED_BYTES_MAX, ClusterScan } from "./cluster-scan.ts";
 import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
-import type { KeyAnswer } from "../../local/replica/key-state.ts";
-import { KeptScans } from "./kept-scans.ts";
-import { decodeCursor, encodeCursor } from "./list-cursor.ts";
-import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS } from "./scan-answer.ts";
+import type { ScanContent } from "../../peers/peer-messages.ts";
+import { LiveScan } from "./live-scan.ts";
+import { PAGE_VALUE_BYTES_MAX, PageBuilder } from "./page-builder.ts";
+import { ScanMemory } from "./scan-memory.ts";
+import { decodeCursor } from "./list-cursor.ts";
+import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, ScanAnswers } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
-import { sizeOf } from "../../../quorum/whole-value.ts";
+import { RANGE_VERSION, TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 
-export const SCANNED_KEYS_MAX = 100_000;
-/** The same as the limit of a batch. A page has at least one key. */
-export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
+/** A page begins with this much memory. Beyond these bytes of values it needs that of the largest page. */
+const SMALL_PAGE = { heldBytes: 1024 * 1024, valueBytesMax: 512 * 1024 };
+const LARGE_PAGE_BYTES = PAGE_VALUE_BYTES_MAX + BUFFERED_BYTES_MAX;
+/** The memory of a key in a page, besides its value. */
+const KEY_BYTES = 1024;
 const GROUPED_KEYS = 256;
 
 export class Listing {
-  readonly kept: KeptScans;
+  readonly answers: ScanAnswers;
+  readonly memory: ScanMemory;
   /** The simulator lowers it, so that a scan of a few keys has many pages. */
   pageKeysMax = PAGE_KEYS_MAX;
   private readonly node: LocalNode;
 
   constructor(node: LocalNode) {
-    this.kept = new KeptScans(node.clock);
+    this.answers = new ScanAnswers(node);
+    this.memory = new ScanMemory(node, "pages");
     this.node = node;
   }
 
+  /** Throws `overloaded` if the page gets no memory or no replica's time within `request.patienceMs`. */
   async page(bucket: Bucket, request: ListRequest): Promise<ListPage> {
-    const range = rangeOf(bucket, request);
-    using scan = this.scan(bucket, range, request.isReverse, wantedKeysOf(request));
-    try {
-      const page = new PageBuilder(bucket, request, scan);
-      await this.fill(page, bucket, request, scan);
-      await this.untilDurable(scan, page.sequenceMax);
-      return page.finish();
-    } catch (thrown) {
-      this.node.store.reportDamage(thrown);
-      throw thrown;
-    }
+    const untilMs = this.node.clock.monoMs() + (request.patienceMs ?? Infinity);
+    const smallBytes = SMALL_PAGE.heldBytes + KEY_BYTES * request.limit;
+    const page = await this.pageWithin(smallBytes, bucket, request, untilMs);
+    return page ?? (await this.pageWithin(LARGE_PAGE_BYTES, bucket, request, untilMs))!; // that size always suffices
   }
 
-  private async fill(
-    page: PageBuilder,
+  /** Returns `undefined` if the page has outgrown its memory, and would have to wait for more. */
+  private async pageWithin(
+    heldBytes: number,
     bucket: Bucket,
     request: ListRequest,
-    scan: KeyScan,
-  ): Promise<void> {
-    const slice = Turns.of(this.node.clock).begin();
-    for (let scanned = 1; ; scanned++) {
-      const settling = scan.settle();
-      if (settling !== undefined) await settling;
-      if (!scan.isValid) return;
-      if (slice.add(scan.value.length)) await slice.next();
-      if (scanned > SCANNED_KEYS_MAX) return page.stopHere();
-      page.see(scan.sequence);
-      const value = request.withValues ? scan.value.slice() : scan.value;
-      const answer = this.node.data.answers.stored(
-        this.node.buckets.placeOf(bucket, scan.key),
-        value,
+    untilMs: number,
+  ): Promise<ListPage | undefined> {
+    const { node, memory } = this;
+    const range = rangeOf(bucket, request);
+    const waiting = memory.take(bucket.name, heldBytes, untilMs - node.clock.monoMs());
+    if (waiting !== undefined) await waiting;
+    try {
+      const content = request.withValues ? "values" : "names";
+      // The bucket's replication factor may have changed during the wait.
+      const current = waiting === undefined ? bucket : node.buckets.get(bucket.name);
+      using scan = this.scan(
+        current,
+        range,
+        request.isReverse,
+        wantedKeysOf(request),
+        content,
+        untilMs,
       );
-      if (!answer.isLive) scan.next();
-      else if (page.isFull) return page.stopHere();
-      else page.add(answer);
+      const page = new PageBuilder(node, current, request, scan);
+      for (const slice = Turns.of(node.clock).begin(bucket.name); page.cursor === "";) {
+        const settling = scan.settle();
+        if (settling !== undefined) await settling;
+        if (!scan.isValid) break;
+        if (slice.add(page.step())) await slice.next();
+        if (page.valueBytes <= SMALL_PAGE.valueBytesMax) continue;
+        if (heldBytes < LARGE_PAGE_BYTES) {
+          if (!memory.tryTake(LARGE_PAGE_BYTES - heldBytes)) return undefined;
+          heldBytes = LARGE_PAGE_BYTES;
+        }
+        request.expectRoomFor?.(page.valueBytes);
+      }
+      const durable = this.untilDurable(scan, page.sequenceMax);
+      if (durable !== undefined) await durable;
+      return page.finish();
+    } catch (thrown) {
+      node.store.reportDamage(thrown);
+      throw thrown;
+    } finally {
+      memory.release(heldBytes);
     }
   }
 
@@ -172,16 +187,39 @@ export class Listing {
     return durable && this.node.work.inTime(durable, SCAN_TIMEOUT_MS);
   }
 
-  private scan(bucket: Bucket, range: KeyRange, isReverse: boolean, wantedKeys: number): KeyScan {
-    const { store, clock, identity, view } = this.node;
+  private scan(
+    bucket: Bucket,
+    range: KeyRange,
+    isReverse: boolean,
+    wantedKeys: number,
+    wanted: ScanContent = "records",
+    untilMs = Infinity,
+  ): KeyScan {
+    const { node: local, answers, pageKeysMax } = this;
+    const { store, clock, identity, view, cluster } = local;
     if (view.isWhole)
-      return new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse);
-    const expiredByMs = trimmedByMs(this.node);
-    const { node: local, kept, pageKeysMax } = this;
-    return new ClusterScan(
-      { local, kept, bucket, isReverse, wantedKeys, pageKeysMax, expiredByMs },
-      range,
-    );
+      return wanted === "records"
+        ? new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse)
+        : new LiveScan(local, bucket, range, {
+            isReverse,
+            content: wanted,
+            expiredByMs: local.nowMs(),
+          });
+    const areAllCurrent = cluster.versions.allSpeak(RANGE_VERSION);
+    const content = areAllCurrent ? wanted : "records";
+    const expiredByMs = Math.floor(areAllCurrent ? local.nowMs() : trimmedByMs(local));
+    const plan = {
+      local,
+      answers,
+      bucket,
+      isReverse,
+      wantedKeys,
+      pageKeysMax,
+      content,
+      expiredByMs,
+      untilMs,
+    };
+    return new ClusterScan(plan, range);
   }
 }
 
@@ -226,88 +264,4 @@ function greater(a: Uint8Array, b: Uint8Array): Uint8Array {
 function smaller(a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return compareBytes(a, b) < 0 ? a : b;
-}
-
-/** Collects one page while the scan moves. */
-class PageBuilder {
-  sequenceMax = 0;
-  private readonly bucket: Bucket;
-  private readonly request: ListRequest;
-  private readonly scan: KeyScan;
-  private readonly keys: ListedKey[] = [];
-  private readonly prefixes: Uint8Array[] = [];
-  private valueBytes = 0;
-  private cursor = "";
-
-  constructor(bucket: Bucket, request: ListRequest, scan: KeyScan) {
-    this.bucket = bucket;
-    this.request = request;
-    this.scan = scan;
-  }
-
-  get isFull(): boolean {
-    const { keys, prefixes, request } = this;
-    return (
-      keys.length + prefixes.length >= request.limit || this.valueBytes >= PAGE_VALUE_BYTES_MAX
-    );
-  }
-
-  /** An omitted key is information too, so its state must also be durable. */
-  see(sequence: number): void {
-    if (sequence > this.sequenceMax) this.sequenceMax = sequence;
-  }
-
-  /** Adds the current live key, or its group, and moves the scan past it. */
-  add(answer: KeyAnswer): void {
-    const { scan } = this;
-    const group = groupOf(scan.key, this.request);
-    if (group !== undefined) {
-      this.prefixes.push(group);
-      scan.skip(group);
-      return;
-    }
-    const { withValues } = this.request;
-    if (withValues) for (const { value } of answer.siblings) this.valueBytes += value.length;
-    this.keys.push(listedKey(scan.key.slice(), answer, withValues ? answer : undefined)!); // it is live
-    scan.next();
-  }
-
-  /** The next page starts with the key under the scan. */
-  stopHere(): void {
-    const { isReverse } = this.request;
-    const bound = isReverse ? concatBytes(this.scan.key, ZERO) : this.scan.key;
-    this.cursor = encodeCursor(this.bucket.name, isReverse, bound);
-  }
-
-  finish(): ListPage {
-    const { keys, prefixes, cursor } = this;
-    return { keys, prefixes, cursor, isPartial: this.scan.gap !== undefined };
-  }
-}
-
-function groupOf(key: Uint8Array, { prefix, delimiter }: ListRequest): Uint8Array | undefined {
-  if (delimiter.length === 0) return undefined;
-  for (let at = prefix.length; at + delimiter.length <= key.length; at++)
-    if (compareBytes(key.subarray(at, at + delimiter.length), delimiter) === 0)
-      return key.slice(0, at + delimiter.length);
-  return undefined;
-}
-
-/** Returns `undefined` if there is no value. @param state passed on to the caller, if values are wanted */
-export function listedKey(
-  key: Uint8Array,
-  { siblings, etag }: KeyState,
-  state: KeyState | undefined,
-): ListedKey | undefined {
-  const newest = siblings.find(({ isDeleted }) => !isDeleted);
-  if (newest === undefined) return undefined;
-  const { expiresAtMs } = newest;
-  return {
-    key,
-    etag,
-    sizeBytes: sizeOf(newest),
-    expiresAtMs,
-    siblingCount: siblings.length,
-    state,
-  };
 }

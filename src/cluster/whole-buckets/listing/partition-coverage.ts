@@ -36,8 +36,21 @@ export interface CoverageWanted {
   readonly mayAsk: (node: NodeId, partition: number) => boolean;
 }
 
-/** A majority of the replicas of every partition. */
+const usualByView = new WeakMap<ClusterView, Map<ReplicaCount, Coverage>>();
+
+/** A majority of the replicas of every partition. It is computed once for each view, unless a node may not be asked. */
 export function coverByQuorum(
+  view: ClusterView,
+  n: ReplicaCount,
+  mayAsk: (node: NodeId) => boolean,
+): Coverage {
+  const usual = usualByView
+    .getOrInsertComputed(view, () => new Map())
+    .getOrInsertComputed(n, () => searchQuorums(view, n, () => true));
+  return usual.nodes.every(({ node }) => mayAsk(node)) ? usual : searchQuorums(view, n, mayAsk);
+}
+
+function searchQuorums(
   view: ClusterView,
   n: ReplicaCount,
   mayAsk: (node: NodeId) => boolean,

@@ -3,14 +3,19 @@
  *
  * The page comes from one snapshot, and the caller resumes after its last key with another. Opening costs about one
  * seek per partition, so a long scan asks to keep it open (`kept-scans.ts`).
+ *
+ * A busy replica responds in time, because silence would make its reader ask another one. It refuses with `overloaded`
+ * if it gets no memory, and ends a slow page early. A page that ends among dead keys has the last of them, without a
+ * record, to show how far it has come.
  */
 import { pooledCopy } from "../../../base/collections/byte-pool.ts";
-import { concatBytes } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, concatBytes } from "../../../base/bytes.ts";
 import { withoutExpired } from "../../../causality/expired.ts";
 import { isSingleWithoutExpiry } from "../../../causality/record.ts";
-import { bucketPrefix } from "../../../ring/partition.ts";
-import { BucketScan } from "./bucket-scan.ts";
-import type { KeptScans } from "./kept-scans.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { isSummary } from "./key-summary.ts";
+import { BucketScan, HELD_BYTES_MAX } from "./bucket-scan.ts";
+import { KeptScans } from "./kept-scans.ts";
 import { digestOf } from "./record-digest.ts";
 import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
 import { type KeyRange } from "../../local/keyspace/key-scan.ts";
@@ -22,98 +27,197 @@ import type { ScanMessage, ScanReply, ScannedEntry } from "../../peers/peer-mess
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { expectFilled } from "./filled-partitions.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
+import { LiveScan, SCANNED_KEYS_MAX } from "./live-scan.ts";
+import { ScanMemory } from "./scan-memory.ts";
 
-type NodeParts = NodeWith<"identity" | "clock" | "store" | "work" | "view" | "buckets">;
+type NodeParts = NodeWith<
+  "identity" | "clock" | "store" | "work" | "view" | "buckets" | "data" | "ports"
+>;
 
 /** The limits of a page, whatever the request says. A single entry may exceed the byte limit. */
 export const PAGE_KEYS_MAX = 4096;
 export const PAGE_BYTES_MAX = 1024 * 1024;
 /** A node that takes longer is replaced by another replica. That includes this node if its disk is slow. */
 export const SCAN_TIMEOUT_MS = 2000;
+/** The shares of its time after which a page stops waiting for memory, and ends early. */
+const WAITING_SHARE = 1 / 4;
+const READING_SHARE = 1 / 2;
+/** The blocks under the iterators of one partition. */
+const PARTITION_BYTES = 16 * 1024;
 const ZERO = new Uint8Array([0]);
 
-/**
- * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans report
- * its range as lost.
- */
-export async function answerScan(
-  node: NodeParts,
-  message: ScanMessage,
-  kept?: KeptScans,
-): Promise<ScanReply> {
-  const reader = message.kind === "resume" && !message.isReverse ? message.reader : undefined;
-  let scan: BucketScan | PartitionScan | undefined;
-  try {
-    if (reader !== undefined) scan = kept?.take(reader, message.lower);
-    scan ??= openScan(node, message);
-    const reply = await answerFrom(scan, node, message);
-    if (reader !== undefined && reply.hasMore && scan instanceof BucketScan) {
-      const lower = concatBytes(reply.entries.at(-1)!.key, ZERO); // a full page has an entry
-      if (kept?.keep(reader, lower, scan) === true) scan = undefined;
+type LocalScan = BucketScan | PartitionScan;
+
+export class ScanAnswers {
+  readonly kept: KeptScans;
+  readonly memory: ScanMemory;
+  readonly #node: NodeParts;
+
+  constructor(node: NodeParts) {
+    this.#node = node;
+    this.kept = new KeptScans(node.clock);
+    this.memory = new ScanMemory(node, "sources");
+  }
+
+  /**
+   * Throws `CorruptionError` if an entry is unreadable. The SSTable is then taken out of service, and later scans
+   * report its range as lost.
+   */
+  async answer(message: ScanMessage, budgetMs = SCAN_TIMEOUT_MS): Promise<ScanReply> {
+    const { clock, store, work } = this.#node;
+    const partitions = new PartitionSet(message.partitions);
+    const page = new ScannedPage(message, clock, clock.monoMs() + READING_SHARE * budgetMs);
+    const bytes = page.bytesMax + Math.min(HELD_BYTES_MAX, PARTITION_BYTES * partitions.size);
+    // An older coordinator does not ask again.
+    const patienceMs = message.kind === "range" ? WAITING_SHARE * budgetMs : budgetMs;
+    const waiting = this.memory.take(message.bucket, bytes, patienceMs);
+    if (waiting !== undefined) await waiting;
+    const reader = "reader" in message ? message.reader : "";
+    let scan: LocalScan | undefined;
+    try {
+      if (reader !== "")
+        scan = this.kept.take(reader, message.isReverse ? message.upper : message.lower);
+      scan ??= this.#open(message, partitions);
+      await page.fill(scan);
+      if (
+        reader !== "" &&
+        page.hasMore &&
+        scan instanceof BucketScan &&
+        this.kept.keep(reader, page.end, scan)
+      )
+        scan = undefined;
+    } catch (thrown) {
+      store.reportDamage(thrown);
+      throw thrown;
+    } finally {
+      scan?.[Symbol.dispose]();
+      this.memory.release(bytes);
     }
-    return reply;
-  } catch (thrown) {
-    node.store.reportDamage(thrown);
-    throw thrown;
-  } finally {
-    scan?.[Symbol.dispose]();
+    if (page.durable !== undefined) await work.inTime(page.durable, SCAN_TIMEOUT_MS);
+    return page.reply;
+  }
+
+  #open(message: ScanMessage, partitions: PartitionSet): LocalScan {
+    const { store, clock, identity, buckets } = this.#node;
+    const { bucket: name, lower, upper, isReverse } = message;
+    const range: KeyRange = { lower, upper: upper.length === 0 ? undefined : upper };
+    if (name === "") {
+      const known = partitions.members().filter((partition) => partition < identity.q);
+      return new PartitionScan(store, known, range, isReverse);
+    }
+    expectFilled(this.#node, name, partitions);
+    const bucket = buckets.get(name);
+    return message.kind === "range" && message.content !== "records"
+      ? new LiveScan(this.#node, bucket, range, message, partitions)
+      : new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse, partitions);
   }
 }
 
-function openScan(
-  node: NodeParts,
-  { bucket, partitions, lower, upper, isReverse }: ScanMessage,
-): BucketScan | PartitionScan {
-  const { store, clock, identity } = node;
-  const set = new PartitionSet(partitions);
-  const range: KeyRange = { lower, upper: upper.length === 0 ? undefined : upper };
-  if (bucket !== "") {
-    expectFilled(node, bucket, set);
-    return new BucketScan(store, clock, bucketPrefix(bucket), identity.q, range, isReverse, set);
-  }
-  const known = set.members().filter((partition) => partition < identity.q);
-  return new PartitionScan(store, known, range, isReverse);
-}
+class ScannedPage {
+  readonly bytesMax: number;
+  hasMore = false;
+  durable: Promise<void> | undefined = undefined;
+  readonly #message: ScanMessage;
+  readonly #clock: Clock;
+  readonly #untilMs: number;
+  readonly #isForNames: boolean;
+  readonly #digested: PartitionSet;
+  readonly #entries: ScannedEntry[] = [];
+  #bytes = 0;
+  #skippedCount = 0;
+  #isLate = false;
+  #isIncomplete = false;
 
-async function answerFrom(
-  scan: BucketScan | PartitionScan,
-  node: NodeParts,
-  message: ScanMessage,
-): Promise<ScanReply> {
-  const keysMax = Math.min(message.keysMax, PAGE_KEYS_MAX);
-  const bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
-  const entries: ScannedEntry[] = [];
-  const slice = Turns.of(node.clock).begin();
-  const digested = message.kind === "resume" ? new PartitionSet(message.digested) : undefined;
-  let bytes = 0;
-  let sequenceMax = 0;
-  for (; ; scan.next()) {
-    const hasEntry = scan.hasEntry();
-    if (hasEntry !== true && !(await hasEntry)) break;
-    const { key } = scan;
-    const entryBytes = key.length + scan.valueLength;
-    const isFull = entries.length >= keysMax || bytes + entryBytes > bytesMax;
-    if (isFull && entries.length > 0) break;
-    const record = sentRecord(scan.value, message);
+  constructor(message: ScanMessage, clock: Clock, untilMs: number) {
+    this.#message = message;
+    this.#clock = clock;
+    this.#untilMs = untilMs;
+    this.#isForNames = message.kind === "range" && message.content === "names";
+    this.#digested = new PartitionSet("digested" in message ? message.digested : EMPTY_BYTES);
+    this.bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
+  }
+
+  /** The bound of the next page. Requires `hasMore`. */
+  get end(): Uint8Array {
+    const { key } = this.#entries.at(-1)!;
+    return this.#message.isReverse ? key : concatBytes(key, ZERO);
+  }
+
+  get reply(): ScanReply {
+    const { hasMore } = this;
+    const reply = {
+      kind: "scan",
+      entries: this.#entries,
+      hasMore,
+      isIncomplete: this.#isIncomplete,
+    } as const;
+    return this.#skippedCount === 0 ? reply : { ...reply, skippedCount: this.#skippedCount };
+  }
+
+  async fill(scan: LocalScan): Promise<void> {
+    const slice = Turns.of(this.#clock).begin(this.#message.bucket);
+    let sequenceMax = 0;
+    for (let isLast = false; ;) {
+      const hasEntry = scan.hasEntry();
+      if (hasEntry !== true) {
+        if (hasEntry === false || !(await hasEntry)) break;
+        this.#isLate =
+          this.#entries.length + this.#skippedCount > 0 && this.#clock.monoMs() >= this.#untilMs;
+      }
+      if (isLast || this.#isFullBefore(scan)) break;
+      isLast = this.#isLate || this.#skippedCount >= SCANNED_KEYS_MAX;
+      if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
+      if (!slice.add(this.#take(scan, isLast))) continue;
+      await slice.next();
+      this.#isLate = this.#clock.monoMs() >= this.#untilMs;
+    }
+    this.hasMore = scan.isValid;
+    this.#isIncomplete = scan.isIncomplete;
+    this.durable = scan.whenDurable(sequenceMax);
+  }
+
+  #isFullBefore(scan: LocalScan): boolean {
+    const count = this.#entries.length;
+    if (count === 0) return false;
+    if (count >= Math.min(this.#message.keysMax, PAGE_KEYS_MAX)) return true;
+    return this.#bytes + (this.#isForNames ? 0 : scan.valueLength) > this.bytesMax;
+  }
+
+  /** Moves the scan past its entry, and returns the bytes that were read. */
+  #take(scan: LocalScan, isLast: boolean): number {
+    const { value } = scan;
+    if (scan instanceof LiveScan && value.length === 0) {
+      if (isLast) this.#entries.push({ key: scan.key, record: EMPTY_BYTES });
+      const before = scan.skippedCount;
+      scan.next();
+      this.#skippedCount += 1 + scan.skippedCount - before;
+      return 0;
+    }
+    const key = scan instanceof BucketScan ? scan.key : scan.key.slice();
+    this.#entries.push({
+      key,
+      record: this.#isForNames && isSummary(value) ? value : this.#sent(scan, value),
+    });
+    this.#bytes += key.length + value.length;
+    scan.next();
+    return value.length;
+  }
+
+  /** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
+  #sent(scan: LocalScan, stored: Uint8Array): Uint8Array {
+    const message = this.#message;
+    const record = message.kind === "scan" ? stored : trimmed(stored, message.expiredByMs);
     const isDigested =
       scan instanceof BucketScan &&
       record.length >= DIGESTED_BYTES_MIN &&
-      digested?.has(scan.partition);
-    entries.push({ key: key.slice(), record: isDigested ? digestOf(record) : pooledCopy(record) });
-    bytes += entryBytes;
-    if (scan.sequence > sequenceMax) sequenceMax = scan.sequence;
-    if (slice.add(entryBytes)) await slice.next();
+      this.#digested.has(scan.partition);
+    return isDigested ? digestOf(record) : pooledCopy(record);
   }
-  const { isValid: hasMore, isIncomplete } = scan;
-  const durable = scan.whenDurable(sequenceMax);
-  if (durable !== undefined) await node.work.inTime(durable, SCAN_TIMEOUT_MS);
-  return { kind: "scan", entries, hasMore, isIncomplete };
 }
 
-/** The clock of the asking node decides, so a replica whose clock is ahead hides no live value. */
-function sentRecord(stored: Uint8Array, message: ScanMessage): Uint8Array {
-  if (message.kind === "scan" || isSingleWithoutExpiry(stored)) return stored;
+export function trimmed(stored: Uint8Array, expiredByMs: number): Uint8Array {
+  if (isSingleWithoutExpiry(stored)) return stored;
   const record = decodeStored(stored);
-  const trimmed = withoutExpired(record, message.expiredByMs);
-  return trimmed === record ? stored : encodeState(trimmed);
+  const rest = withoutExpired(record, expiredByMs);
+  return rest === record ? stored : encodeState(rest);
 }

@@ -7,7 +7,7 @@
  * Pages start small and double, up to 4096 keys and 1 MiB. The next page is prefetched, unless the reader already has
  * as many keys as it wants.
  */
-import { EMPTY_BYTES, compareBytes, concatBytes, equalBytes, hex } from "../../../base/bytes.ts";
+import { EMPTY_BYTES, compareBytes, concatBytes, hex } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { KeyRange } from "../../local/keyspace/key-scan.ts";
@@ -15,42 +15,36 @@ import type { CoveringNode } from "./partition-coverage.ts";
 import type { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import {
   PeerError,
+  type ScanContent,
   type ScanMessage,
   type ScanReply,
   type ScannedEntry,
 } from "../../peers/peer-messages.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
-import type { NodeWith } from "../../local/node/local-node.ts";
-import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
-import type { KeptScans } from "./kept-scans.ts";
-import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, answerScan } from "./scan-answer.ts";
-
-type NodeParts = NodeWith<
-  | "id"
-  | "identity"
-  | "clock"
-  | "store"
-  | "peers"
-  | "work"
-  | "view"
-  | "cluster"
-  | "ports"
-  | "buckets"
->;
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { PAGES_VERSION, RANGE_VERSION } from "../../peers/peer-protocol.ts";
+import { tooManyScans } from "./scan-memory.ts";
+import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, type ScanAnswers } from "./scan-answer.ts";
 
 const FIRST_PAGE_BYTES = 256 * 1024;
 /** The page size after a seek: enough to find small groups in one page, and little to discard if they are large. */
 const SEEK_PAGE_KEYS = 256;
-/** Pages without digests after one has differed, so that a source repeats only a small share of its work. */
-const UNDIGESTED_PAGES = 16;
+/** A replica that is too busy is asked again after this pause. */
+const BUSY_PAUSE_MS = 20;
+/** Each ask has waited at the replica, so these take about a minute. The scan then fails with `overloaded`. */
+const BUSY_ASKS_MAX = 120;
 const READER_BYTES = 16;
 const ZERO = new Uint8Array([0]);
 
 /** The parameters that all sources of one scan share. */
 export interface ScanPlan {
   /** The node that runs the scan. */
-  readonly local: NodeParts;
-  readonly kept: KeptScans;
+  readonly local: LocalNode;
+  readonly answers: ScanAnswers;
+  /** Anything but `records` requires that all members speak `RANGE_VERSION`. */
+  readonly content: ScanContent;
+  /** The monotonic time after which a busy replica is not asked again. */
+  readonly untilMs: number;
   readonly bucket: Bucket;
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
@@ -67,6 +61,8 @@ export interface PageSizes {
   readonly bytesMax: number;
 }
 
+type Outcome = ScanReply | "busy" | "failed";
+
 export class ScanSource {
   readonly node: NodeId;
   readonly partitions: PartitionSet;
@@ -79,8 +75,8 @@ export class ScanSource {
   unanswered: KeyRange | undefined;
   /** The bitmap of the partitions whose records another source sends. */
   digested: Uint8Array = EMPTY_BYTES;
-  private rewoundKey: Uint8Array = EMPTY_BYTES;
-  private undigestedPages = 0;
+  /** The dead keys that the node has left out. */
+  skippedCount = 0;
   private readonly plan: ScanPlan;
   private readonly sizes: PageSizes;
   /** The range that has not arrived yet. Entries outside it are skipped. */
@@ -92,8 +88,8 @@ export class ScanSource {
   private pageBytes: number;
   private keysTaken = 0;
   /** The name under which the node keeps its position. */
-  private reader: string | undefined;
-  private inFlight: Promise<ScanReply | undefined> | undefined;
+  private reader = "";
+  private inFlight: Promise<Outcome> | undefined;
 
   constructor(
     plan: ScanPlan,
@@ -119,14 +115,20 @@ export class ScanSource {
     return this.at >= this.entries.length && this.hasMore;
   }
 
-  /** Afterwards the source has a head, has ended, or has failed. */
+  /** Afterwards the source has a head, has ended, or has failed. Throws `overloaded`. */
   async fill(): Promise<void> {
-    while (this.isDry) {
+    const { local, bucket, untilMs } = this.plan;
+    for (let busyCount = 0; this.isDry;) {
       this.inFlight ??= this.ask();
       const reply = await this.inFlight;
       this.inFlight = undefined;
-      if (reply === undefined) return this.fail();
-      this.take(reply);
+      // The scan may have ended meanwhile.
+      if (!this.hasMore) return;
+      if (reply === "failed") return this.fail();
+      if (reply !== "busy") this.take(reply);
+      else if (++busyCount < BUSY_ASKS_MAX && local.clock.monoMs() < untilMs)
+        await local.clock.sleep(BUSY_PAUSE_MS);
+      else throw tooManyScans(bucket.name);
     }
   }
 
@@ -142,71 +144,66 @@ export class ScanSource {
     if (reply.isIncomplete) this.unanswered ??= this.range;
     this.entries = reply.entries;
     this.at = 0;
+    this.skippedCount += reply.skippedCount ?? 0;
     this.keysTaken += reply.entries.length;
     // If the reader has seeked while the page was in flight, the page starts before the bound.
     this.dropBefore(this.plan.isReverse ? this.range.upper : this.range.lower);
     this.hasMore = reply.hasMore;
-    if (last === undefined) return;
+    if (last === undefined || !reply.hasMore) return;
     this.pass(this.plan.isReverse ? last.key : concatBytes(last.key, ZERO));
-    const isAhead = this.head !== undefined && this.hasMore;
+    const isAhead = this.head !== undefined && last.record.length > 0;
     if (isAhead && this.keysTaken < this.plan.wantedKeys) this.inFlight = this.ask();
   }
 
-  private ask(): Promise<ScanReply | undefined> {
-    const { bucket, isReverse } = this.plan;
-    const message: ScanMessage = {
-      ...this.kindOfPage(),
+  /** The node keeps its scan open from the second page on. */
+  private ask(): Promise<Outcome> {
+    const { local, bucket, isReverse, content, expiredByMs, pageKeysMax } = this.plan;
+    if (this.keysTaken > 0) this.reader ||= hex(local.ports.random.bytes(READER_BYTES));
+    const message = {
+      kind: this.kindOfPage(),
       bucket: bucket.name,
       partitions: this.partitions.bytes,
       lower: this.range.lower,
       upper: this.range.upper ?? EMPTY_BYTES,
       isReverse,
-      keysMax: Math.min(this.pageKeys, this.plan.pageKeysMax),
+      keysMax: Math.min(this.pageKeys, pageKeysMax),
       bytesMax: this.pageBytes,
+      expiredByMs,
+      reader: this.reader,
+      digested: this.digested,
+      content,
     };
     this.pageKeys = Math.min(2 * this.pageKeys, PAGE_KEYS_MAX);
     this.pageBytes = Math.min(2 * this.pageBytes, this.sizes.bytesMax);
     return this.answerTo(message);
   }
 
-  /** A long scan is resumed from its second page on. */
-  private kindOfPage():
-    | { kind: "scan" }
-    | { kind: "list"; expiredByMs: number }
-    | { kind: "resume"; expiredByMs: number; reader: string; digested: Uint8Array } {
-    const { local, wantedKeys, expiredByMs, isReverse } = this.plan;
-    const isLong = this.keysTaken > 0 && wantedKeys > PAGE_KEYS_MAX && !isReverse;
-    if (!isLong || (local.cluster.versions.of(this.node) ?? 0) < PAGES_VERSION)
-      return expiredByMs === 0 ? { kind: "scan" } : { kind: "list", expiredByMs };
-    this.reader ??= hex(local.ports.random.bytes(READER_BYTES));
-    const digested = this.undigestedPages-- > 0 ? EMPTY_BYTES : this.digested;
-    return { kind: "resume", expiredByMs, reader: this.reader, digested };
+  /** The message of an older node has only the first of these fields. */
+  private kindOfPage(): ScanMessage["kind"] {
+    const { local, content, wantedKeys, expiredByMs, isReverse } = this.plan;
+    if (content !== "records") return "range";
+    const version = local.cluster.versions.of(this.node) ?? 0;
+    if (version >= RANGE_VERSION) return "range";
+    const isLong = this.reader !== "" && wantedKeys > PAGE_KEYS_MAX && !isReverse;
+    if (isLong && version >= PAGES_VERSION) return "resume";
+    return expiredByMs === 0 ? "scan" : "list";
   }
 
-  /** Returns `undefined` for no response and for a refusal. In both cases the scan asks another replica. */
-  private async answerTo(message: ScanMessage): Promise<ScanReply | undefined> {
-    const { local, kept } = this.plan;
+  /** Load is no failure: another replica would have to repeat the work, and is likely as busy. */
+  private async answerTo(message: ScanMessage): Promise<Outcome> {
+    const { local, answers } = this.plan;
     try {
-      if (this.node === local.id) return await answerScan(local, message, kept);
+      if (this.node === local.id) return await answers.answer(message);
       const reply = await local.peers.call(this.node, message, SCAN_TIMEOUT_MS, "client");
-      return reply.kind === "scan" ? reply : undefined;
+      if (reply.kind === "scan") return reply;
+      return message.kind === "range" && reply.kind === "failed" && reply.code === "overloaded"
+        ? "busy"
+        : "failed";
     } catch (thrown) {
-      if (thrown instanceof PeerError || thrown instanceof HutchError) return undefined;
+      if (thrown instanceof HutchError) return thrown.code === "overloaded" ? "busy" : "failed";
+      if (thrown instanceof PeerError) return "failed";
       throw thrown;
     }
-  }
-
-  /** The head is the digest of a record that no other source has. The source reads again from there, with records. */
-  rewind(): void {
-    const { key } = this.head!;
-    // A record that still looks like a digest is damaged.
-    const isRepeated = equalBytes(key, this.rewoundKey);
-    this.rewoundKey = key;
-    this.range = { lower: key, upper: this.range.upper };
-    this.at = this.entries.length;
-    this.hasMore = true;
-    this.inFlight = isRepeated ? Promise.resolve(undefined) : undefined;
-    this.undigestedPages = UNDIGESTED_PAGES;
   }
 
   advance(): void {

@@ -10,7 +10,8 @@ import type { KeyState, ListedKey, ReadRequest, ReadResult } from "../../../quor
 import { consistencyFor } from "../../../quorum/parse-consistency.ts";
 import { PARTITION_BYTES } from "../../../ring/partition.ts";
 import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import { type Listing, listedKey } from "../listing/listing.ts";
+import { listedKey } from "../listing/key-summary.ts";
+import type { Listing } from "../listing/listing.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { ask } from "../../peers/topics.ts";
 import { PeerError } from "../../peers/peer-messages.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { decodeRecord } from "../../../../src/causality/record.ts";
-import { SCANNED_KEYS_MAX } from "../../../../src/cluster/whole-buckets/listing/listing.ts";
+import { SCANNED_KEYS_MAX } from "../../../../src/cluster/whole-buckets/listing/live-scan.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { LinkedClusters, SHOP } from "../../../support/linked-clusters.ts";

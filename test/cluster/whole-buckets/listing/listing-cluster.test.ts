@@ -181,8 +181,8 @@ function twoOf(prng: Prng, { layout }: ScanCluster): [NodeId, NodeId] {
 
 const FAILED: PeerReply = {
   kind: "failed",
-  code: "overloaded",
-  message: "busy",
+  code: "unavailable",
+  message: "syncing",
   retry: "safe",
   data: {},
 };

@@ -4,7 +4,7 @@ import { base64url, compareBytes, hex, utf8, utf8Text } from "../../../../src/ba
 import type { ListPage, ListRequest } from "../../../../src/quorum/operation.ts";
 import { decodeRecord } from "../../../../src/causality/record.ts";
 import { recordFromJson } from "../../../../src/causality/record-json.ts";
-import { PAGE_VALUE_BYTES_MAX } from "../../../../src/cluster/whole-buckets/listing/listing.ts";
+import { PAGE_VALUE_BYTES_MAX } from "../../../../src/cluster/whole-buckets/listing/page-builder.ts";
 import { SimDisk } from "../../../../src/simulated-world/disk.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
 import { OneNode, PUT, codeOf } from "../../../harness/parts/one-node.ts";

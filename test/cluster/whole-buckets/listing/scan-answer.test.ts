@@ -5,7 +5,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { PartitionSet } from "../../../../src/cluster/local/keyspace/partition-set.ts";
 import type { ScanMessage, ScanReply } from "../../../../src/cluster/peers/peer-messages.ts";
 import { systemKey } from "../../../../src/cluster/local/keyspace/replica-store.ts";
-import { answerScan } from "../../../../src/cluster/whole-buckets/listing/scan-answer.ts";
+import { ScanAnswers } from "../../../../src/cluster/whole-buckets/listing/scan-answer.ts";
 import { bucketPrefix, internalKeyOf } from "../../../../src/ring/partition.ts";
 import { SimDisk } from "../../../../src/simulated-world/disk.ts";
 import { type LostRange, WriteBatch, type Store } from "../../../../src/storage/store.ts";
@@ -59,14 +59,18 @@ test("a scan unpacks large records only where it gives them", async () => {
   const { store, close } = await storeWithLargeRecords(compression);
   const options = makeLocalNode({ store, clock: new StillClock(), identity: { q: Q } });
   for (const isReverse of [false, true]) {
-    const { entries } = await answerScan(options, { ...ALL, isReverse });
+    const { entries } = await new ScanAnswers(options).answer({ ...ALL, isReverse });
     expect(entries).toHaveLength(3 * Q);
     expect(compression.unpacked).toBe(0);
   }
   // Behind a full page is another one, at which nobody looks.
   for (const bucket of ["big", ""]) {
     compression.unpacked = 0;
-    const page = await answerScan(options, { ...ALL, bucket, bytesMax: 2.5 * LARGE_BYTES });
+    const page = await new ScanAnswers(options).answer({
+      ...ALL,
+      bucket,
+      bytesMax: 2.5 * LARGE_BYTES,
+    });
     expect(page.hasMore).toBe(true);
     expect(page.entries.filter(({ record }) => record.length === LARGE_BYTES)).toHaveLength(2);
     expect(compression.unpacked).toBe(2);
@@ -92,7 +96,7 @@ function answer(
 ): Promise<ScanReply> {
   const store = wrap(cluster.stores.get(nodeId(0))!.store);
   const node = makeLocalNode({ store, clock: cluster.clock, identity: { q: Q } });
-  return answerScan(node, { ...ALL, ...changes });
+  return new ScanAnswers(node).answer({ ...ALL, ...changes });
 }
 
 const keysOf = ({ entries }: ScanReply): string[] => entries.map(({ key }) => utf8Text(key)!);

@@ -1,0 +1,43 @@
+/** Reads what a listing needs from the first bytes of the most common record: one value or tombstone, no metadata. */
+import { ByteReader } from "../base/encoding/byte-reader.ts";
+import { HAS_CONTENT_TYPE, HAS_EXPIRY, SPELLED_OUT, TOMBSTONE_KIND } from "./payload.ts";
+import { ONE_VALUE, PLAIN_HEAD_BYTES } from "./record.ts";
+
+const SIMPLE_FLAGS = TOMBSTONE_KIND | HAS_EXPIRY | HAS_CONTENT_TYPE;
+const LAST_OF_VARINT_END = 0x80;
+
+/** One object serves any number of records. */
+export class RecordHead {
+  isTombstone = false;
+  expiresAtMs = 0;
+  /** The length of the record without its value. */
+  bytes = 0;
+
+  /** Returns false for any other record, and if `[start, end)` is too short to tell. Throws `DecodeError`. */
+  read(record: Uint8Array, start: number, end: number): boolean {
+    let at = start + PLAIN_HEAD_BYTES;
+    if (at > end || record[start] !== ONE_VALUE) return false;
+    const flags = record[at - 1]!;
+    if ((flags & ~SIMPLE_FLAGS) !== 0) return false;
+    this.isTombstone = (flags & TOMBSTONE_KIND) !== 0;
+    this.expiresAtMs = 0;
+    if ((flags & HAS_EXPIRY) !== 0) {
+      const reader = new ByteReader(record, at, end);
+      this.expiresAtMs = reader.varint();
+      at = reader.offset;
+    }
+    if ((flags & HAS_CONTENT_TYPE) !== 0) {
+      if (at + 2 > end) return false;
+      if (record[at++] === SPELLED_OUT) {
+        if (record[at]! >= LAST_OF_VARINT_END) return false;
+        at += 1 + record[at]!;
+      }
+    }
+    this.bytes = at - start;
+    return true;
+  }
+
+  isDead(nowMs: number): boolean {
+    return this.isTombstone || (this.expiresAtMs !== 0 && this.expiresAtMs <= nowMs);
+  }
+}
