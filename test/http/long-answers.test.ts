@@ -1,7 +1,6 @@
 /** Answers with many MB of values, many at once: so many that they fit into memory, made in slices, and the same as short ones. */
 import { describe, expect, test } from "bun:test";
 import { STREAMS_MAX } from "../../src/http/request/answer-places.ts";
-import type { ListRequest } from "../../src/quorum/operation.ts";
 import { type Fixture, fixture, jsonOf, problemOf } from "./fixture.ts";
 
 const MIB = 1024 * 1024;
@@ -137,27 +136,6 @@ describe("long answers", () => {
     await problemOf(await f.send("GET /v1/kv/demo/one"), 503, "overloaded");
     expect((await f.send("GET /v1/kv/demo/small")).status).toBe(200);
     expect((await f.send("GET /v1/kv/demo")).status).toBe(200);
-  });
-
-  test("pages with values are read two at a time, others as they come", async () => {
-    const f = await stocked();
-    let running = 0;
-    let most = 0;
-    const list = f.kv.list.bind(f.kv);
-    f.kv.list = async (bucket: string, request: ListRequest) => {
-      most = Math.max(most, ++running);
-      await new Promise((resolve) => setTimeout(resolve, 1));
-      running--;
-      return list(bucket, request);
-    };
-    const all = async (line: string): Promise<number> => {
-      most = 0;
-      const answers = await Promise.all(Array.from({ length: 10 }, () => f.send(line)));
-      for (const answer of answers) expect((await answer.bytes()).length).toBeGreaterThan(50);
-      return most;
-    };
-    expect(await all("GET /v1/kv/demo?values=1")).toBe(2);
-    expect(await all("GET /v1/kv/demo")).toBe(10);
   });
 
   test("a long answer says what a short one says", async () => {

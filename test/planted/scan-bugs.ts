@@ -35,4 +35,39 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     "A replica that is being rebuilt lists its keys.",
     edit("filled-partitions", "!view.isServing(view.self)", "false"),
   ),
+  ofScenes(
+    "page-trusts-one-source",
+    "A replica that has missed a delete brings the key back.",
+    edit("cluster-scan", "sent.length < this.quorum", "false"),
+  ),
+  ofScenes(
+    "page-trusts-first-summary",
+    "A page shows the ETag of a stale replica.",
+    edit("cluster-scan", "other === one || equalBytes(other, one)", "other.length > 0"),
+  ),
+  ofScenes(
+    "dead-sibling-hides-key",
+    "A replica leaves out a key of which one version is dead.",
+    edit("live-scan", "record.every(", "record.some("),
+  ),
+  ofScenes(
+    "passed-tombstone-not-durable",
+    "A page omits a key whose delete a power loss can undo.",
+    edit("live-scan", "Math.max(sequence, this.#passedSequenceMax)", "sequence"),
+  ),
+  ofScenes(
+    "left-out-keys-uncounted",
+    "A page passes any number of dead keys.",
+    edit("page-builder", " + scan.skippedCount", ""),
+  ),
+  ofScenes(
+    "busy-replica-replaced",
+    "Load makes a page partial.",
+    edit("scan-source", 'reply.code === "overloaded"', "false"),
+  ),
+  ofScenes(
+    "pages-without-budget",
+    "Any number of large pages grow at once.",
+    edit("listing", "!memory.tryTake(LARGE_PAGE_BYTES - heldBytes)", "false"),
+  ),
 ];

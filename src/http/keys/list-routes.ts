@@ -118,7 +118,9 @@ async function* listLines(
   let isPartial = false;
   do {
     exchange.grant?.requirePrefix(exchange.bucket, request.prefix);
-    const page: ListPage = await pageOf(exchange, { ...request, cursor });
+    // A stream that has begun could report a refusal only by breaking off.
+    const patienceMs = cursor === request.cursor ? PAGE_PATIENCE_MS : Infinity;
+    const page: ListPage = await pageOf(exchange, { ...request, cursor, patienceMs });
     if (page.cursor !== "" && page.cursor === cursor) {
       throw new HutchError("internal", "Cannot list: a page ends where it began");
     }

@@ -166,6 +166,7 @@ export const PAGE_SCENES: Record<
     const keys = keysOf(20)
       .filter((key) => cluster.walk(key).indexOf(a) < 3)
       .sort();
+    const held = a.local.view.held(3).reduce((bits, partition) => bits | (1 << partition), 0);
     const putAll = (value: string) => keys.forEach((key) => a.put(key, value, { level: "ALL" }));
     const valueAt = (reader: string, at: number): string => {
       const range = {
@@ -175,7 +176,7 @@ export const PAGE_SCENES: Record<
       };
       const page = {
         bucket: "demo",
-        partitions: Uint8Array.of(255, 255),
+        partitions: Uint8Array.of(held, held >> 8),
         keysMax: 1,
         bytesMax: 1000,
       };

@@ -5,6 +5,8 @@ import { FIRST_PAGE } from "../../../src/quorum/operation.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { ScriptedCluster } from "../scripted-cluster.ts";
+import { comparePages } from "./joined-pages.ts";
+import { LEAN_PAGE_SCENES } from "./lean-page-scenes.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `${100 + (i >> 1)}/${i & 1}`);
 
@@ -53,6 +55,7 @@ function exportsAcross(
 }
 
 export const SCAN_SCENES: Record<string, (seed: number) => void> = {
+  ...LEAN_PAGE_SCENES,
   "an export is whole while three nodes grow to five": (seed) => exportsAcross(seed, 3, {}, grow),
   "an export of a strong bucket is whole then too": (seed) =>
     exportsAcross(seed, 3, { strong: true }, grow),
@@ -109,7 +112,8 @@ export const SCAN_SCENES: Record<string, (seed: number) => void> = {
   },
 };
 
-export function runScans(seed: number): string {
+export async function runScans(seed: number): Promise<string> {
+  await comparePages(seed, 3 + (seed % 3));
   for (const scene of Object.values(SCAN_SCENES)) scene(seed);
   return "";
 }

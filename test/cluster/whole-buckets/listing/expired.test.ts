@@ -89,6 +89,9 @@ test("a listing sends no expired payload between nodes", () => {
     return reply;
   };
   ask(cluster, "GET kv/app");
+  ask(cluster, "GET kv/app?values=1");
+  expect(sent).toEqual([]);
+  ask(cluster, "GET export/app");
   expect(sent).toMatchObject([[{ values: [{ payload: { isTombstone: true, meta: [] } }] }]]);
 });
 
