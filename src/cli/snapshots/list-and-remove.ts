@@ -76,12 +76,15 @@ async function listKey(place: Place, address: string, options: Options): Promise
   if (isText) print(KEY_HEADING);
   const entryRows = new Map<Entry, BackupRow>(catalogue.map((entry) => [entry, rowOf(entry)]));
   const backups: BackupRow[] = [];
+  const withValue = new Set<Entry>();
   let newest: KeyVersion | undefined;
   for await (const version of historyOf(catalogue, address)) {
     const { entry, point, untilMs, key } = version;
     const row = { ...entryRows.get(entry)!, ...(key && { created: rfc3339(untilMs), key }) };
-    // A key may change in every point, so only the row of the full backup lists them all.
-    backups.push(point === undefined ? row : { ...row, points: [rfc3339(untilMs)] });
+    // A key may change in every point, so the rows before a chain's last value do not list them all.
+    const isEarlier = point !== undefined && withValue.has(entry);
+    backups.push(isEarlier ? { ...row, points: [rfc3339(untilMs)] } : row);
+    if (key?.state === "value") withValue.add(entry);
     if (isText) print(keyLine(row));
     if (key?.state === "value") newest ??= version;
   }
