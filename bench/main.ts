@@ -14,6 +14,7 @@ const FILES = {
   cluster: "cluster",
   reference: "reference",
   "request-path": "request-path",
+  shapes: "shapes",
   overload: "overload",
   "catch-up": "catch-up",
   recovery: "recovery",

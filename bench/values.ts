@@ -1,8 +1,8 @@
 /**
  * Values that merge by themselves, and a key that everybody reads: bun bench/values.ts [--seconds 5] [--rounds 5] [--beside ../other-checkout]
  *
- * Three nodes, connections to all of them. An increment beside a PUT; many clients on one counter, which has to be exact; an add to sets of some sizes, one at a
- * time. With `--beside` the hot key is read from another version, too. What is compared runs in turn; a ratio is the median of the rounds' ratios, with the lowest
+ * Three nodes, connections to all of them. An increment beside a PUT; many clients on one counter, which has to be exact.
+ * With `--beside` the hot key is read from another version, too. What is compared runs in turn; a ratio is the median of the rounds' ratios, with the lowest
  * and the highest.
  */
 import { parseArgs } from "node:util";
@@ -13,10 +13,10 @@ import { Load, type LoadOptions } from "../src/load/load-generator.ts";
 import type { Tally } from "../src/load/tally.ts";
 import { type Cluster, startHutchCluster } from "./support/clusters.ts";
 import { countProtocol } from "./support/count-protocol.ts";
-import { inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
+import { perSecond, printTable, rangeText } from "./support/figures.ts";
 import { type RatioRow, medianRow, printRatios } from "./support/ratios.ts";
 import { only } from "./support/run-load.ts";
-import { ROUND_OPTIONS, durationOf, orderIn, repeatFor } from "./support/timed-rounds.ts";
+import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -31,9 +31,6 @@ const KEYS = 10_000;
 const VALUE_BYTES = 100;
 const WRITERS = 64;
 const READERS = 256;
-const MEMBERS = [10, 1000, 9000];
-/** What one call takes. */
-const ADDED_AT_ONCE = 1000;
 /** The JIT compiler needs so much load, which the contestants share. */
 const WARMUP_SECONDS = Math.min(9, SECONDS * 2);
 
@@ -75,11 +72,11 @@ function writesOf({ targets, protocol }: Cluster, isCounting: boolean): Side {
   return (seconds) => run({ targets, protocol: own, workload, connections: WRITERS }, seconds);
 }
 
-async function ask(cluster: Cluster, path: string, init: RequestInit = {}): Promise<string> {
+async function ask(cluster: Cluster, path: string): Promise<string> {
   const { hostname, port } = cluster.targets[0]!;
-  const answer = await fetch(`http://${hostname}:${port}/v1/kv/${path}`, init);
+  const answer = await fetch(`http://${hostname}:${port}/v1/kv/${path}`);
   const text = await answer.text();
-  if (!answer.ok) throw new Error(`${init.method ?? "GET"} ${path}: ${answer.status} ${text}`);
+  if (!answer.ok) throw new Error(`GET ${path}: ${answer.status} ${text}`);
   return text;
 }
 
@@ -93,55 +90,6 @@ function oneCounter({ targets }: Cluster): Side {
     acknowledged += tally.succeeded;
     return tally;
   };
-}
-
-function patchSet(cluster: Cluster, members: number, change: object, headers = {}) {
-  const init = { method: "PATCH", body: JSON.stringify(change), headers };
-  return ask(cluster, `sets/${members}`, init);
-}
-
-const MINIMAL = { Prefer: "return=minimal" };
-const SET_COLUMNS = ["add, ms", "without the value", "GET, ms"] as const;
-let added = 0;
-
-/** The median latency for each of `SET_COLUMNS`. A new member is removed again, so the set keeps its size. */
-async function setRound(cluster: Cluster, members: number, seconds: number): Promise<number[]> {
-  const times = SET_COLUMNS.map((): number[] => []);
-  let last = "";
-  await repeatFor(seconds, async () => {
-    const names = [`new-${added++}`, `new-${added++}`];
-    times[0]!.push(await durationOf(() => patchSet(cluster, members, { add: [names[0]] })));
-    times[1]!.push(
-      await durationOf(() => patchSet(cluster, members, { add: [names[1]] }, MINIMAL)),
-    );
-    await patchSet(cluster, members, { remove: names }, MINIMAL);
-    times[2]!.push(await durationOf(async () => (last = await ask(cluster, `sets/${members}`))));
-    return 1;
-  });
-  const { length } = JSON.parse(last) as unknown[];
-  if (length !== members) throw new Error(`The set of ${members} members has ${length}`);
-  return times.map(median);
-}
-
-async function setRows(cluster: Cluster): Promise<object[]> {
-  for (const members of MEMBERS) {
-    for (let from = 0; from < members; from += ADDED_AT_ONCE) {
-      const length = Math.min(ADDED_AT_ONCE, members - from);
-      const add = Array.from({ length }, (_, i) => `member-${from + i}`);
-      await patchSet(cluster, members, { add }, MINIMAL);
-    }
-    await setRound(cluster, members, Math.min(1, SECONDS));
-  }
-  const sizes = MEMBERS.map((members) => ({ members, rounds: [] as number[][] }));
-  for (let round = 0; round < ROUNDS; round++)
-    for (const { members, rounds } of sizes) rounds.push(await setRound(cluster, members, SECONDS));
-  return sizes.map(({ members, rounds }) => {
-    const cells = SET_COLUMNS.map((name, column) => {
-      const figures = rounds.map((round) => round[column]!);
-      return [name, rangeText(figures, inMs)] as const;
-    });
-    return { members, ...Object.fromEntries(cells) };
-  });
 }
 
 async function hotKey(cluster: Cluster, other: string): Promise<RatioRow> {
@@ -176,6 +124,5 @@ if (count !== acknowledged) process.exitCode = 1;
 printTable(`${WRITERS} clients on one counter`, [
   { "increments/s": rangeText(writes[2]!, perSecond), acknowledged, count },
 ]);
-printTable("A set, one client, p50 of each round", await setRows(cluster));
 await cluster.stop();
 process.exit();

@@ -172,13 +172,16 @@ export function startNodes(
     args: ["--cluster", "bench", "--log-level", "warn", ...(options.args ?? [])],
     hasRacks: false,
     hasSeeds: nodeCount > 1,
-    environmentOf: () =>
+    environmentOf: (index) =>
       Object.fromEntries(
-        Object.entries(process.env).flatMap(([name, value]) =>
-          value === undefined || name === "BUN_BE_BUN" ? [] : [[name, value]],
+        Object.entries({ ...process.env, ...options.environmentOf?.(index) }).flatMap(
+          ([name, value]) => (value === undefined || name === "BUN_BE_BUN" ? [] : [[name, value]]),
         ),
       ),
-    onSpawn: ({ child }) => killAtExit(child),
+    onSpawn(node) {
+      killAtExit(node.child);
+      options.onSpawn?.(node);
+    },
   });
 }
 

@@ -11,10 +11,12 @@ const WATCH = methodOf("/etcdserverpb.Watch/Watch");
 
 const HEADER = { field: 1, revision: 3 } as const;
 const KEY_VALUE = { key: 1, modRevision: 3, value: 5 } as const;
+const RANGE_REQUEST = { key: 1, end: 2, limit: 3, sortOrder: 5, keysOnly: 8 } as const;
+const DESCENDING = 2;
 const RANGE_KVS = 2;
 const COMPARE = { target: 2, key: 3, modRevision: 6 } as const;
 const TARGET_MOD = 2;
-const OPERATION = { range: 1, put: 2 } as const;
+const OPERATION = { range: 1, put: 2, delete: 3 } as const;
 const TXN_REQUEST = { compare: 1, success: 2, failure: 3 } as const;
 const TXN_RESPONSE = { succeeded: 2, responses: 3 } as const;
 const WATCH_RESPONSE = { created: 3, canceled: 4, events: 11 } as const;
@@ -69,11 +71,37 @@ export class EtcdClient implements Caller {
     await responseOf((done) => this.write(key, value, done));
   }
 
-  /** Writes the keys in one transaction, which has to fit into 16 KiB. */
-  async putAll(entries: readonly (readonly [key: string, value: Buffer])[]): Promise<void> {
-    const puts = entries.map(([key, value]) =>
-      encode({ [TXN_REQUEST.success]: encode({ [OPERATION.put]: encode({ 1: key, 2: value }) }) }),
-    );
+  /** A linearizable read of the keys from `start` to before `end`, or only of `start` if `end` is empty. */
+  async range(
+    start: string,
+    end: string,
+    { limit = 0, values = false, reverse = false },
+  ): Promise<{ key: Buffer; value: Buffer | undefined }[]> {
+    const request = encode({
+      [RANGE_REQUEST.key]: start,
+      [RANGE_REQUEST.end]: end,
+      [RANGE_REQUEST.limit]: limit,
+      [RANGE_REQUEST.sortOrder]: reverse ? DESCENDING : 0,
+      [RANGE_REQUEST.keysOnly]: values ? 0 : 1,
+    });
+    const response = await responseOf((done) => this.#channel.call(RANGE, request, done));
+    return repeatedIn(response, RANGE_KVS).map((found) => ({
+      key: bytesIn(found, KEY_VALUE.key)!,
+      value: values ? bytesIn(found, KEY_VALUE.value) : undefined,
+    }));
+  }
+
+  /** Writes up to 128 keys in one transaction, and deletes those without a value. */
+  async putAll(
+    entries: readonly (readonly [key: string, value: Buffer | string | undefined])[],
+  ): Promise<void> {
+    const puts = entries.map(([key, value]) => {
+      const operation =
+        value === undefined
+          ? { [OPERATION.delete]: encode({ 1: key }) }
+          : { [OPERATION.put]: encode({ 1: key, 2: value }) };
+      return encode({ [TXN_REQUEST.success]: encode(operation) });
+    });
     await responseOf((done) => this.#channel.call(TXN, Buffer.concat(puts), done));
   }
 
@@ -144,6 +172,6 @@ function revisionOf(response: Buffer): number {
 
 async function responseOf(call: (done: Done) => void): Promise<Buffer> {
   const result = await new Promise<Buffer | string>(call);
-  if (typeof result === "string") throw new Error(`Cannot write to etcd: ${result}`);
+  if (typeof result === "string") throw new Error(`Cannot call etcd: ${result}`);
   return result;
 }

@@ -9,6 +9,8 @@ import { StatusReader } from "./grpc-status.ts";
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
 const FLAG = { endStream: 1, ack: 1, endHeaders: 4 } as const;
 const FRAME_HEAD_BYTES = 9;
+const FRAME_BYTES_MAX = 16_384;
+const SETTING_BYTES = 6;
 const INITIAL_WINDOW_BYTES = 65_535;
 /** Of the connection, and of each stream. That of a stream is never renewed, so a stream stalls after so many bytes. */
 const RECEIVE_WINDOW_BYTES = 2 ** 30;
@@ -26,15 +28,23 @@ interface Call {
   unread: Buffer;
 }
 
+interface Upload {
+  unsent: Buffer;
+  readonly lastFlags: number;
+  /** The updates of its stream's window, less the bytes that were sent. */
+  creditBytes: number;
+}
+
 export class Channel {
   #wire!: Wire;
   readonly #calls = new Map<number, Call>();
   /** The requests that wait for the server's flow-control window. */
-  readonly #blocked: { readonly frames: Buffer[]; readonly bytes: number }[] = [];
+  readonly #blocked = new Map<number, Upload>();
   readonly #statuses = new StatusReader();
   #isLost = false;
   #nextStream = 1;
   #sendWindowBytes = INITIAL_WINDOW_BYTES;
+  #streamWindowBytes = INITIAL_WINDOW_BYTES;
   #receivedBytes = 0;
 
   static async open(target: Target): Promise<Channel> {
@@ -44,7 +54,7 @@ export class Channel {
       (bytes) => channel.#parse(bytes),
       () => channel.#onLost(),
     );
-    const settings = Buffer.alloc(6);
+    const settings = Buffer.alloc(SETTING_BYTES);
     settings.writeUInt16BE(SETTING_INITIAL_WINDOW);
     settings.writeUInt32BE(RECEIVE_WINDOW_BYTES, 2);
     channel.#wire.send(
@@ -55,7 +65,7 @@ export class Channel {
     return channel;
   }
 
-  /** A unary call. The request must fit into one frame of 16 KiB. */
+  /** A unary call. */
   call(method: Buffer, request: Buffer, done: Done): void {
     let response: Buffer | undefined;
     this.#begin(method, request, FLAG.endStream, {
@@ -88,11 +98,8 @@ export class Channel {
     this.#calls.set(stream, call);
     const body = Buffer.concat([Buffer.alloc(MESSAGE_HEAD_BYTES), request]);
     body.writeUInt32BE(request.length, 1);
-    const frames = [
-      frame(FRAME.headers, FLAG.endHeaders, stream, method),
-      frame(FRAME.data, flags, stream, body),
-    ];
-    this.#blocked.push({ frames, bytes: body.length });
+    this.#wire.send(frame(FRAME.headers, FLAG.endHeaders, stream, method));
+    this.#blocked.set(stream, { unsent: body, lastFlags: flags, creditBytes: 0 });
     this.#sendUnblocked();
   }
 
@@ -102,11 +109,29 @@ export class Channel {
   }
 
   #sendUnblocked(): void {
-    while (this.#blocked.length > 0 && this.#blocked[0]!.bytes <= this.#sendWindowBytes) {
-      const { frames, bytes } = this.#blocked.shift()!;
-      this.#sendWindowBytes -= bytes;
-      this.#wire.send(...frames);
-    }
+    for (const [stream, upload] of this.#blocked)
+      while (upload.unsent.length > 0) {
+        if (this.#sendWindowBytes === 0) return;
+        const windowBytes = Math.min(
+          this.#sendWindowBytes,
+          this.#streamWindowBytes + upload.creditBytes,
+        );
+        if (windowBytes <= 0) break;
+        const piece = upload.unsent.subarray(0, Math.min(windowBytes, FRAME_BYTES_MAX));
+        const isLast = piece.length === upload.unsent.length;
+        upload.unsent = upload.unsent.subarray(piece.length);
+        upload.creditBytes -= piece.length;
+        this.#sendWindowBytes -= piece.length;
+        this.#wire.send(frame(FRAME.data, isLast ? upload.lastFlags : 0, stream, piece));
+        if (isLast) this.#blocked.delete(stream);
+      }
+  }
+
+  #onSettings(payload: Buffer): void {
+    for (let at = 0; at < payload.length; at += SETTING_BYTES)
+      if (payload.readUInt16BE(at) === SETTING_INITIAL_WINDOW)
+        this.#streamWindowBytes = payload.readUInt32BE(at + 2);
+    this.#sendUnblocked();
   }
 
   #parse(bytes: Buffer): number {
@@ -121,13 +146,17 @@ export class Channel {
       this.#sendUnblocked();
     } else if ((type === FRAME.settings || type === FRAME.ping) && (flags & FLAG.ack) === 0)
       this.#wire.send(frame(type, FLAG.ack, 0, type === FRAME.ping ? payload : NO_BYTES));
+    if (type === FRAME.settings) this.#onSettings(payload);
     return length;
   }
 
   #onStreamFrame(type: number, flags: number, stream: number, payload: Buffer): void {
     if (type === FRAME.data) this.#onData(stream, payload);
     else if (type === FRAME.reset) this.#end(stream, "stream reset");
-    else if (type === FRAME.headers) {
+    else if (type === FRAME.windowUpdate && this.#blocked.has(stream)) {
+      this.#blocked.get(stream)!.creditBytes += payload.readUInt32BE();
+      this.#sendUnblocked();
+    } else if (type === FRAME.headers) {
       const status = this.#statuses.statusIn(payload);
       if ((flags & FLAG.endStream) !== 0)
         this.#end(stream, status === "0" ? undefined : `gRPC status ${status ?? "missing"}`);
@@ -155,6 +184,7 @@ export class Channel {
   #end(stream: number, problem: string | undefined): void {
     const call = this.#calls.get(stream);
     this.#calls.delete(stream);
+    this.#blocked.delete(stream);
     call?.onEnd(problem);
   }
 }
