@@ -27,6 +27,7 @@ import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/c
 import { checkProgress } from "../../src/checkers/progress.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
 import { A, B, BLIND, PLAIN, Story, seen, version } from "../support/story.ts";
+import { checkScans } from "../../src/checkers/scans.ts";
 
 type Check = (history: History, final: Operation) => readonly Violation[];
 
@@ -432,6 +433,14 @@ const CLUSTERS: readonly Planted[] = [
         "n1",
         isBad ? "n1" : "n2",
       ]),
+  },
+  {
+    invariant: "whole scan",
+    what: "an export has a key that was never written",
+    run: (isBad) => {
+      const scan = { kind: "export", bucket: "b", prefix: "", startMs: 0, endMs: 1 };
+      return checkScans(new Story().history, [{ ...scan, keys: isBad ? ["k"] : [] }]);
+    },
   },
   {
     invariant: "damage is not absence",

@@ -19,7 +19,9 @@ import {
 const KEY_COUNT = 300;
 const REQUEST_COUNT = 24;
 const KINDS = ["plain", "plain", "siblings", "strong", "set"];
-const MEMO = encodeMemo([{ field: "", at: 1, counts: [{ actor: stateOf(1, "")[0].actor, counter: 1, amount: 1 }] }]);
+const MEMO = encodeMemo([
+  { field: "", at: 1, counts: [{ actor: stateOf(1, "")[0].actor, counter: 1, amount: 1 }] },
+]);
 
 /** One version of a key. Keys below `b` are mostly dead, so that partitions have long runs of them. */
 function drawVersion(prng: Prng, key: string, kind: string, counter: number, nowMs: number) {
