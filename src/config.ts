@@ -262,10 +262,10 @@ export const SETTINGS = {
   blockBytes: setting("storage", size("512", "1MiB"), bytes("2KiB"),
     "The uncompressed size of an SSTable block. Larger blocks compress better and need a smaller index, but slow " +
     "down point reads."),
-  blobValueBytes: setting("storage", size("32", "64MiB"), bytes("64KiB"),
-    "Values of this size or more are stored in blob files, which compaction seldom copies. It applies only on nodes " +
-    "with a bucket for large values. A smaller size lowers write amplification, but slows down reads of such " +
-    "values."),
+  blobValueBytes: setting("storage", size("32", "64MiB"), bytes("16KiB"),
+    "Values of this size or more are stored in blob files, which compaction seldom copies. With table-version 1 it " +
+    "applies only beside a bucket for large values. A smaller size lowers write amplification, but more commits " +
+    "wait for a second sync."),
   tableVersion: setting("storage", count(1, 2), 2,
     "Version of the SSTable format that the node writes. Set 1 during an upgrade, because the first two releases " +
     "cannot read version 2; repair and tombstone collection then read whole partitions."),

@@ -128,12 +128,12 @@ export class Flusher {
     const { ports, options, manifest } = this.tables;
     const startMs = ports.clock.monoMs();
     await registered;
-    const { format, levels } = manifest.state;
+    const { levels } = manifest.state;
     const table = await flushInWorker(
       ports,
       options,
       manifest,
-      format,
+      this.tables.blobValueBytes,
       memtable,
       () => this.isUrgent,
       new LevelSizes(levels, options).isUncompressed(0),

@@ -30,7 +30,7 @@ export interface StoreOptions {
    * takes nearly half of a lookup at LevelDB's 4 KiB. Larger: smaller index, better compression, slower point reads.
    */
   readonly blockBytes: number;
-  /** Values of at least this length are stored in blob files, which compaction does not copy. Default 64 KiB. */
+  /** Values of at least this length are stored in blob files, which compaction does not copy. Default 16 KiB. */
   readonly blobValueBytes: number;
   /**
    * The table format that is written. Default 2. With 1, released programs can still open the store, but scans cannot
@@ -89,7 +89,7 @@ export type FsyncMode = "always" | "group" | "os";
 /** Plain data for the retention function; storage does not look inside. */
 export type RetentionParameters = Readonly<Record<string, number>>;
 
-/** The blob threshold for a store of that format. A format below `BLOBS_FROM_FORMAT` gets no blobs. */
+/** The blob threshold for a store of that format. Below `BLOBS_FROM_FORMAT`, blobs need `Store.allowBlobsWhen`. */
 export function blobValueBytesAt({ blobValueBytes }: StoreOptions, format: number): number {
   return format < BLOBS_FROM_FORMAT ? Infinity : blobValueBytes;
 }

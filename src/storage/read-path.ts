@@ -105,7 +105,7 @@ export class ReadPath {
     if (kind !== BLOB_ENTRY) return this.answer(view, key, memtable.bytes);
     if (view.lostRanges.length > 0) refuseLost(view, key, sequence);
     const reference = decodeReference(memtable.bytes, valueStart, valueEnd);
-    return { value: memtable.blob!.read(reference), sequence };
+    return { value: memtable.blob!.reader.get(reference), sequence };
   }
 
   /** @param bytes the array that holds the found value */

@@ -52,7 +52,7 @@ import {
 import { readLog, readWholeFile, type LogScan } from "./log/log-scan.ts";
 import { flushInWorker } from "./memory/flush-memtable.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
-import type { StoreOptions } from "./options.ts";
+import { type StoreOptions, blobValueBytesAt } from "./options.ts";
 import { removeUnfinished } from "./snapshot-files.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
@@ -442,7 +442,13 @@ export class ReplaySink {
     if (memtable === undefined) return;
     this.memtable = undefined;
     const { ports, options, ids, format } = this;
-    const table = await flushInWorker(ports, options, ids, format, memtable);
+    const table = await flushInWorker(
+      ports,
+      options,
+      ids,
+      blobValueBytesAt(options, format),
+      memtable,
+    );
     if (table !== undefined) this.tables.push(table);
   }
 

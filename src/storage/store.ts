@@ -251,6 +251,14 @@ export class Store {
     this.writePath.log.endOfTurn = endOfTurn;
   }
 
+  /**
+   * Lets a store of an earlier format begin with blobs while `isAllowed`, unless it writes tables of version 1. The
+   * first table that refers to a blob raises the format, so a store of small values keeps its own.
+   */
+  allowBlobsWhen(isAllowed: () => boolean): void {
+    this.tables.areBlobsAllowed = isAllowed;
+  }
+
   /** The latest content format that the store may hold (`manifest-edit.ts`). */
   get format(): number {
     return this.tables.manifest.state.format;

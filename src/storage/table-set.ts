@@ -15,11 +15,12 @@ import { addLostRanges, rangeFrom } from "./levels/lost-ranges.ts";
 import type { Manifest } from "./levels/manifest.ts";
 import { dataFilesOf, type ManifestEdit } from "./levels/manifest-edit.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
-import type { StoreOptions } from "./options.ts";
+import { type StoreOptions, blobValueBytesAt } from "./options.ts";
 import { removeTable } from "./remove-unused.ts";
 import type { StorePorts } from "./store-ports.ts";
 import { ViewOwner } from "./store-view.ts";
 import { BlockCache } from "./table/block-cache.ts";
+import { SUMMARY_VERSION } from "./table/footer.ts";
 import { type ReadMode, Table } from "./table/table.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
 
@@ -40,6 +41,8 @@ export class TableSet {
   /** Listed tables that are too corrupt to open, and not replaced yet. All their data counts as lost. */
   closed: readonly TableMetadata[] = [];
   readonly cache: BlockCache;
+  /** See `Store.allowBlobsWhen`. */
+  areBlobsAllowed: () => boolean = () => false;
   /** The tables of the current view, by id. */
   private readonly shown = new Map<number, Table>();
   /** Those of them that had no map when they were last counted. */
@@ -53,8 +56,8 @@ export class TableSet {
     this.options = options;
     this.manifest = manifest;
     this.failStop = new FailStop(ports.logger);
-    this.blobs = new BlobUses(ports);
     this.cache = new BlockCache(options.blockCacheBytes);
+    this.blobs = new BlobUses(ports, this.cache);
     const { tables, lostRanges } = manifest.state.levels;
     const walId = manifest.reserveFileIds(1);
     this.views = new ViewOwner(ports, this.blobs, {
@@ -63,6 +66,14 @@ export class TableSet {
       levels: tables.map(() => []),
       lostRanges,
     });
+  }
+
+  /** Values of at least this length go to blobs now. */
+  get blobValueBytes(): number {
+    const { options } = this;
+    const byFormat = blobValueBytesAt(options, this.manifest.state.format);
+    if (byFormat < Infinity || options.tableVersion < SUMMARY_VERSION) return byFormat;
+    return this.areBlobsAllowed() ? options.blobValueBytes : Infinity;
   }
 
   /** The tables of the current view that are read through a map. */

@@ -20,7 +20,7 @@ import { PUT_ENTRY } from "./iterators/entry-iterator.ts";
 import { type LogOwner, encodeLogHeader } from "./log/log-format.ts";
 import { type LogSegment, WriteAheadLog } from "./log/write-ahead-log.ts";
 import { EXPECTED_ENTRY_BYTES, Memtable, memtableCapacity } from "./memory/memtable.ts";
-import { FROZEN_MEMTABLES_MAX, type StoreOptions, blobValueBytesAt } from "./options.ts";
+import { FROZEN_MEMTABLES_MAX, type StoreOptions } from "./options.ts";
 import type { SpaceGuard } from "./space-guard.ts";
 import type { ViewOwner } from "./store-view.ts";
 import { SUMMARY_VERSION } from "./table/footer.ts";
@@ -37,6 +37,8 @@ const STREAM_SHARE = 1 / 16;
 
 export class WritePath {
   lastSequence: number;
+  /** The sum of `WriteBatch.shrunkBytes` since the start. */
+  shrunkBytes = 0;
   readonly log: WriteAheadLog;
   /** See `Store.onRollback`. */
   readonly rollbackListeners: (() => void)[] = [];
@@ -126,6 +128,18 @@ export class WritePath {
     return this.blobBytes < this.options.walSegmentBytes ? this.segment.blob : undefined;
   }
 
+  /** The values of hot keys stay in the memtable: a read needs no decompression, and only the last one is flushed. */
+  private blobFor({ keys, values }: WriteBatch): LogBlob | undefined {
+    const { openBlob, hash } = this;
+    if (openBlob === undefined) return undefined;
+    for (let i = 0; i < keys.length; i++) {
+      if (values[i]!.length < this.options.blobValueBytes) continue;
+      hashKey(keys[i]!, 0, keys[i]!.length, hash);
+      if (!this.views.current.active.isOverwritten(keys[i]!, hash[0]!)) return openBlob;
+    }
+    return undefined;
+  }
+
   private get blobBytes(): number {
     return this.segment.blob?.bytes ?? 0;
   }
@@ -153,7 +167,7 @@ export class WritePath {
   /** See `Store.apply`. Throws `disk-full` when a full memtable cannot be continued, or a blob cannot grow. */
   apply(applied: WriteBatch): Promise<void> {
     if (this.unlisted.size > 0) throw this.refusal(this.unlisted.values().next().value);
-    const bytes = this.openBlob?.separatedBytes(applied) ?? encodedBatchBytes(applied);
+    const bytes = this.blobFor(applied)?.separatedBytes(applied) ?? encodedBatchBytes(applied);
     if (!this.views.current.active.hasRoomFor(applied.count, bytes))
       // The next segment may or may not have a blob, and a reference can be longer than a tiny value.
       this.makeRoom(
@@ -166,16 +180,21 @@ export class WritePath {
     const sequence = this.lastSequence + 1;
     const durable = this.log.append(batch, sequence);
     const { hash } = this;
-    const blobValueBytes = blobValueBytesAt(this.options, this.tables.manifest.state.format);
+    const { blobValueBytes } = this.options;
     for (let i = 0; i < batch.count; i++) {
       const key = batch.keys[i]!;
       hashKey(key, 0, key.length, hash);
       active.put(batch.kinds[i]!, key, batch.values[i]!, sequence + i, hash[0]!);
       const valueBytes = batch.values[i]!.length;
-      if (valueBytes >= blobValueBytes && batch.kinds[i] === PUT_ENTRY)
+      if (
+        valueBytes >= blobValueBytes &&
+        batch.kinds[i] === PUT_ENTRY &&
+        valueBytes >= this.tables.blobValueBytes
+      )
         active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;
+    this.shrunkBytes += applied.shrunkBytes;
     this.space.noteWritten(batch === applied ? bytes : encodedBatchBytes(applied));
     if (this.isFreezeDue) this.tryFreeze();
     return durable;
@@ -184,7 +203,7 @@ export class WritePath {
   /** The batch as the log and the memtable get it. */
   private separate(batch: WriteBatch): WriteBatch {
     try {
-      return this.openBlob?.separate(batch) ?? batch;
+      return this.blobFor(batch)?.separate(batch) ?? batch;
     } catch (error) {
       throw this.refusal(error, "write to the blob");
     }

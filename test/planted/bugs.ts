@@ -13,6 +13,7 @@ import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
 import { HORIZON_BUGS } from "./horizon-bugs.ts";
 import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
+import { BLOB_BUGS } from "./blob-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
 import { CLOCKS } from "./clock-bugs.ts";
@@ -76,6 +77,7 @@ export const OWN_RUN_NAMES = [
   "staleness",
   "touch",
   "trimming",
+  "blobs",
   "wrong clocks",
   "clock scenarios",
   "merging",
@@ -821,6 +823,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...RECOVERY,
   ...TOUCH,
   ...TRIMMING,
+  ...BLOB_BUGS,
   ...STAGES,
   ...CLIENT,
 ];

@@ -7,6 +7,7 @@ import { runPlan } from "../../src/simulator/run.ts";
 import { runRecovery } from "../support/recovery/matrix.ts";
 import { runOwnClusters } from "../support/recovery/own-clusters.ts";
 import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
+import { runBlobs } from "../support/scenarios/blob-run.ts";
 import { runBlockCache } from "../support/scenarios/block-cache-run.ts";
 import { runCaches } from "../support/scenarios/cache-run.ts";
 import { runCacheScenarios } from "../support/scenarios/cache-scenarios.ts";
@@ -115,6 +116,7 @@ export const OWN_RUNS = {
   "one store": (seed) => brokenStore(seed),
   "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
   "block cache": (seed) => runBlockCache(seed),
+  blobs: (seed) => runBlobs(seed),
   trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,
   shapes: (seed, words) =>

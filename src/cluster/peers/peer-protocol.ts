@@ -65,6 +65,8 @@ export const STEP_VERSION = 6;
 export const FIRST_ATTEMPT_VERSION = 6;
 /** The first protocol version that enforces quotas. The batch format is unchanged. */
 export const QUOTA_VERSION = 6;
+/** The first protocol version whose releases read blobs of the log. The batch format is unchanged. */
+export const BLOB_VERSION = 6;
 /** The first protocol version that reads summaries and differences of layouts. The batch format is unchanged. */
 export const SUMMARY_VERSION = 6;
 /** The first protocol version whose layout changes pass over absent members. The batch format is unchanged. */

@@ -1,6 +1,7 @@
 /** Reads values out of blobs, each verified. */
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { fileName } from "../file-names.ts";
+import { BLOCKS_PER_TABLE_MAX, BlockCache } from "../table/block-cache.ts";
 import type { Compression } from "../table/compression.ts";
 import { isSectionIntact } from "../table/section.ts";
 import {
@@ -15,6 +16,10 @@ import type { CacheProbe } from "../cold/cache-probe.ts";
 
 /** For the jobs of workers, which may read in any number of blobs. */
 const OPEN_FILES_MAX = 64;
+/** The chunks of a download are larger, and would only displace other entries. */
+const CACHED_VALUE_BYTES_MAX = 512 * 1024;
+/** No section is shorter, so an offset in this unit identifies a value in the cache. */
+const SECTION_BYTES_MIN = 16;
 
 export class BlobReader {
   private readonly disk: Disk;
@@ -22,9 +27,18 @@ export class BlobReader {
   private readonly openFilesMax: number;
   /** By blob id, with the most recently read last. */
   private readonly files = new Map<number, DiskFile>();
+  private readonly cache: BlockCache;
+  /** The `tableKey` of each blob that has had a value in the cache. */
+  private readonly cacheKeys = new Map<number, number>();
 
   /** @param openFilesMax beyond it, the least recently read file is closed */
-  constructor(disk: Disk, compression: Compression, openFilesMax = OPEN_FILES_MAX) {
+  constructor(
+    disk: Disk,
+    compression: Compression,
+    openFilesMax = OPEN_FILES_MAX,
+    cache = new BlockCache(0),
+  ) {
+    this.cache = cache;
     this.disk = disk;
     this.compression = compression;
     this.openFilesMax = openFilesMax;
@@ -41,6 +55,21 @@ export class BlobReader {
     return value;
   }
 
+  /** As `read`, for a point read: the block cache keeps a value that had to be decompressed. */
+  get(reference: BlobReference): Uint8Array {
+    const { blobId, offset, sectionBytes, valueBytes } = reference;
+    const index = Math.floor(offset / SECTION_BYTES_MIN);
+    const isWorthKeeping = sectionBytes < valueBytes && valueBytes <= CACHED_VALUE_BYTES_MAX;
+    if (!isWorthKeeping || index >= BLOCKS_PER_TABLE_MAX) return this.read(reference);
+    const cacheKey = this.cacheKeys.get(blobId) ?? this.cache.tableKey();
+    this.cacheKeys.set(blobId, cacheKey);
+    const kept = this.cache.get(cacheKey, index);
+    if (kept !== undefined) return kept;
+    const value = this.read(reference);
+    this.cache.add(cacheKey, index, value);
+    return value;
+  }
+
   /** Whether `read` would find the value in the page cache. Throws as `open`. */
   isCached({ blobId, offset, sectionBytes }: BlobReference, probe: CacheProbe): boolean {
     return probe.isCached(this.open(blobId), offset, sectionBytes);
@@ -51,6 +80,7 @@ export class BlobReader {
     const file = this.files.get(blobId);
     if (file === undefined) return;
     this.files.delete(blobId);
+    this.cacheKeys.delete(blobId);
     closeQuietly(file);
   }
 

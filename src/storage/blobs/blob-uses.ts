@@ -6,6 +6,7 @@ import type { Disk } from "../../ports/disk.ts";
 import type { StorePorts } from "../store-ports.ts";
 import { fileName } from "../file-names.ts";
 import { removeUnusedSoon } from "../remove-unused.ts";
+import type { BlockCache } from "../table/block-cache.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import { BlobReader } from "./blob-reader.ts";
 
@@ -28,9 +29,9 @@ export class BlobUses {
   /** The blobs of log segments whose memtables are not flushed yet, or still have readers. */
   private readonly logged = new Set<number>();
 
-  constructor({ disk, compression }: StorePorts) {
+  constructor({ disk, compression }: StorePorts, cache?: BlockCache) {
     this.disk = disk;
-    this.reader = new BlobReader(disk, compression, Infinity);
+    this.reader = new BlobReader(disk, compression, Infinity, cache);
   }
 
   hold({ blobs }: TableMetadata): void {
@@ -84,6 +85,29 @@ export class BlobUses {
       wasted.add(id);
     }
     return wasted;
+  }
+
+  /** The disk space that a rewrite of all sparse blobs would free. */
+  get wastedBytes(): number {
+    return this.sparse.values().reduce((sum, use) => sum + use.fileBytes - use.usedBytes, 0);
+  }
+
+  /**
+   * The blobs below `smallBytes` that a merge of `inputs` should join, copying at most `bytesMax`. Each takes a
+   * descriptor and any flush can add one, so they are joined when they outnumber their tables.
+   */
+  crowded(
+    inputs: readonly TableMetadata[],
+    smallBytes: number,
+    bytesMax: number,
+  ): ReadonlySet<number> {
+    const small = new Map<number, number>();
+    for (const { blobs } of inputs)
+      for (const { id, bytes } of blobs)
+        if (this.uses.get(id)!.fileBytes < smallBytes) small.set(id, bytes + (small.get(id) ?? 0));
+    if (small.size <= inputs.length) return new Set();
+    let copiedBytes = 0;
+    return new Set(small.keys().filter((id) => (copiedBytes += small.get(id)!) <= bytesMax));
   }
 
   private remove(id: number): Promise<void> {

@@ -27,7 +27,7 @@ export class LogBlob {
   bytes = 0;
   syncedBytes = 0;
   private readonly options: StoreOptions;
-  private readonly reader: BlobReader;
+  readonly reader: BlobReader;
   private readonly file: DiskFile;
   private readonly sections: BlobSections;
 

@@ -30,7 +30,7 @@ export interface Compaction {
   /** See `MergeJob` for these two. */
   readonly dropped?: readonly Bounds[];
   readonly splitKey?: Uint8Array;
-  /** If omitted, no value moves out of a blob. */
+  /** If omitted, only the values of small blobs may move. */
   readonly wastedBlobs?: ReadonlySet<number>;
 }
 

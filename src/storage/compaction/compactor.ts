@@ -15,9 +15,9 @@ import { DiskError } from "../../ports/disk.ts";
 import type { Admission } from "../admission.ts";
 import { isPassing } from "../failure.ts";
 import type { CompactJob } from "../jobs.ts";
-import { sumsOf } from "../levels/level-sums.ts";
+import { sumsOf, totalOf } from "../levels/level-sums.ts";
 import type { Levels } from "../levels/levels.ts";
-import { blobValueBytesAt, type StoreOptions } from "../options.ts";
+import type { StoreOptions } from "../options.ts";
 import { snapshotNames } from "../snapshot-files.ts";
 import { largestCompactionBytes, type SpaceGuard } from "../space-guard.ts";
 import type { Quarantine } from "../quarantine.ts";
@@ -37,6 +37,12 @@ const RETRY_MS = 5000;
 const CORRUPTION_RETRY_MS = 100;
 /** Output tables that one compaction may write. */
 const OUTPUTS_MAX = 10_000;
+/** A blob below this part of a table's size is joined with others. */
+const SMALL_BLOB_SHARE = 1 / 4;
+/** Every table may refer to a sparse blob, so their rewrite has to free this part of the tables' own size. */
+const WASTED_SHARE_MIN = 0.1;
+/** The part of the free disk space that copies of values may take before their blobs are removed. */
+const COPIED_SHARE_MAX = 1 / 8;
 
 export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
 
@@ -161,12 +167,32 @@ export class Compactor {
   }
 
   private pickDue(): Compaction | undefined {
-    const { manifest, options, blobs } = this.tables;
+    const { manifest, options } = this.tables;
     const { levels } = manifest.state;
     return (
       pickCompaction(levels, options, this.inherited) ??
-      pickWasteful(levels, blobs.wasted(largestCompactionBytes(options)))
+      pickWasteful(levels, this.wastedBlobs(levels))
     );
+  }
+
+  private wastedBlobs({ tables }: Levels): ReadonlySet<number> {
+    const { options, blobs } = this.tables;
+    const reservedBytes = largestCompactionBytes(options);
+    if (this.space.state !== "ok") return blobs.wasted(reservedBytes);
+    const tableBytes = totalOf(tables, "fileBytes");
+    if (blobs.wastedBytes < tableBytes * WASTED_SHARE_MIN) return new Set();
+    const spareBytes = Math.min(tableBytes, this.space.freeBytes * COPIED_SHARE_MAX);
+    return blobs.wasted(Math.max(reservedBytes, spareBytes));
+  }
+
+  private crowdedBlobs({ inputs }: Compaction): ReadonlySet<number> {
+    if (this.space.state !== "ok") return new Set();
+    const { options, blobs } = this.tables;
+    const bytesMax = Math.min(
+      largestCompactionBytes(options),
+      this.space.freeBytes * COPIED_SHARE_MAX,
+    );
+    return blobs.crowded(inputs, options.tableBytes * SMALL_BLOB_SHARE, bytesMax);
   }
 
   /** Resolves when the next pick may be made. Rethrows an error that is not transient. */
@@ -240,8 +266,8 @@ export class Compactor {
       isBottommost: compaction.isBottommost,
       bytesPerSecond: options.compactionBytesPerSecond,
       hurry: this.tables.hurry,
-      blobValueBytes: blobValueBytesAt(options, manifest.state.format),
-      wastedBlobs: compaction.wastedBlobs ?? new Set(),
+      blobValueBytes: this.tables.blobValueBytes,
+      wastedBlobs: compaction.wastedBlobs ?? this.crowdedBlobs(compaction),
       retention: options.retention(),
     };
   }

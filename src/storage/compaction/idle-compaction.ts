@@ -1,6 +1,6 @@
 /**
- * Reclaims disk space without new writes, and tidies up tables. `pick-idle.ts` decides what is worth doing, and this
- * file when.
+ * Reclaims disk space without new writes, and tidies up tables. `pick-idle.ts` and `shrunk-values.ts` decide what is
+ * worth doing, and this file when.
  *
  *   every `LOOK_MS`:  reclaim until nothing is worth it -> tidy once -> flush a memtable whose deletions are worth it
  *
@@ -16,6 +16,7 @@ import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
 import type { Compactor, IdlePick } from "./compactor.ts";
 import { isWorthFlushing, pickDeletions, pickReclaiming, pickTidying } from "./pick-idle.ts";
+import { ShrunkValues } from "./shrunk-values.ts";
 import type { SpaceGuard } from "../space-guard.ts";
 
 const LOOK_MS = 5000;
@@ -29,6 +30,7 @@ export class IdleCompaction {
   private readonly compactor: Compactor;
   private readonly space: SpaceGuard;
   private readonly ingestion: Ingestion;
+  private readonly shrunk: ShrunkValues;
   private timer: Timer | undefined;
   private isStopped = false;
   private restMs = 0;
@@ -48,6 +50,7 @@ export class IdleCompaction {
     this.tables = tables;
     this.writePath = writePath;
     this.compactor = compactor;
+    this.shrunk = new ShrunkValues(tables, writePath, compactor);
   }
 
   start(): void {
@@ -95,12 +98,13 @@ export class IdleCompaction {
     const step = this.space.state === "ok" ? undefined : pickDeletions(levels, options);
     const fitted = step && this.compactor.fitted(step);
     const isUrgent = fitted !== undefined && this.isUrgent(levelBytes(fitted.inputs));
-    return isUrgent ? step : pickReclaiming(levels, options);
+    return isUrgent ? step : (pickReclaiming(levels, options) ?? this.shrunk.pick(levels));
   };
 
   private async reclaim(): Promise<void> {
     const { compactor } = this;
     const before = { written: compactor.bytesWritten, freed: compactor.bytesFreed };
+    if (!this.ingestion.isActive) this.shrunk.look();
     let stepCount = 0;
     while ((await compactor.compactIdle(this.pick)) !== undefined) stepCount++;
     if (stepCount === 0) return;

@@ -4,7 +4,8 @@
  *   1. A level above an empty one sinks as a whole, by an edit of the manifest.
  *   2. The level with the highest *pressure* of at least 1:  1 + (bytes beyond target and inherited) / target;
  *      in level 0, tables / trigger
- *   3. The level with the highest *weight* of at least 1:    (bytes + deletions x mean entry below) / target
+ *   3. The level with the highest *weight* of at least 1:    (bytes + deletions x mean entry below) / target,
+ *      or its bytes in blobs / the target that it would have if all values lay in tables
  *
  * Targets come from `level-sizes.ts`. A level above 0 gives the tables that overlap least for their weight. Rule 3
  * has only the time that rule 2 leaves, so neither deletions nor inherited bytes can make level 0 wait.
@@ -13,7 +14,7 @@
  */
 import { sumsOf, totalOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, LEVEL_COUNT, type Levels } from "../levels/levels.ts";
-import type { TableMetadata } from "../table/table-metadata.ts";
+import { dataBytesOf, type TableMetadata } from "../table/table-metadata.ts";
 import { cheapestRun, type Compaction, mergeInto, nextUsedLevel } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
 
@@ -41,12 +42,15 @@ export function pickCompaction(
   const sizes = new LevelSizes(levels, options);
   const pressures = [levels.tables[0]!.length / options.level0Trigger];
   const weights = [0];
+  const tableShare =
+    totalOf(levels.tables, "fileBytes") / Math.max(1, totalOf(levels.tables, "dataBytes"));
   for (let level = 1; level < LAST_LEVEL; level++) {
-    const { fileBytes, deletionCount } = sumsOf(levels.tables[level]!);
+    const { fileBytes, dataBytes, deletionCount } = sumsOf(levels.tables[level]!);
     // A level above the base level is left over from a larger store: it is emptied when there is time.
     const isLeftOver = level < sizes.baseLevel;
     const targetBytes = isLeftOver ? options.levelBaseBytes : sizes.targetBytes(level);
-    const weight = (fileBytes + deletionCount * meanEntryBytesBelow(levels, level)) / targetBytes;
+    const entryBytes = fileBytes + deletionCount * meanEntryBytesBelow(levels, level);
+    const weight = Math.max(entryBytes, (dataBytes - fileBytes) * tableShare) / targetBytes;
     const newBytes = fileBytes - Math.max(targetBytes, inherited.of(level, fileBytes));
     pressures.push(newBytes > 0 ? 1 + newBytes / targetBytes : 0);
     weights.push(isLeftOver && fileBytes > 0 ? Math.max(1, weight) : weight);
@@ -56,7 +60,7 @@ export function pickCompaction(
   if (level === 0) return mergeLevel0(levels, sizes);
   const deletionBytes = meanEntryBytesBelow(levels, level);
   const weightOf = (table: TableMetadata): number =>
-    table.fileBytes + table.deletionCount * deletionBytes;
+    dataBytesOf(table) + table.deletionCount * deletionBytes;
   return pushDown(levels, level, sizes, weightOf);
 }
 

@@ -92,6 +92,10 @@ function hiddenBy({ tables }: Levels, deletionCount: number): number {
   return dataBytes * Math.min(1, deletionCount / Math.max(1, totalOf(tables, "putCount")));
 }
 
-function isWorthFreeing(bytes: number, ofBytes: number, options: CompactionOptions): boolean {
+export function isWorthFreeing(
+  bytes: number,
+  ofBytes: number,
+  options: CompactionOptions,
+): boolean {
   return bytes >= Math.max(ofBytes * HIDDEN_SHARE_MIN, options.tableBytes * HIDDEN_TABLE_SHARE_MIN);
 }

@@ -26,7 +26,6 @@ import type { DiskSnapshots } from "../disk-snapshots.ts";
 import { isPassing } from "../failure.ts";
 import { fileName } from "../file-names.ts";
 import { LAST_LEVEL, type Levels } from "../levels/levels.ts";
-import { blobValueBytesAt } from "../options.ts";
 import type { Bounds } from "../range/range-parts.ts";
 import type { Ranges } from "../range/ranges.ts";
 import { type TableMetadata, writtenBytesOf } from "../table/table-metadata.ts";
@@ -171,7 +170,7 @@ export class Ingestion implements TableOwner {
         tableId: manifest.reserveFileIds(1),
         blockBytes: options.blockBytes,
         tableVersion: options.tableVersion,
-        blobValueBytes: blobValueBytesAt(options, manifest.state.format),
+        blobValueBytes: this.tables.blobValueBytes,
       };
       const table = await ports.workers.run<IngestJob, TableMetadata | undefined>(
         "ingest",

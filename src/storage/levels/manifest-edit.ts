@@ -48,8 +48,7 @@ export interface ManifestEdit extends LevelsEdit {
  *
  *   2   records with pieces of CRDTs (`causality/parts.ts`)
  *   3   buckets for large values, which lie there in chunks
- *   4   tables that refer to blobs (`blobs/blob.ts`); none is written before 3, so that a cluster without large values
- *       can be downgraded to the previous version
+ *   4   tables that refer to blobs (`blobs/blob.ts`); below 3, they need `Store.allowBlobsWhen`
  */
 export const CONTENT_FORMAT = 4;
 export const BLOB_FORMAT = 4;

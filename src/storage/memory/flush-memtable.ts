@@ -12,7 +12,7 @@ import type { TableMetadata } from "../table/table-metadata.ts";
 import { TableWriter } from "../table/table-writer.ts";
 import type { FileIds } from "../file-names.ts";
 import type { EntryKind } from "../iterators/entry-iterator.ts";
-import { blobValueBytesAt, type StoreOptions } from "../options.ts";
+import type { StoreOptions } from "../options.ts";
 import type { StorePorts } from "../store-ports.ts";
 import {
   compareEntryKeys,
@@ -33,12 +33,12 @@ export interface FlushJob {
   readonly isUncompressed?: boolean;
 }
 
-/** Flushes `memtable` in a worker, for a store of that format. Returns `undefined` as `flushMemtable` does. */
+/** Flushes `memtable` in a worker. Returns `undefined` as `flushMemtable` does. */
 export function flushInWorker(
   { workers }: StorePorts,
   options: StoreOptions,
   ids: FileIds,
-  format: number,
+  blobValueBytes: number,
   memtable: Memtable,
   isUrgent?: () => boolean,
   isUncompressed = false,
@@ -48,7 +48,7 @@ export function flushInWorker(
     usedWords: memtable.usedWords,
     tableId: ids.reserveFileIds(1),
     blockBytes: options.blockBytes,
-    blobValueBytes: blobValueBytesAt(options, format),
+    blobValueBytes,
     tableVersion: options.tableVersion,
     isUncompressed,
   };

@@ -159,6 +159,12 @@ export class Memtable {
     return true;
   }
 
+  /** Whether `key` has more than one version here. */
+  isOverwritten(key: Uint8Array, hash: number): boolean {
+    const last = this.slots[this.slotOf(key, hash)]!;
+    return last !== 0 && this.firstOf(last) !== last;
+  }
+
   /** The newest version visible at `sequenceMax` of the key whose first version is `first`; 0 for none. */
   versionAt(first: number, sequenceMax: number): number {
     let offset = this.words[first + 1]!;

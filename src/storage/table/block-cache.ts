@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { SlabCache } from "../../base/collections/slab-cache.ts";
 
 /** Blocks per table that get a key of their own; a table of 64 MiB has about 16,000. */
-const BLOCKS_PER_TABLE_MAX = 2 ** 24;
+export const BLOCKS_PER_TABLE_MAX = 2 ** 24;
 
 export class BlockCache {
   readonly slabs: SlabCache;

@@ -275,7 +275,7 @@ export class Table {
   private followReference(blockIndex: number, result: EntryLookup): void {
     const reference = this.referenceIn(blockIndex);
     result.kind = PUT_ENTRY;
-    result.valueBytes = this.blobs.read(reference);
+    result.valueBytes = this.blobs.get(reference);
     result.valueStart = 0;
     result.valueEnd = reference.valueBytes;
   }

@@ -87,3 +87,16 @@ test("a job that is told to hurry no longer waits for its rate", () => {
   setHurry(hurry, true);
   expect(limiter.spend(5000)).toBeUndefined();
 });
+
+test("references go down when their values would have filled the level", () => {
+  const model = storeOf([0, 0, 0, 0, 0, 20]);
+  const withBlob = (bytes: number) => ({
+    ...model.table(0, KEY_COUNT, MIB),
+    blobs: [{ id: 1, bytes }],
+  });
+  const few = withBlob(50 * MIB);
+  model.add(5, [few]);
+  expect(model.compactOnce()).toBeUndefined();
+  model.add(5, [withBlob(300 * MIB)], [few]);
+  expect(model.compactOnce()).toMatchObject({ sourceLevel: 5 });
+});

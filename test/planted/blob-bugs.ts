@@ -1,0 +1,44 @@
+/** Mistakes with the blobs of ordinary buckets. `firstSeed` selects the scenario of `blob-run.ts`. */
+import type { Edit, PlantedBug } from "./bugs.ts";
+
+function bug(name: string, what: string, firstSeed: number, edit: Edit): PlantedBug {
+  return { name, what, foundBy: "blobs", firstSeed, edits: [edit] };
+}
+
+export const BLOB_BUGS: readonly PlantedBug[] = [
+  bug("blobs-beside-older-member", "Blobs begin before all members are upgraded.", 1, {
+    file: "cluster/local/node/local-node.ts",
+    find: "allSpeak(BLOB_VERSION)",
+    replace: "allSpeak(1)",
+  }),
+  bug("blobs-with-table-version-1", "Table version 1 does not keep the format.", 2, {
+    file: "storage/table-set.ts",
+    find: " || options.tableVersion < SUMMARY_VERSION",
+    replace: "",
+  }),
+  bug("shrunk-values-uncounted", "The tombstone of a large value counts as any other put.", 3, {
+    file: "storage/write-path.ts",
+    find: "this.shrunkBytes += applied.shrunkBytes;",
+    replace: "",
+  }),
+  bug("restart-forgets-shrunk-values", "A starting store assumes that no value is hidden.", 4, {
+    file: "storage/compaction/shrunk-values.ts",
+    find: "assumedAtStart(tables.manifest.state.levels)",
+    replace: "0",
+  }),
+  bug("small-blobs-pile-up", "Compaction never joins small blobs.", 5, {
+    file: "storage/compaction/compactor.ts",
+    find: "?? this.crowdedBlobs(compaction)",
+    replace: "?? new Set()",
+  }),
+  bug("hot-key-fills-blob", "Every version of a hot key is compressed into the blob.", 6, {
+    file: "storage/memory/memtable.ts",
+    find: "last !== 0 && this.firstOf(last) !== last",
+    replace: "false",
+  }),
+  bug("blobs-share-cache-keys", "The cache finds a value by its offset alone.", 6, {
+    file: "storage/blobs/blob-reader.ts",
+    find: "this.cacheKeys.get(blobId) ??",
+    replace: "this.cacheKeys.values().next().value ??",
+  }),
+];

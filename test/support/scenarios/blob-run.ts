@@ -1,0 +1,168 @@
+/** Scenarios with large values in ordinary buckets. No tombstone is collected in them. */
+import { messageOf } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { BLOB_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { filesOf } from "../../../src/storage/file-names.ts";
+import { BLOB_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
+import { announceRelease } from "../announce-release.ts";
+
+const LARGE_BYTES = 20_000;
+const FLAGS = {
+  driftMaxMs: "1s",
+  blobValueBytes: "8KiB",
+  memtableBytes: "1MiB",
+  walSegmentBytes: "2MiB",
+  tableBytes: "1MiB",
+  levelBaseBytes: "4MiB",
+  blockCacheBytes: "4MiB",
+};
+const RETURN_MS_MAX = 60_000;
+
+function check(isSo: boolean, otherwise: string): void {
+  if (!isSo) throw new Error(otherwise);
+}
+
+class BlobCluster {
+  readonly cluster: SimCluster;
+  readonly #prng: Prng;
+  readonly #lasting = new Map<string, string>();
+
+  constructor(seed: number, nodes: number, flags = {}) {
+    this.cluster = new SimCluster(`blobs/${seed}`, { nodes, flags: { ...FLAGS, ...flags } }).form();
+    this.#prng = new Prng(`blobs/${seed}`);
+  }
+
+  /** The values compress to about a half. */
+  put(prefix: string, count: number, bytes = LARGE_BYTES, ttl?: string): void {
+    for (let index = 0; index < count; index++) {
+      const [path, body] = [`/v1/kv/b/${prefix}${index}`, this.#prng.bytes(bytes / 2).toHex()];
+      const headers = { "X-Consistency": "ALL", ...(ttl && { "X-TTL": ttl }) };
+      const { status } = this.cluster.request(0, path, { method: "PUT", body, headers });
+      check(status === 204, `a put got HTTP ${status}`);
+      if (ttl === undefined) this.#lasting.set(path, body);
+    }
+  }
+
+  maintain(job: "flush" | "compact"): void {
+    let isDone = false;
+    void this.cluster
+      .node(0)
+      .inside.store[job]()
+      .then(() => (isDone = true));
+    this.cluster.waitFor(`the ${job} ends`, () => isDone, RETURN_MS_MAX);
+  }
+
+  losePower(): void {
+    for (const index of this.cluster.present) this.cluster.powerLoss(index);
+    for (const index of this.cluster.present) this.cluster.restart(index);
+    this.cluster.quiesce();
+  }
+
+  /** The second read of a value finds it in the cache. */
+  expectValues(): void {
+    for (const [path, value] of [...this.#lasting, ...this.#lasting])
+      check(this.cluster.request(0, path).text === value, `${path} has another value`);
+  }
+
+  get format(): number {
+    return this.cluster.node(0).inside.store.format;
+  }
+
+  sizesOf(...kinds: ("blob" | "table")[]): number[] {
+    const { disk } = this.cluster.machines[0]!;
+    return kinds.flatMap((kind) => filesOf(disk, kind)).map(({ name }) => disk.sizeOf(name));
+  }
+
+  get bytes(): number {
+    return this.sizesOf("blob", "table").reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  expectSpaceBack(fullBytes: number): void {
+    this.cluster.waitFor("the space returns", () => this.bytes < fullBytes / 4, RETURN_MS_MAX);
+    this.expectValues();
+  }
+}
+
+function blobsWaitForAnOlderMember(seed: number): void {
+  const run = new BlobCluster(seed, 3);
+  const upgrade = announceRelease(run.cluster, 2, BLOB_VERSION - 1);
+  run.put("early", 6);
+  run.maintain("flush");
+  check(run.format === 1 && run.sizesOf("blob").length === 0, "a blob preceded the upgrade");
+  upgrade();
+  run.put("late", 8);
+  run.losePower();
+  check(run.format === BLOB_FORMAT, "no blob followed the upgrade");
+  run.expectValues();
+}
+
+function tableVersion1KeepsItsFormat(seed: number): void {
+  const run = new BlobCluster(seed, 1, { tableVersion: "1" });
+  run.put("large", 6);
+  run.maintain("compact");
+  check(run.format === 1, "table version 1 has closed the way back");
+}
+
+function expiredValuesReturnTheirSpace(seed: number): void {
+  for (const blobValueBytes of ["8KiB", "1MiB"]) {
+    const run = new BlobCluster(seed, 1, { blobValueBytes });
+    run.put("small", 600, 20);
+    run.put("lasting", 2);
+    run.put("expiring", 30, LARGE_BYTES, "5");
+    run.maintain("compact");
+    run.expectSpaceBack(run.bytes);
+  }
+}
+
+function spaceReturnsAfterARestart(seed: number): void {
+  const run = new BlobCluster(seed, 1);
+  run.put("shrinking", 30);
+  run.maintain("compact");
+  const fullBytes = run.bytes;
+  run.put("shrinking", 28, 20);
+  run.losePower();
+  run.expectSpaceBack(fullBytes);
+}
+
+function smallBlobsAreJoined(seed: number): void {
+  const run = new BlobCluster(seed, 1);
+  for (let flush = 0; flush < 24; flush++) {
+    run.put(`rare${flush}-`, 1);
+    run.maintain("flush");
+  }
+  check(run.sizesOf("blob").length <= 12, "each flush has left a blob");
+  run.losePower();
+  run.expectValues();
+}
+
+function aHotKeyStaysInTheMemtable(seed: number): void {
+  const run = new BlobCluster(seed, 1);
+  run.put("stream", 6);
+  run.cluster.world.run(1000);
+  const beforeBytes = run.bytes;
+  for (let version = 0; version < 12; version++) run.put("hot", 1);
+  check(run.bytes - beforeBytes < 2 * LARGE_BYTES, "every version of a hot key went to the blob");
+  run.losePower();
+  run.expectValues();
+}
+
+export const BLOB_SCENARIOS = [
+  aHotKeyStaysInTheMemtable,
+  blobsWaitForAnOlderMember,
+  tableVersion1KeepsItsFormat,
+  expiredValuesReturnTheirSpace,
+  spaceReturnsAfterARestart,
+  smallBlobsAreJoined,
+];
+
+/** Returns what is wrong, or "". The seed selects the scenario. */
+export function runBlobs(seed: number): string {
+  const scenario = BLOB_SCENARIOS[seed % BLOB_SCENARIOS.length]!;
+  try {
+    scenario(seed);
+    return "";
+  } catch (thrown) {
+    return `${scenario.name}: ${messageOf(thrown)}`;
+  }
+}
