@@ -108,7 +108,10 @@ export class EtcdCaller implements StoreCaller {
   }
 
   async get(bucket: string, key: string): Promise<string | undefined> {
-    const [found] = await (await this.#connected()).range(`${bucket}/${key}`, "", { values: true });
+    const [found, further] = await (
+      await this.#connected()
+    ).range(`${bucket}/${key}`, "", { values: true });
+    if (further !== undefined) throw new Error("wrong number of keys");
     return found?.value?.toString("latin1");
   }
 

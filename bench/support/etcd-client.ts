@@ -79,7 +79,8 @@ export class EtcdClient implements Caller {
   ): Promise<{ key: Buffer; value: Buffer | undefined }[]> {
     const request = encode({
       [RANGE_REQUEST.key]: start,
-      [RANGE_REQUEST.end]: end,
+      // etcd takes an empty end that is present for the end of all keys.
+      ...(end !== "" && { [RANGE_REQUEST.end]: end }),
       [RANGE_REQUEST.limit]: limit,
       [RANGE_REQUEST.sortOrder]: reverse ? DESCENDING : 0,
       [RANGE_REQUEST.keysOnly]: values ? 0 : 1,

@@ -25,7 +25,9 @@ interface Call {
   readonly onMessage: (message: Buffer) => void;
   readonly onEnd: (problem: string | undefined) => void;
   /** The start of a message whose rest is in a later frame. */
-  unread: Buffer;
+  unread: Buffer[];
+  /** Of that message, once its head is known. */
+  missingBytes: number;
 }
 
 interface Upload {
@@ -71,7 +73,8 @@ export class Channel {
     this.#begin(method, request, FLAG.endStream, {
       onMessage: (message) => (response = message),
       onEnd: (problem) => done(problem ?? response ?? "no response"),
-      unread: NO_BYTES,
+      unread: [],
+      missingBytes: 0,
     });
   }
 
@@ -82,7 +85,7 @@ export class Channel {
     onMessage: Call["onMessage"],
     onEnd: Call["onEnd"],
   ): void {
-    this.#begin(method, request, 0, { onMessage, onEnd, unread: NO_BYTES });
+    this.#begin(method, request, 0, { onMessage, onEnd, unread: [], missingBytes: 0 });
   }
 
   /** Open calls get no result. */
@@ -171,14 +174,18 @@ export class Channel {
     }
     const call = this.#calls.get(stream);
     if (call === undefined) return;
-    let bytes = call.unread.length === 0 ? payload : Buffer.concat([call.unread, payload]);
+    call.unread.push(payload);
+    call.missingBytes -= payload.length;
+    if (call.missingBytes > 0) return;
+    let bytes = call.unread.length === 1 ? payload : Buffer.concat(call.unread);
     while (bytes.length >= MESSAGE_HEAD_BYTES) {
       const end = MESSAGE_HEAD_BYTES + bytes.readUInt32BE(1);
-      if (bytes.length < end) break;
+      call.missingBytes = end - bytes.length;
+      if (call.missingBytes > 0) break;
       call.onMessage(bytes.subarray(MESSAGE_HEAD_BYTES, end));
       bytes = bytes.subarray(end);
     }
-    call.unread = bytes;
+    call.unread = bytes.length === 0 ? [] : [bytes];
   }
 
   #end(stream: number, problem: string | undefined): void {
