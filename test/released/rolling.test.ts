@@ -32,7 +32,9 @@ class Keys {
   async write(index) {
     const round = this.#round++;
     for (let at = round * 5; at < round * 5 + KEYS; at++) {
-      const body = at % KEYS === round ? undefined : `${round}-${at}-`.padEnd(1000, "v");
+      // Every tenth value is long enough for a blob.
+      const bytes = at % 10 === 3 ? 20_000 : 1000;
+      const body = at % KEYS === round ? undefined : `${round}-${at}-`.padEnd(bytes, "v");
       const method = body === undefined ? "DELETE" : "PUT";
       const response = await this.#ask(index, at, { method, body });
       expect([response.status, await response.text()]).toEqual([204, ""]);
@@ -90,6 +92,8 @@ for (const release of RELEASES.map((path) => basename(path)))
           // With the release's table version the way back stays open.
           await runAs(0, ROOT, isEarly ? ["--table-version", "1"] : []);
           await compact(cluster, 0);
+          const files = readdirSync(cluster.dataDir(0));
+          expect(files.some((name) => name.endsWith(".blob"))).toBe(!isEarly);
           await runAs(0, released);
 
           for (const index of [0, 1, 2]) await runAs(index, ROOT);

@@ -194,3 +194,14 @@ test("after a failed sync of the blob the store stops, and the log has no refere
   expectValues(after.store, 0, 3);
   expect(after.store.get(keyOf(3))).toBeUndefined();
 });
+
+test("references in the log survive a crash before any table has raised the format", async () => {
+  const disk = new SimDisk();
+  const before = await streamingStore(disk, 3, { isFlushing: false, format: 1 });
+  expect([before.store.format, filesOf(disk, "blob").length]).toEqual([1, 1]);
+  const after = await openStore(worldOn(disk.kill()), OPTIONS);
+  for (const index of [0, 1, 2])
+    expect(after.store.get(keyOf(index))?.value).toEqual(valueOf(index));
+  expect(after.store.format).toBe(4);
+  await after.close();
+});

@@ -40,7 +40,7 @@ export async function settle(): Promise<void> {
 export async function streamingStore(
   disk: SimDisk,
   count: number,
-  { options = OPTIONS, isFlushing = true } = {},
+  { options = OPTIONS, isFlushing = true, format = BLOBS_FROM_FORMAT } = {},
 ) {
   const world = worldOn(disk);
   const jobs = createStorageJobs(zstdCompression, keepEverything);
@@ -52,7 +52,8 @@ export async function streamingStore(
   };
   const opened = await openStore({ ...world, workers }, options);
   const { store } = opened;
-  await store.raiseFormat(BLOBS_FROM_FORMAT);
+  await store.raiseFormat(format);
+  store.allowBlobsWhen(() => true);
   const put = (index: number) => store.apply(new WriteBatch().put(keyOf(index), valueOf(index)));
   for (let index = 0; index < count; index++) await put(index).then(settle);
   return { ...opened, put };
