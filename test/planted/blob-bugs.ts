@@ -41,4 +41,9 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     find: "this.cacheKeys.get(blobId) ??",
     replace: "this.cacheKeys.values().next().value ??",
   }),
+  bug("full-disk-keeps-blob-garbage", "A full disk rewrites only sparse blobs.", 7, {
+    file: "storage/blobs/blob-uses.ts",
+    find: "WHEN_FULL = 0.9",
+    replace: "WHEN_FULL = 0.5",
+  }),
 ];

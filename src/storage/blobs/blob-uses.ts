@@ -18,6 +18,8 @@ interface Use {
 
 /** A blob with a smaller live share is rewritten, so all blobs together take at most twice their live data. */
 const USED_SHARE_MIN = 0.5;
+/** The same on a full disk. */
+const USED_SHARE_MIN_WHEN_FULL = 0.9;
 
 export class BlobUses {
   /** Keeps all blobs open, like the SSTables, so that a read needs no new descriptor. */
@@ -85,6 +87,20 @@ export class BlobUses {
       wasted.add(id);
     }
     return wasted;
+  }
+
+  /** For a full disk: blobs with little garbage too, with at most `bytesMax` to copy. None is kept by `level0`. */
+  reclaimable(level0: readonly TableMetadata[], bytesMax: number): ReadonlySet<number> {
+    const kept = new Set(level0.flatMap(({ blobs }) => blobs.map(({ id }) => id)));
+    const chosen = new Set<number>();
+    let leftBytes = bytesMax;
+    for (const [id, { fileBytes, usedBytes }] of this.uses) {
+      if (kept.has(id) || usedBytes > Math.min(leftBytes, fileBytes * USED_SHARE_MIN_WHEN_FULL))
+        continue;
+      leftBytes -= usedBytes;
+      chosen.add(id);
+    }
+    return chosen;
   }
 
   /** The disk space that a rewrite of all sparse blobs would free. */

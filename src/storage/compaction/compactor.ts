@@ -42,7 +42,7 @@ const SMALL_BLOB_SHARE = 1 / 4;
 /** Every table may refer to a sparse blob, so their rewrite has to free this part of the tables' own size. */
 const WASTED_SHARE_MIN = 0.1;
 /** The part of the free disk space that copies of values may take before their blobs are removed. */
-const COPIED_SHARE_MAX = 1 / 8;
+const COPIED_SHARE_MAX = 1 / 4;
 
 export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
 
@@ -171,8 +171,20 @@ export class Compactor {
     const { levels } = manifest.state;
     return (
       pickCompaction(levels, options, this.inherited) ??
-      pickWasteful(levels, this.wastedBlobs(levels))
+      pickWasteful(levels, this.wastedBlobs(levels)) ??
+      this.pickForFullDisk(levels)
     );
+  }
+
+  private pickForFullDisk(levels: Levels): Compaction | undefined {
+    if (this.space.state === "ok") return undefined;
+    const bytesMax = this.space.freeBytes * COPIED_SHARE_MAX;
+    const step = pickWasteful(levels, this.tables.blobs.reclaimable(levels.tables[0]!, bytesMax));
+    if (step === undefined || sumsOf(step.inputs).fileBytes > bytesMax) return undefined;
+    // A snapshot would keep the old blobs.
+    return attempt(DiskError, () => snapshotNames(this.tables.ports.disk))?.length === 0
+      ? step
+      : undefined;
   }
 
   private wastedBlobs({ tables }: Levels): ReadonlySet<number> {

@@ -74,6 +74,8 @@ export class IdleCompaction {
   }
 
   private async work(): Promise<void> {
+    // A full disk makes further blobs worth a rewrite.
+    if (this.space.state !== "ok") this.compactor.kick();
     if (this.nowMs >= this.reclaimAtMs) await this.reclaim();
     // Joined neighbours would span the gaps of the last level into which further tables are ingested.
     if (this.nowMs >= this.tidyAtMs && !this.ingestion.isActive) await this.tidy();

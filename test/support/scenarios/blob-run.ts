@@ -147,13 +147,30 @@ function aHotKeyStaysInTheMemtable(seed: number): void {
   run.expectValues();
 }
 
+function aFullDiskRewritesDenseBlobs(seed: number): void {
+  const run = new BlobCluster(seed, 1, { diskReserveBytes: "2MiB" });
+  run.put("shrinking", 12);
+  run.put("lasting", 20);
+  run.maintain("compact");
+  run.put("shrinking", 12, 20);
+  run.maintain("compact");
+  run.cluster.world.run(20_000);
+  const fullBytes = run.bytes;
+  const { disk } = run.cluster.machines[0]!;
+  disk.create("filler").append(new Uint8Array(3_000_000));
+  disk.faults.quotaBytes = disk.image.usedBytes() + 1_500_000;
+  run.cluster.waitFor("the space returns", () => run.bytes < 0.8 * fullBytes, RETURN_MS_MAX);
+  run.expectValues();
+}
+
 export const BLOB_SCENARIOS = [
-  aHotKeyStaysInTheMemtable,
+  aFullDiskRewritesDenseBlobs,
   blobsWaitForAnOlderMember,
   tableVersion1KeepsItsFormat,
   expiredValuesReturnTheirSpace,
   spaceReturnsAfterARestart,
   smallBlobsAreJoined,
+  aHotKeyStaysInTheMemtable,
 ];
 
 /** Returns what is wrong, or "". The seed selects the scenario. */
