@@ -3,7 +3,14 @@
  * escaping.
  */
 
-export const BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+/** In a bucket whose name ends so, the part of a key before its first slash chooses the replicas. */
+export const GROUPED_SUFFIX = ":grouped";
+
+export const BUCKET_NAME = /^[a-z0-9](?:[a-z0-9._-]{0,62}|[a-z0-9._-]{0,54}:grouped)$/;
+
+export function isGroupedName(name: string): boolean {
+  return name.endsWith(GROUPED_SUFFIX) && !name.startsWith("~");
+}
 
 /** The error message for an invalid name; "" for a valid one. */
 export function bucketNameMistake(name: string): string {

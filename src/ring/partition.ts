@@ -6,9 +6,13 @@
  * A partition is thus one contiguous range of the store, and a bucket is one contiguous range of each partition. No
  * bucket name has a byte below 0x2d, so 0x00 ends the name unambiguously, and the marks of system entries (0x01, 0x02)
  * cannot collide with it.
+ *
+ * The partition comes from the hash of bucket and key. In a grouped bucket it is the partition of the key's *group*,
+ * the part before its first `/`.
  */
 import { assert } from "../base/assert.ts";
-import { utf8 } from "../base/bytes.ts";
+import { GROUPED_SUFFIX } from "../base/bucket-name.ts";
+import { compareBytes, prefixSuccessor, utf8 } from "../base/bytes.ts";
 import { hashKey } from "../kernels/kernels.ts";
 
 export const PARTITION_COUNT_MIN = 16;
@@ -16,6 +20,9 @@ export const PARTITION_COUNT_MAX = 65_536;
 export const PARTITION_BYTES = 2;
 /** 63 bytes for a client's name, and one for a prefix (`cluster/local/buckets/chunk-bucket.ts`). */
 const BUCKET_NAME_BYTES_MAX = 64;
+const SLASH = 0x2f;
+const COLON = 0x3a;
+const TILDE = 0x7e;
 
 /** log2 of a partition count. */
 export function partitionBitsOf(partitionCount: number): number {
@@ -74,23 +81,54 @@ export function addressOf<Bucket extends { readonly prefix: Uint8Array }>(
   let at = PARTITION_BYTES;
   for (let i = 0; i < prefix.length; i++) internalKey[at++] = prefix[i]!;
   for (let i = 0; i < key.length; i++) internalKey[at++] = key[i]!;
-  const token = tokenOf(internalKey, PARTITION_BYTES, at);
-  const partition = partitionOf(token, partitionBits);
+  const partition = hashInternalKey(internalKey, prefix, partitionBits);
   internalKey[0] = partition >>> 8;
   internalKey[1] = partition;
-  return new KeyAddress(bucket, partition, internalKey, token[2]!, token[3]!);
+  return new KeyAddress(bucket, partition, internalKey, words[2]!, words[3]!);
 }
 
 /** The address of a key from another node; `undefined` if it hashes to another partition. The array is not copied. */
-export function addressOfInternalKey<Bucket>(
+export function addressOfInternalKey<Bucket extends { readonly prefix: Uint8Array }>(
   bucket: Bucket,
   internalKey: Uint8Array,
   partitionBits: number,
 ): KeyAddress<Bucket> | undefined {
-  const token = tokenOf(internalKey, PARTITION_BYTES, internalKey.length);
-  const partition = partitionOf(token, partitionBits);
+  const partition = hashInternalKey(internalKey, bucket.prefix, partitionBits);
   if (internalKey[0] !== partition >>> 8 || internalKey[1] !== (partition & 0xff)) return undefined;
-  return new KeyAddress(bucket, partition, internalKey, token[2]!, token[3]!);
+  return new KeyAddress(bucket, partition, internalKey, words[2]!, words[3]!);
+}
+
+/** True if all keys from `lower` to before `upper` have the group, and so the partition, of `lower`. */
+export function isWithinGroup(
+  prefix: Uint8Array,
+  lower: Uint8Array,
+  upper: Uint8Array | undefined,
+): boolean {
+  if (upper === undefined || !isGrouped(prefix)) return false;
+  const slash = lower.indexOf(SLASH);
+  return slash >= 0 && compareBytes(upper, prefixSuccessor(lower.slice(0, slash + 1))!) <= 0; // "/" has a successor
+}
+
+/** No other valid name has a colon. The chunks of large values stay spread. */
+function isGrouped(prefix: Uint8Array): boolean {
+  const suffixAt = prefix.length - 1 - GROUPED_SUFFIX.length;
+  return suffixAt > 0 && prefix[suffixAt] === COLON && prefix[0] !== TILDE;
+}
+
+/** Returns the partition, and leaves the token of the whole key in `words`. */
+function hashInternalKey(
+  internalKey: Uint8Array,
+  prefix: Uint8Array,
+  partitionBits: number,
+): number {
+  const { length } = internalKey;
+  const slash = isGrouped(prefix) ? internalKey.indexOf(SLASH, internalPrefixBytes(prefix)) : -1;
+  const partition = partitionOf(
+    tokenOf(internalKey, PARTITION_BYTES, slash < 0 ? length : slash),
+    partitionBits,
+  );
+  if (slash >= 0) tokenOf(internalKey, PARTITION_BYTES, length);
+  return partition;
 }
 
 /** Consecutive keys mostly belong to one bucket, so its name is cached. */

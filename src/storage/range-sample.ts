@@ -9,6 +9,10 @@ import { compareBytes, equalBytes } from "../base/bytes.ts";
 import type { StoreView } from "./store-view.ts";
 import type { BlockIndex } from "./table/block-index.ts";
 import type { Table } from "./table/table.ts";
+import { bisect } from "../base/collections/bisect.ts";
+import { type Memtable, groupOf } from "./memory/memtable.ts";
+
+const MEMTABLE_RUN_KEYS = 256;
 
 /** The keys in `[lower, upper)`, which stand for `weight` times as many. */
 export interface Segment {
@@ -19,7 +23,7 @@ export interface Segment {
 
 /** The runs `[first, end)` of one table, which begin inside the range. */
 interface Cuts {
-  readonly runs: BlockIndex;
+  readonly runs: Pick<BlockIndex, "find" | "findBefore" | "separator">;
   readonly first: number;
   readonly end: number;
 }
@@ -31,22 +35,95 @@ export function sampleRange(
   upper: Uint8Array,
   count: number,
 ): readonly Segment[] {
-  const tables = levels.flatMap((level, at) => (at === 0 ? level : within(level, lower, upper)));
-  const all = tables.map(({ index: { directory } }): Cuts => {
-    const { runs } = directory;
-    return { runs, first: runs.find(lower) + 1, end: runs.findBefore(upper) + 1 };
-  });
-  const total = all.reduce((sum, { first, end }) => sum + end - first, 0);
+  const all = cutsIn(tableRuns(levels, lower, upper), lower, upper);
+  const total = countOf(all);
   if (total <= count) return [{ lower, upper, weight: 1 }];
   const step = total / count;
   const segments: Segment[] = [{ lower, upper: cutAfter(all, lower, upper), weight: 1 }];
-  for (let index = 0; index < count; index++) {
-    const cut = cutAt(all, Math.floor((index + 0.5) * step));
-    // A key that begins runs of several tables has as many chances.
-    const chances = all.filter((cuts) => hasCut(cuts, cut)).length;
-    segments.push({ lower: cut, upper: cutAfter(all, cut, upper), weight: step / chances });
+  for (let index = 0; index < count; index++)
+    segments.push(segmentAt(all, (index + 0.5) * step, upper, step));
+  return segments;
+}
+
+/**
+ * One sample of ranges that differ in size, each within one partition: `count` of their first segments, and `count` of
+ * all others. Memtables are cut too, because one range may fill them. Ranges with few cuts are returned whole.
+ */
+export function sampleRanges(
+  view: StoreView,
+  ranges: readonly Omit<Segment, "weight">[],
+  count: number,
+): readonly Segment[] {
+  const cuts = ranges.map(({ lower, upper }) => {
+    const inMemory = [view.active, ...view.frozen].map((memtable) => memtableRuns(memtable, lower));
+    return cutsIn([...inMemory, ...tableRuns(view.levels, lower, upper)], lower, upper);
+  });
+  const step = cuts.reduce((sum, all) => sum + countOf(all), 0) / count;
+  if (step <= 1) return ranges.map((range) => ({ ...range, weight: 1 }));
+  const segments: Segment[] = [];
+  const weight = Math.max(1, ranges.length / count);
+  for (let at = weight / 2; at < ranges.length; at += weight) {
+    const { lower, upper } = ranges[Math.floor(at)]!;
+    segments.push({ lower, upper: cutAfter(cuts[Math.floor(at)]!, lower, upper), weight });
+  }
+  let position = step / 2;
+  for (const [at, all] of cuts.entries()) {
+    const own = countOf(all);
+    for (; position < own; position += step)
+      segments.push(segmentAt(all, position, ranges[at]!.upper, step));
+    position -= own;
   }
   return segments;
+}
+
+function tableRuns(
+  levels: StoreView["levels"],
+  lower: Uint8Array,
+  upper: Uint8Array,
+): Cuts["runs"][] {
+  const tables = levels.flatMap((level, at) => (at === 0 ? level : within(level, lower, upper)));
+  return tables.map(({ index }) => index.directory.runs);
+}
+
+/** The keys of a partition in a memtable, as if they lay in runs. */
+function memtableRuns(memtable: Memtable, inPartition: Uint8Array): Cuts["runs"] {
+  const group = groupOf(inPartition);
+  const count = Math.max(0, Math.ceil(memtable.groupCounts[group]! / MEMTABLE_RUN_KEYS) - 1);
+  const separator = (run: number): Uint8Array =>
+    memtable.keyAt(memtable.sortedGroup(group)[(run + 1) * MEMTABLE_RUN_KEYS]!);
+  return {
+    separator,
+    find: (key) => bisect(count, (run) => compareBytes(separator(run), key) <= 0) - 1,
+    findBefore: (key) => bisect(count, (run) => compareBytes(separator(run), key) < 0) - 1,
+  };
+}
+
+function cutsIn(
+  all: readonly Cuts["runs"][],
+  lower: Uint8Array,
+  upper: Uint8Array,
+): readonly Cuts[] {
+  return all.map((runs) => ({
+    runs,
+    first: runs.find(lower) + 1,
+    end: runs.findBefore(upper) + 1,
+  }));
+}
+
+function countOf(all: readonly Cuts[]): number {
+  return all.reduce((sum, { first, end }) => sum + end - first, 0);
+}
+
+function segmentAt(
+  all: readonly Cuts[],
+  position: number,
+  upper: Uint8Array,
+  step: number,
+): Segment {
+  const cut = cutAt(all, Math.floor(position));
+  // A key that begins runs of several tables has as many chances.
+  const chances = all.filter((cuts) => hasCut(cuts, cut)).length;
+  return { lower: cut, upper: cutAfter(all, cut, upper), weight: step / chances };
 }
 
 /** The tables of a sorted level that overlap the range. */

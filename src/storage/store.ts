@@ -37,7 +37,7 @@ import { Ranges } from "./range/ranges.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
 import { recover, removeOrphans } from "./recovery.ts";
 import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrubber.ts";
-import { type Segment, sampleRange } from "./range-sample.ts";
+import { type Segment, sampleRange, sampleRanges } from "./range-sample.ts";
 import { Snapshot } from "./snapshot.ts";
 import { SpaceGuard, type WritePurpose } from "./space-guard.ts";
 import type { StorePorts } from "./store-ports.ts";
@@ -337,6 +337,11 @@ export class Store {
   /** At most `count` + 1 short segments that stand for the keys in `[lower, upper)`. It reads nothing from disk. */
   sample(lower: Uint8Array, upper: Uint8Array, count: number): readonly Segment[] {
     return sampleRange(this.views.current.levels, lower, upper, count);
+  }
+
+  /** As `sample`, for many ranges together, with at most twice `count` segments unless the ranges are small. */
+  sampleAll(ranges: readonly Omit<Segment, "weight">[], count: number): readonly Segment[] {
+    return sampleRanges(this.views.current, ranges, count);
   }
 
   /** For the simulator, which reads single SSTables. They are valid until the next `await`. */

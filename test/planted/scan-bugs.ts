@@ -70,4 +70,13 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     "Any number of large pages grow at once.",
     edit("listing", "!memory.tryTake(LARGE_PAGE_BYTES - heldBytes)", "false"),
   ),
+  ofScenes(
+    "range-taken-for-one-group",
+    "A range that leaves its first group is read from one partition.",
+    {
+      file: "ring/partition.ts",
+      find: "lower.slice(0, slash + 1)",
+      replace: "lower.slice(0, Math.max(1, slash))",
+    },
+  ),
 ];

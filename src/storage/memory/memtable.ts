@@ -23,6 +23,7 @@ import { assert } from "../../base/assert.ts";
 import type { LogBlob } from "../blobs/log-blob.ts";
 import { DELETE_ENTRY, type EntryKind, type EntryLookup } from "../iterators/entry-iterator.ts";
 import type { StoreOptions } from "../options.ts";
+import { bisect } from "../../base/collections/bisect.ts";
 
 export const ENTRY_HEADER_WORDS = 7;
 const ROLLED_BACK = -1;
@@ -206,15 +207,24 @@ export class Memtable {
     return merged;
   }
 
+  /** A copy of the key of the entry at `offset`. */
+  keyAt(offset: number): Uint8Array {
+    const start = (offset + ENTRY_HEADER_WORDS) * 4;
+    return this.bytes.slice(start, start + (this.words[offset + 3]! & 0xffff));
+  }
+
+  /** A large group that is read after each write is copied, but not compared again. */
   private mergeSorted(before: Int32Array, added: readonly number[]): Int32Array {
     const merged = new Int32Array(before.length + added.length);
-    let i = 0;
-    let j = 0;
-    for (let k = 0; k < merged.length; k++) {
-      const takeBefore =
-        j === added.length || (i < before.length && this.compareKeys(before[i]!, added[j]!) < 0);
-      merged[k] = takeBefore ? before[i++]! : added[j++]!;
+    let copied = 0;
+    for (let at = 0; at < added.length; at++) {
+      const isBefore = (ahead: number): boolean =>
+        this.compareKeys(before[copied + ahead]!, added[at]!) < 0;
+      const end = copied + bisect(before.length - copied, isBefore);
+      for (; copied < end; copied++) merged[copied + at] = before[copied]!;
+      merged[end + at] = added[at]!;
     }
+    for (; copied < before.length; copied++) merged[copied + added.length] = before[copied]!;
     return merged;
   }
 

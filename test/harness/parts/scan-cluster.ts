@@ -52,7 +52,7 @@ import {
 export const ZONE = { dc: "d", rack: "r", host: "h" };
 
 export function nodeId(index: number): NodeId {
-  return `00000000000000${(0xa0 + index).toString(16)}`;
+  return (0xa0 + index).toString(16).padStart(16, "0");
 }
 
 /** Distinct owners at random. */

@@ -7,6 +7,7 @@ import { SimOperator } from "../../../src/simulator/operator.ts";
 import { ScriptedCluster } from "../scripted-cluster.ts";
 import { comparePages } from "./joined-pages.ts";
 import { LEAN_PAGE_SCENES } from "./lean-page-scenes.ts";
+import { compareGroupedPages } from "./grouped-pages.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `${100 + (i >> 1)}/${i & 1}`);
 
@@ -113,6 +114,7 @@ export const SCAN_SCENES: Record<string, (seed: number) => void> = {
 };
 
 export async function runScans(seed: number): Promise<string> {
+  await compareGroupedPages(seed, 3 + (seed % 3));
   await comparePages(seed, 3 + (seed % 3));
   for (const scene of Object.values(SCAN_SCENES)) scene(seed);
   return "";

@@ -5,6 +5,7 @@
  * Whole partitions are counted, as many as the limits below allow. Hashing spreads keys evenly, so these partitions are
  * a fair sample. The count is exact in a small store, and a rounded estimate in a large one. If not even one
  * partition is counted, the entries of the store are scaled by the share of live keys among the records that were read.
+ * Beside grouped buckets, `uneven-sample.ts` gives the estimate instead.
  */
 import type { Store } from "../../../storage/store.ts";
 import { HutchError } from "../../../base/errors.ts";
@@ -12,16 +13,19 @@ import { isDead } from "../../../causality/distinct.ts";
 import { hasPieces } from "../../../causality/pieces.ts";
 import { isLive } from "../../../causality/restore-plan.ts";
 import { EMPTY_BYTES, utf8 } from "../../../base/bytes.ts";
-import { internalKeyOf } from "../../../ring/partition.ts";
+import { internalKeyOf, partitionIn } from "../../../ring/partition.ts";
 import { isPlainValue, isSingleTombstone } from "../../../causality/record.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type Slice, Turns } from "../../../base/concurrency/turns.ts";
-import { PartitionScan } from "./partition-scan.ts";
+import { PartitionScan, boundsIn } from "./partition-scan.ts";
 import { decodeStored } from "./replica-store.ts";
+import { unevenSample } from "./uneven-sample.ts";
 
 /** About ten milliseconds of work. */
 const COUNTED_KEYS_MAX = 10_000;
 const COUNTED_BYTES_MAX = 16 * 1024 * 1024;
+/** Beyond those bytes, a sample takes such a record for live without reading it. */
+const LONG_RECORD_BYTES = 4096;
 /** Counting takes at most 1/`REST` of the time, however often it is requested. */
 const REST = 50;
 /** The caller has other work to do within the same timeout. */
@@ -57,9 +61,11 @@ export class KeyCount {
   }
 
   /** Concurrent callers share one count. If it is slow, they get the previous result or a first estimate. */
-  async in(partitions: readonly number[]): Promise<number> {
+  async in(partitions: readonly number[], areUneven = false): Promise<number> {
     if (this.#last !== undefined && this.#holds(this.#last)) return this.#last.keys;
-    this.#counting ??= this.#recount(partitions).finally(() => (this.#counting = undefined));
+    this.#counting ??= this.#recount(partitions, areUneven).finally(
+      () => (this.#counting = undefined),
+    );
     const late = Promise.withResolvers<number>();
     const timer = this.#clock.after(WAIT_MS_MAX, () =>
       late.resolve(this.#last?.keys ?? this.#estimate(partitions)),
@@ -77,19 +83,20 @@ export class KeyCount {
     return ageMs < VALID_MS_MAX && sequence === this.#store.stats().lastSequence;
   }
 
-  async #recount(partitions: readonly number[]): Promise<number> {
+  async #recount(partitions: readonly number[], areUneven: boolean): Promise<number> {
     const { lastSequence: sequence } = this.#store.stats();
     const startMs = this.#clock.monoMs();
-    await this.#count(partitions);
+    await this.#count(partitions, areUneven);
     const keys = this.#estimate(partitions);
     const atMs = this.#clock.monoMs();
     this.#last = { keys, sequence, atMs, tookMs: atMs - startMs };
     return keys;
   }
 
-  async #count(partitions: readonly number[]): Promise<void> {
+  async #count(partitions: readonly number[], areUneven: boolean): Promise<void> {
     const tally = (this.#tally = new Tally(this.#clock.wallMs(), this.#keysMax));
     try {
+      if (areUneven) return await this.#countUneven(partitions, tally);
       for (const partition of partitions) {
         await this.#countIn(partition, tally);
         if (tally.isFull) break;
@@ -108,6 +115,28 @@ export class KeyCount {
     if (whole.partitions === partitions.length) return whole.keys;
     if (whole.partitions > 0) return rounded((whole.keys * partitions.length) / whole.partitions);
     return Math.round(this.#store.stats().entryCount * liveShare);
+  }
+
+  async #countUneven(partitions: readonly number[], { whole }: Tally): Promise<void> {
+    const slice = this.#slice;
+    const nowMs = this.#clock.wallMs();
+    const ranges = partitions.map((partition) =>
+      boundsIn(partition, EMPTY_BYTES, internalKeyOf(partition, FIRST_CHUNK_BUCKET, EMPTY_BYTES)),
+    );
+    const segments = await unevenSample(this.#store, ranges, slice, () => slice.next());
+    let [keys, bytes] = [0, 0];
+    for (const segment of segments) {
+      using scan = new PartitionScan(this.#store, [partitionIn(segment.lower)], segment, false);
+      for (; await scan.hasKey(); scan.next()) {
+        const isRead =
+          scan.valueLength < LONG_RECORD_BYTES || (bytes += scan.valueLength) < COUNTED_BYTES_MAX;
+        if (isRead) await scan.whenValueCached();
+        if (!isRead || isShown(scan.value, nowMs)) keys += segment.weight;
+        if (slice.add(isRead ? scan.valueLength : 0)) await slice.next();
+      }
+    }
+    whole.keys = segments.every(({ weight }) => weight === 1) ? keys : rounded(keys);
+    whole.partitions = partitions.length;
   }
 
   async #countIn(partition: number, tally: Tally): Promise<void> {

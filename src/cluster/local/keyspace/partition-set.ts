@@ -11,6 +11,12 @@ export class PartitionSet {
     return new PartitionSet(new Uint8Array(Math.ceil(partitionCount / 8)));
   }
 
+  static only(partition: number): PartitionSet {
+    const only = PartitionSet.none(partition + 1);
+    only.add(partition);
+    return only;
+  }
+
   static all(partitionCount: number): PartitionSet {
     const all = PartitionSet.none(partitionCount);
     for (let partition = 0; partition < partitionCount; partition++) all.add(partition);
@@ -34,9 +40,21 @@ export class PartitionSet {
   /** In ascending order. */
   members(): number[] {
     const members: number[] = [];
-    for (let partition = 0; partition < this.bytes.length * 8; partition++)
+    for (let partition = this.lowerBound; partition < this.upperBound; partition++)
       if (this.has(partition)) members.push(partition);
     return members;
+  }
+
+  /** No member lies below it. */
+  get lowerBound(): number {
+    let at = 0;
+    while (at < this.bytes.length && this.bytes[at] === 0) at++;
+    return 8 * at;
+  }
+
+  /** All members lie below it. */
+  get upperBound(): number {
+    return 8 * this.bytes.length;
   }
 
   get size(): number {

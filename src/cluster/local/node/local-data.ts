@@ -31,6 +31,7 @@ import { HORIZON, type Horizon } from "./horizon.ts";
 import type { LocalBuckets } from "./local-buckets.ts";
 import type { NodeConfig, NodeDirectory } from "./node-config.ts";
 import { ReplicaState } from "./replica-state.ts";
+import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 
 interface Parts {
   readonly config: NodeConfig;
@@ -134,7 +135,10 @@ export class LocalData {
   /** This node's own statistics, for status requests. */
   async status(): Promise<StatusReply> {
     const { hints } = this;
-    const keys = await this.keyCount.in(partitionsOwned(this.#views.view));
+    const keys = await this.keyCount.in(
+      partitionsOwned(this.#views.view),
+      this.#store.format >= GROUPED_FORMAT,
+    );
     const { tableBytes, walBytes } = this.#store.stats();
     return {
       kind: "status",

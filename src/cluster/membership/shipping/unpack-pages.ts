@@ -17,7 +17,12 @@ import { deathOf, expiryOf } from "../../../causality/retention.ts";
 import { entryOf } from "../../../causality/siblings.ts";
 import { EntryHasher } from "../../../merkle/entry-hash.ts";
 import { leafCountFor } from "../../../merkle/merkle-tree.ts";
-import { addressOfInternalKey, bucketNameOf, partitionBitsOf } from "../../../ring/partition.ts";
+import {
+  PARTITION_BYTES,
+  addressOfInternalKey,
+  bucketNameOf,
+  partitionBitsOf,
+} from "../../../ring/partition.ts";
 import type { TableFiller } from "../../../storage/store.ts";
 import { type Provenance, needsVerdict } from "../../repair/tombstones/provenance-verdict.ts";
 import { pageRecords } from "./ship-messages.ts";
@@ -96,7 +101,11 @@ class Unpacking {
     const isValid =
       record !== undefined &&
       bucket !== "" &&
-      addressOfInternalKey(bucket, key, this.#partitionBits) !== undefined;
+      addressOfInternalKey(
+        { prefix: key.subarray(PARTITION_BYTES, PARTITION_BYTES + bucket.length + 1) },
+        key,
+        this.#partitionBits,
+      ) !== undefined;
     if (!isValid || !filler.isFree(key) || this.#needsMerge(bucket, record, provenance))
       return filler.leaveOut(key, encoded);
     this.#count(bucket, record);

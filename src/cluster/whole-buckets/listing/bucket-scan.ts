@@ -16,7 +16,12 @@ import {
   startsWith,
 } from "../../../base/bytes.ts";
 import { CorruptionError } from "../../../base/errors.ts";
-import { internalKeyOf, internalPrefixBytes, partitionIn } from "../../../ring/partition.ts";
+import {
+  bucketNameOf,
+  internalKeyOf,
+  internalPrefixBytes,
+  partitionIn,
+} from "../../../ring/partition.ts";
 import type { ScanIterator, Store, Snapshot } from "../../../storage/store.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type KeyRange, type KeyScan } from "../../local/keyspace/key-scan.ts";
@@ -114,7 +119,7 @@ export class BucketScan implements KeyScan {
     this.range = range;
     this.isReverse = isReverse;
     this.partitions = partitions;
-    this.slice = Turns.of(clock).begin(String.fromCharCode(...bucketPrefix).slice(0, -1));
+    this.slice = Turns.of(clock).begin(bucketNameOf(internalKeyOf(0, bucketPrefix, EMPTY_BYTES)));
     this.heldBytesMax = heldBytesMax;
     this.openedMs = clock.monoMs();
     this.snapshot = store.snapshot();
@@ -314,8 +319,13 @@ export class BucketScan implements KeyScan {
     const { partitionCount, isReverse, slice } = this;
     const step = isReverse ? -1 : 1;
     const paused = new Map<number, ScanIterator>();
-    let partition = isReverse ? partitionCount - 1 : 0;
-    for (; partition >= 0 && partition < partitionCount; partition += step) {
+    const first = this.partitions?.lowerBound ?? 0;
+    const end = Math.min(partitionCount, this.partitions?.upperBound ?? Infinity);
+    for (
+      let partition = isReverse ? end - 1 : first;
+      partition >= first && partition < end;
+      partition += step
+    ) {
       if (!this.isWanted(partition)) continue;
       const start = isReverse ? this.upperOf(partition) : this.lowerOf(partition);
       const iterator = this.seek(this.freeIterator(), partition, start);
@@ -331,7 +341,7 @@ export class BucketScan implements KeyScan {
       if (slice.add(SEEK_BYTES)) await slice.next();
       if (paused.size >= PAUSED_SEEKS_MAX) await this.addPausedRuns(paused);
     }
-    await this.addPausedRuns(paused);
+    if (paused.size > 0) await this.addPausedRuns(paused);
   }
 
   private async addPausedRuns(paused: Map<number, ScanIterator>): Promise<void> {

@@ -99,14 +99,42 @@ export class ClusterScan implements KeyScan {
     this.failed.clear();
     this.replaced.clear();
     if (isEmptyRange(rest)) return;
+    const { partition } = this.plan;
+    if (partition === undefined) this.coverRing(rest);
+    else this.coverPartition(partition, rest);
+  }
+
+  private coverRing(range: KeyRange): void {
+    const { view } = this.plan.local;
     const coverage = coverByQuorum(view, this.copies, (node) => this.mayAsk(node));
     this.hasGap ||= !coverage.partial.isEmpty || !coverage.missing.isEmpty;
-    this.addSources(coverage.nodes, rest);
+    this.addSources(coverage.nodes, range);
     const covered = PartitionSet.none(view.layout.q).bytes;
     for (const source of this.sources) {
       source.digested = covered.slice();
       source.partitions.bytes.forEach((bits, at) => (covered[at]! |= bits));
     }
+  }
+
+  private coverPartition(partition: number, range: KeyRange): void {
+    const partitions = PartitionSet.only(partition);
+    const nodes = this.plan.local.cluster
+      .quickestFirst(this.replicasOf(partition))
+      .slice(0, this.quorum);
+    this.hasGap ||= nodes.length < this.quorum;
+    this.addSources(
+      nodes.map((node) => ({ node, partitions })),
+      range,
+    );
+    for (const source of this.sources.slice(1)) source.digested = partitions.bytes;
+  }
+
+  /** Those that may be asked. */
+  private replicasOf(partition: number): NodeId[] {
+    const { view } = this.plan.local;
+    return view
+      .owners(partition, this.copies)
+      .filter((node) => view.isServing(node) && this.mayAsk(node));
   }
 
   /** The part of the range that the reader has not passed. */
@@ -261,10 +289,7 @@ export class ClusterScan implements KeyScan {
     const { local, bucket, expiredByMs } = this.plan;
     const place = local.buckets.placeOf(bucket, merged.key);
     const rankOf = (node: NodeId): number => (this.isSource(node, place.partition) ? 0 : 1);
-    const replicas = local.view
-      .owners(place.partition, this.copies)
-      .filter((node) => local.view.isServing(node) && this.mayAsk(node))
-      .sort((a, b) => rankOf(a) - rankOf(b));
+    const replicas = this.replicasOf(place.partition).sort((a, b) => rankOf(a) - rankOf(b));
     const { record, hasQuorum } = await readDisputed(
       local,
       place,
@@ -298,12 +323,14 @@ export class ClusterScan implements KeyScan {
   }
 
   private addSources(nodes: readonly CoveringNode[], range: KeyRange): void {
-    const { wantedKeys } = this.plan;
+    const { wantedKeys, partition, content } = this.plan;
     const count = this.sources.length + nodes.length;
     const bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(PAGE_BYTES_MAX, budgetBytes(count)));
     for (const covering of nodes) {
-      const share = covering.partitions.size / this.plan.local.identity.q;
-      const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + SPARE_KEYS);
+      const share =
+        partition !== undefined ? 1 : covering.partitions.size / this.plan.local.identity.q;
+      const spareKeys = share === 1 && content !== "records" ? 0 : SPARE_KEYS;
+      const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + spareKeys);
       this.sources.push(new ScanSource(this.plan, covering, range, { firstKeys, bytesMax }));
     }
   }

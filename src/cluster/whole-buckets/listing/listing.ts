@@ -31,6 +31,8 @@ import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, ScanAnswers } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { RANGE_VERSION, TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
+import { isWithinGroup } from "../../../ring/partition.ts";
+import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 
 /** A page begins with this much memory. Beyond these bytes of values it needs that of the largest page. */
 const SMALL_PAGE = { heldBytes: 1024 * 1024, valueBytesMax: 512 * 1024 };
@@ -197,14 +199,24 @@ export class Listing {
   ): KeyScan {
     const { node: local, answers, pageKeysMax } = this;
     const { store, clock, identity, view, cluster } = local;
-    if (view.isWhole)
+    const isOneGroup = isWithinGroup(bucket.prefix, range.lower, range.upper);
+    const partition = isOneGroup ? local.buckets.placeOf(bucket, range.lower).partition : undefined;
+    if (view.isWhole) {
+      const only = partition === undefined ? undefined : PartitionSet.only(partition);
       return wanted === "records"
-        ? new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse)
-        : new LiveScan(local, bucket, range, {
-            isReverse,
-            content: wanted,
-            expiredByMs: local.nowMs(),
-          });
+        ? new BucketScan(store, clock, bucket.prefix, identity.q, range, isReverse, only)
+        : new LiveScan(
+            local,
+            bucket,
+            range,
+            {
+              isReverse,
+              content: wanted,
+              expiredByMs: local.nowMs(),
+            },
+            only,
+          );
+    }
     const areAllCurrent = cluster.versions.allSpeak(RANGE_VERSION);
     const content = areAllCurrent ? wanted : "records";
     const expiredByMs = Math.floor(areAllCurrent ? local.nowMs() : trimmedByMs(local));
@@ -212,6 +224,7 @@ export class Listing {
       local,
       answers,
       bucket,
+      partition,
       isReverse,
       wantedKeys,
       pageKeysMax,

@@ -46,6 +46,8 @@ export interface ScanPlan {
   /** The monotonic time after which a busy replica is not asked again. */
   readonly untilMs: number;
   readonly bucket: Bucket;
+  /** Set if the range lies within one group. */
+  readonly partition: number | undefined;
   readonly isReverse: boolean;
   /** About as many keys as the reader will take, or Infinity for all. Beyond them no page is prefetched. */
   readonly wantedKeys: number;

@@ -3,7 +3,8 @@
  *
  * Every node reports the size of its replicas and the number of partitions that these cover. The mean for a partition,
  * times the number of partitions, is the size of the bucket. That holds for any replication factor, and also without
- * the nodes that are down or run an older version. A cache has one replica of a key, so its shares are added.
+ * the nodes that are down or run an older version. A cache has one replica of a key, so its shares are added. So are
+ * those of a grouped bucket, whose partitions differ: each is counted by its first serving replica.
  */
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -57,7 +58,7 @@ export class BucketSizes implements Mechanism {
   }
 
   defineMetrics(metrics: Metrics): void {
-    this.#local.defineMetrics(metrics);
+    this.#local.defineMetrics(metrics, (name) => this.latest(name).size?.bytes);
   }
 
   stop(): Promise<void> {

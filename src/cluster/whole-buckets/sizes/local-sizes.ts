@@ -11,6 +11,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
 import { SizeSample } from "./size-sample.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
+import { isGroupedName } from "../../../base/bucket-name.ts";
 
 /** A node reuses its own count for this long, and the sum of all nodes for as long again. */
 export const SIZE_AGE_MS = 2000;
@@ -32,6 +33,9 @@ interface Count {
   readonly atMs: number;
   readonly tookMs: number;
 }
+
+/** The bytes of a bucket in the whole cluster, as of the last survey. */
+type SurveyedBytes = (bucket: string) => number | undefined;
 
 export class LocalSizes {
   readonly #node: LocalNode;
@@ -69,7 +73,7 @@ export class LocalSizes {
   }
 
   /** A scrape shows the previous counts, and requests new ones. */
-  defineMetrics(metrics: Metrics): void {
+  defineMetrics(metrics: Metrics, surveyedBytes: SurveyedBytes): void {
     const samples = (of: "keys" | "bytes") => () => {
       const names = this.#node.buckets.names();
       if (of === "bytes") void Promise.all(this.#request(names));
@@ -90,18 +94,26 @@ export class LocalSizes {
       "hutch_bucket_quota_used_ratio",
       `Bytes of a bucket over its quota, extrapolated from this node, for the ${METERED_BUCKETS_MAX} fullest buckets`,
       ["bucket"],
-      () => this.#quotaRatios(),
+      () => this.#quotaRatios(surveyedBytes),
     );
   }
 
   /** A survey of all nodes in each scrape of each node would cost the square of their number. */
-  #quotaRatios(): [string[], number][] {
+  #quotaRatios(surveyedBytes: SurveyedBytes): [string[], number][] {
     const { buckets, identity, view, id } = this.#node;
     if (!view.isServing(id)) return [];
     return this.#known(buckets.names())
       .flatMap(({ bucket, bytes, partitions }): [string[], number][] => {
         const { quotaBytes = 0, cache } = buckets.get(bucket).properties;
-        if (quotaBytes === 0 || (partitions === 0 && !cache)) return [];
+        if (quotaBytes === 0) return [];
+        if (isGroupedName(bucket)) {
+          // No node can extrapolate its own share, so one of them asks all.
+          const all = this.#isFirstServing(buckets.get(bucket), 0)
+            ? surveyedBytes(bucket)
+            : undefined;
+          return all === undefined ? [] : [[[bucket], all / quotaBytes]];
+        }
+        if (partitions === 0 && !cache) return [];
         const scale = cache ? view.others.length + 1 : identity.q / partitions;
         return [[[bucket], (bytes * scale) / quotaBytes]];
       })
@@ -185,7 +197,18 @@ export class LocalSizes {
       Turns.of(node.clock).begin(),
       () => this.#pause(),
     );
+    if (isGroupedName(name)) {
+      const counted = partitions.filter((partition) => this.#isFirstServing(bucket, partition));
+      return { bucket: name, ...(await sample.ofUneven(counted)), partitions: 0 };
+    }
     return { bucket: name, ...(await sample.of(partitions)), partitions: partitions.length };
+  }
+
+  #isFirstServing(bucket: Bucket, partition: number): boolean {
+    const { view, id } = this.#node;
+    return (
+      view.owners(partition, view.copiesOf(bucket)).find((owner) => view.isServing(owner)) === id
+    );
   }
 
   /** Each node begins at another partition, so that the replicas take different samples. */

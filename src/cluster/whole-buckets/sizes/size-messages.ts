@@ -14,7 +14,7 @@ import { NAME_BYTES_MAX } from "../../local/buckets/bucket-entry.ts";
 export const SIZED_BUCKETS_MAX = 32_768;
 
 const bucket = text(NAME_BYTES_MAX);
-/** `partitions`: the number of partitions whose replicas hold these keys; 0 for a cache. */
+/** `partitions`: the number of partitions whose replicas hold these keys; 0 if shares are added. */
 const share = struct({ bucket, keys: varint, bytes: varint, partitions: varint });
 export type Share = ValueOf<typeof share>;
 

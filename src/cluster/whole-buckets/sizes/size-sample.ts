@@ -10,11 +10,12 @@ import { HutchError } from "../../../base/errors.ts";
 import { largeValueIn } from "../../../causality/large-value.ts";
 import { isSingleTombstone } from "../../../causality/record.ts";
 import { liveValues } from "../../../causality/restore-plan.ts";
-import { internalKeyOf, internalPrefixBytes } from "../../../ring/partition.ts";
+import { internalKeyOf, internalPrefixBytes, partitionIn } from "../../../ring/partition.ts";
 import type { Segment, Store } from "../../../storage/store.ts";
 import type { Slice } from "../../../base/concurrency/turns.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import { SEEK_BYTES, unevenSample } from "../../local/keyspace/uneven-sample.ts";
 
 /** No further partition is begun after this many records, or after `SAMPLED_BYTES_MAX`. */
 export const SAMPLED_RECORDS_MAX = 20_000;
@@ -22,8 +23,6 @@ const SAMPLED_BYTES_MAX = 16 * 1024 * 1024;
 const SEGMENTS_MAX = 32;
 /** A longer record may lie in a blob. These are read up to `SAMPLED_BYTES_MAX`; the others count by their length. */
 const SHORT_RECORD_BYTES_MAX = 4096;
-/** The cost of a seek, as the bytes of a scan that take as long. */
-const SEEK_BYTES = 16 * 1024;
 
 export interface Amount {
   keys: number;
@@ -62,21 +61,38 @@ export class SizeSample {
 
   /** The estimate for all of `partitions`, from the first ones. Throws `HutchError` at damaged or lost data. */
   async of(partitions: readonly number[]): Promise<Amount> {
-    // The prefix ends with a zero byte.
-    const nextPrefix = this.#prefix.with(-1, 1);
     let counted = 0;
     for (const partition of partitions) {
       if (this.records >= SAMPLED_RECORDS_MAX || this.#scannedBytes >= SAMPLED_BYTES_MAX) break;
-      const lower = internalKeyOf(partition, this.#prefix, EMPTY_BYTES);
-      const upper = internalKeyOf(partition, nextPrefix, EMPTY_BYTES);
+      const { lower, upper } = this.#rangeIn(partition);
       for (const segment of this.#store.sample(lower, upper, SEGMENTS_MAX))
         await this.#scan(partition, segment);
       counted++;
     }
+    return this.#total(partitions.length / Math.max(1, counted));
+  }
+
+  /** As `of`, for a grouped bucket. */
+  async ofUneven(partitions: readonly number[]): Promise<Amount> {
+    const ranges = partitions.map((partition) => this.#rangeIn(partition));
+    for (const segment of await unevenSample(this.#store, ranges, this.#slice, this.#pause))
+      await this.#scan(partitionIn(segment.lower), segment);
+    return this.#total(1);
+  }
+
+  /** The prefix ends with a zero byte. */
+  #rangeIn(partition: number): Omit<Segment, "weight"> {
+    return {
+      lower: internalKeyOf(partition, this.#prefix, EMPTY_BYTES),
+      upper: internalKeyOf(partition, this.#prefix.with(-1, 1), EMPTY_BYTES),
+    };
+  }
+
+  #total(scale: number): Amount {
     const total = (of: keyof Amount): number => {
       const liveShare = this.#readLive[of] / Math.max(1, this.#read[of]);
       const sampled = this.#live[of] + this.#unread[of] * liveShare;
-      return Math.round((sampled * partitions.length) / Math.max(1, counted));
+      return Math.round(sampled * scale);
     };
     return { keys: total("keys"), bytes: total("bytes") };
   }
