@@ -194,7 +194,7 @@ var KNOWN_OPTIONS = {
     ...["ttl", "expiresAt", "touch", "ifMatch", "ifNoneMatch", "idempotencyKey", "metadata"],
     ...["contentType", "contentEncoding", "range", "dot", "onProgress", "onError", "wait"],
     ...["prefix", "start", "end", "isReverse", "limit", "cursor", "delimiter", "all", "dryRun"],
-    ...["since", "onReady", "onMarker", "resizeCaches"],
+    ...["take", "since", "onReady", "onMarker", "resizeCaches"],
     ...["kind", "key", "value", "etag"]
   ]
 };
@@ -406,9 +406,10 @@ function fromBase64url(text) {
 }
 
 // src/base/bucket-name.ts
-var BUCKET_NAME = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+var GROUPED_SUFFIX = ":grouped";
+var BUCKET_NAME = /^[a-z0-9](?:[a-z0-9._-]{0,62}|[a-z0-9._-]{0,54}:grouped)$/;
 function bucketNameMistake(name) {
-  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit";
+  return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit" + (name.includes(":") ? `; only the suffix "${GROUPED_SUFFIX}" has a colon` : "");
 }
 
 // src/client/wire/node-url.ts
@@ -2251,7 +2252,7 @@ async function* piecesOf(bytes) {
 
 // src/client/wire/listing.ts
 function listQuery(options, withValues) {
-  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  const { prefix, start, end, take, limit = take, cursor, delimiter, isReverse = false } = options;
   return {
     prefix,
     start,
@@ -2262,6 +2263,25 @@ function listQuery(options, withValues) {
     reverse: isReverse ? 1 : undefined,
     values: withValues ? 1 : undefined
   };
+}
+var PAGE_KEYS = 1000;
+async function* pagesOf(options, read) {
+  const { limit, take } = options;
+  for (let cursor = "", left = take ?? Infinity;left !== 0; ) {
+    const page = await read({
+      ...options,
+      take: undefined,
+      cursor,
+      limit: left >= (limit ?? PAGE_KEYS) ? limit : left
+    });
+    yield page;
+    if (!page.cursor)
+      return;
+    if (page.cursor === cursor)
+      throw unreadable("a page leads to itself");
+    cursor = page.cursor;
+    left -= page.keys.length;
+  }
 }
 function listedPage({ keys, prefixes = [], cursor = "", partial }) {
   return {
@@ -2361,6 +2381,22 @@ async function changedOf(line, codecOf) {
   const keyBytes = keyB64 === undefined ? undefined : bytesOfBase64url(keyB64);
   const entry = deleted === true ? absentEntry(key, "") : await entryIn(line, key, codecOf(key));
   return { key, keyBytes, entry, ...expired && { expired } };
+}
+
+// src/client/operations/added-key.ts
+var DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
+var TICKS_PER_MS = 32 ** 2;
+var RANDOM_DIGITS = 7;
+var lastTicks = new WeakMap;
+function addedKey(platform) {
+  const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
+  const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
+  lastTicks.set(platform, tick);
+  const random = () => digitsOf(Math.floor(platform.random() * 32 ** RANDOM_DIGITS), RANDOM_DIGITS);
+  return digitsOf(tick, 12) + random() + random();
+}
+function digitsOf(number, length) {
+  return number.toString(32).padStart(length, "0").replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]);
 }
 
 // src/client/bucket.ts
@@ -2530,7 +2566,12 @@ class Bucket {
   async add(value, options = {}) {
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
     const [content, write] = this.#contentOf(value, options);
+    const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
+    if (!(idempotencyKey || ifMatch || ifNoneMatch))
+      return this.#writes.send(prefix + addedKey(this.#calls.platform), { ...write, context: "" }, content);
     const body = await content;
+    if (prefix)
+      throw new RequestError("bad-request", "Cannot add below a prefix with an idempotencyKey or a condition: use put");
     const headers = this.#writes.headersOf(write, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body };
@@ -2694,17 +2735,11 @@ class Bucket {
     const query = listQuery(options, withValues);
     const request = { method: "GET", path: bucketPath("kv", this.name), query };
     const read = (response) => readPage(response, isWhole);
-    return this.#calls.any(request, false, options, read);
+    const owners = this.#calls.ownersOfPrefix(this.name, options.prefix);
+    return this.#calls.any(request, false, options, read, undefined, owners);
   }
-  async* #pages(options, withValues) {
-    let cursor = "";
-    do {
-      const page = await this.#page({ ...options, cursor }, withValues, true);
-      yield page;
-      if (cursor !== "" && page.cursor === cursor)
-        throw unreadable("a page leads to itself");
-      cursor = page.cursor ?? "";
-    } while (cursor !== "");
+  #pages(options, withValues) {
+    return pagesOf(options, (page) => this.#page(page, withValues, true));
   }
 }
 function commutes(change, { ifMatch, ifNoneMatch }) {
@@ -3420,6 +3455,45 @@ class OpenAnswer {
   }
 }
 
+// src/client/transport/key-partition.ts
+var FIRST_FACTOR = 0x87c37b91114253d5n;
+var SECOND_FACTOR = 0x4cf5ad432745937fn;
+function groupOf2(bucket, key) {
+  return bucket.endsWith(GROUPED_SUFFIX) ? /^[^/]*(?=\/)/.exec(key)?.[0] : undefined;
+}
+function partitionOfKey(bucket, key, partitionBits) {
+  const bytes = utf8(`${bucket}\x00${key}`);
+  const blocks = new Uint8Array((bytes.length | 15) + 1);
+  blocks.set(bytes);
+  const words = new BigUint64Array(blocks.buffer);
+  let [first, second] = [0n, 0n];
+  for (let at = 0;at < words.length; ) {
+    const isWhole = at + 2 < words.length;
+    first ^= times(rotated(times(words[at++], FIRST_FACTOR), 31n), SECOND_FACTOR);
+    if (isWhole)
+      first = rotated(first, 27n) * 5n + second * 5n + 0x52dce729n;
+    second ^= times(rotated(times(words[at++], SECOND_FACTOR), 33n), FIRST_FACTOR);
+    if (isWhole)
+      second = rotated(second, 31n) * 5n + first * 5n + 0x38495ab5n;
+  }
+  second ^= BigInt(bytes.length);
+  first = (first ^ BigInt(bytes.length)) + second;
+  return Number(word(mixed(first) + mixed(second + first)) >> BigInt(64 - partitionBits));
+}
+function word(value) {
+  return BigInt.asUintN(64, value);
+}
+function times(value, factor) {
+  return word(value * factor);
+}
+function rotated(value, bits) {
+  return word(value << bits | word(value) >> 64n - bits);
+}
+function mixed(value) {
+  const folded = (each) => each ^ each >> 33n;
+  return folded(times(folded(times(folded(word(value)), 0xff51afd7ed558ccdn)), 0xc4ceb9fe1a85ec53n));
+}
+
 // src/client/operations/calls.ts
 var STRONG_RETRIES_MIN = 8;
 var MOVED_BYTES_MAX = 64 * 1024;
@@ -3548,6 +3622,10 @@ ${consistency}`;
     };
     return transport.run(levelled, call, readNoting).finally(() => this.written(`${bucket}/${key}`));
   }
+  ownersOfPrefix(bucket, prefix = "") {
+    const group = groupOf2(bucket, prefix);
+    return group === undefined ? undefined : this.#options.ring?.ownersOf(bucket, group, false);
+  }
   #mayMove(bucket, { method, headers = {}, body = "" }) {
     if (isOutgoing(body) || body.length > MOVED_BYTES_MAX)
       return false;
@@ -3564,10 +3642,11 @@ ${consistency}`;
     else
       buckets.delete(bucket);
   }
-  any(request, isWrite, options, read, turn) {
+  any(request, isWrite, options, read, turn, owners = []) {
     const { transport, kind, awaitsNode } = this.#options;
     const call = {
       isWrite,
+      owners,
       awaitsNode,
       timeoutMs: options.timeoutMs,
       signal: options.signal,
@@ -4267,42 +4346,6 @@ function isNodeAtFault({ attemptMs, timeoutMs }, error) {
   return error.code === "node-unreachable" || error.retry !== "no" && attemptMs >= timeoutMs / 4;
 }
 
-// src/client/transport/key-partition.ts
-var FIRST_FACTOR = 0x87c37b91114253d5n;
-var SECOND_FACTOR = 0x4cf5ad432745937fn;
-function partitionOfKey(bucket, key, partitionBits) {
-  const bytes = utf8(`${bucket}\x00${key}`);
-  const blocks = new Uint8Array((bytes.length | 15) + 1);
-  blocks.set(bytes);
-  const words = new BigUint64Array(blocks.buffer);
-  let [first, second] = [0n, 0n];
-  for (let at = 0;at < words.length; ) {
-    const isWhole = at + 2 < words.length;
-    first ^= times(rotated(times(words[at++], FIRST_FACTOR), 31n), SECOND_FACTOR);
-    if (isWhole)
-      first = rotated(first, 27n) * 5n + second * 5n + 0x52dce729n;
-    second ^= times(rotated(times(words[at++], SECOND_FACTOR), 33n), FIRST_FACTOR);
-    if (isWhole)
-      second = rotated(second, 31n) * 5n + first * 5n + 0x38495ab5n;
-  }
-  second ^= BigInt(bytes.length);
-  first = (first ^ BigInt(bytes.length)) + second;
-  return Number(word(mixed(first) + mixed(second + first)) >> BigInt(64 - partitionBits));
-}
-function word(value) {
-  return BigInt.asUintN(64, value);
-}
-function times(value, factor) {
-  return word(value * factor);
-}
-function rotated(value, bits) {
-  return word(value << bits | word(value) >> 64n - bits);
-}
-function mixed(value) {
-  const folded = (each) => each ^ each >> 33n;
-  return folded(times(folded(times(folded(word(value)), 0xff51afd7ed558ccdn)), 0xc4ceb9fe1a85ec53n));
-}
-
 // src/client/transport/ring-view.ts
 var REFRESH_MS = 30000;
 var REFRESH_AGAIN_MS = 5000;
@@ -4334,7 +4377,7 @@ class RingView {
     if (this.#ring === undefined)
       return NO_OWNERS;
     const { replicasOf, partitionBits } = this.#ring;
-    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    const owners = replicasOf(partitionOfKey(bucket, groupOf2(bucket, key) ?? key, partitionBits));
     for (const id of owners)
       this.#meet(id);
     if (isWrite || owners.length < 2)

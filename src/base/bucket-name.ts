@@ -17,5 +17,6 @@ export function bucketNameMistake(name: string): string {
   return BUCKET_NAME.test(name)
     ? ""
     : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` +
-        "the first a letter or a digit";
+        "the first a letter or a digit" +
+        (name.includes(":") ? `; only the suffix "${GROUPED_SUFFIX}" has a colon` : "");
 }

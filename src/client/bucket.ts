@@ -39,10 +39,9 @@ import {
   readJson,
   readRawEntry,
   readWritten,
-  unreadable,
 } from "./wire/readings.ts";
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
-import { type PageJson, listedPage, listQuery, readPage } from "./wire/listing.ts";
+import { type PageJson, listedPage, pagesOf, listQuery, readPage } from "./wire/listing.ts";
 import { sleep } from "./platform/platform.ts";
 import type {
   AbsentEntry,
@@ -57,6 +56,7 @@ import type {
   FailedEntry,
   GetOrSetOptions,
   TouchOptions,
+  AddOptions,
   ListOptions,
   ListedKey,
   ListedPage,
@@ -83,6 +83,7 @@ import {
 import { changedOf } from "./operations/watched-change.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
+import { addedKey } from "./operations/added-key.ts";
 
 export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
@@ -389,12 +390,24 @@ export class Bucket<Value, Input = Value> {
     return entry.value;
   }
 
-  /** Writes a value under a new key, which sorts by time. */
-  async add(value: Input, options: WriteOptions = {}): Promise<Written> {
+  /** Writes a value under a new key, which sorts by time. An own `idempotencyKey` determines the key instead. */
+  async add(value: Input, options: AddOptions = {}): Promise<Written> {
     // `values.map(bucket.add, bucket)` passes an index as the options.
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
     const [content, write] = this.#contentOf(value, options);
+    const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
+    if (!(idempotencyKey || ifMatch || ifNoneMatch))
+      return this.#writes.send(
+        prefix + addedKey(this.#calls.platform),
+        { ...write, context: "" },
+        content,
+      );
     const body = await content;
+    if (prefix)
+      throw new RequestError(
+        "bad-request",
+        "Cannot add below a prefix with an idempotencyKey or a condition: use put",
+      );
     const headers = this.#writes.headersOf(write, "");
     const path = bucketPath("kv", this.name);
     const request = { method: "POST", path, headers, body } as const;
@@ -652,21 +665,12 @@ export class Bucket<Value, Input = Value> {
     const query = listQuery(options, withValues);
     const request = { method: "GET", path: bucketPath("kv", this.name), query } as const;
     const read = (response: Response): Promise<PageJson> => readPage(response, isWhole);
-    return this.#calls.any(request, false, options, read);
+    const owners = this.#calls.ownersOfPrefix(this.name, options.prefix);
+    return this.#calls.any(request, false, options, read, undefined, owners);
   }
 
-  /** Yields complete pages, one after the other. */
-  async *#pages(
-    options: ListOptions,
-    withValues: boolean,
-  ): AsyncGenerator<PageJson, void, undefined> {
-    let cursor = "";
-    do {
-      const page = await this.#page({ ...options, cursor }, withValues, true);
-      yield page;
-      if (cursor !== "" && page.cursor === cursor) throw unreadable("a page leads to itself");
-      cursor = page.cursor ?? "";
-    } while (cursor !== "");
+  #pages(options: ListOptions, withValues: boolean): AsyncGenerator<PageJson, void, undefined> {
+    return pagesOf(options, (page) => this.#page(page, withValues, true));
   }
 }
 

@@ -28,7 +28,12 @@ import type {
   PeerRequest,
   Sender,
 } from "../cluster/peers/peer-messages.ts";
-import { type Hello, MERGING_VERSION, VERSIONS } from "../cluster/peers/peer-protocol.ts";
+import {
+  type Hello,
+  GROUPED_VERSION,
+  MERGING_VERSION,
+  VERSIONS,
+} from "../cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
 import { MERGING_FORMAT } from "../cluster/local/replica/merging-format.ts";
@@ -45,6 +50,7 @@ import { LayoutState } from "../ring/layout-state.ts";
 import { lastAliveMs } from "../storage/alive-mark.ts";
 import type { DataDirectory } from "../storage/data-directory.ts";
 import type { Store } from "../storage/store.ts";
+import { GROUPED_FORMAT } from "../cluster/local/buckets/grouped-format.ts";
 
 const NO_CLUSTER = new Uint8Array(16);
 
@@ -96,10 +102,11 @@ export class ClusterBootstrap implements PeerHandler {
   #hello(): Hello {
     const { clusterId, nodeId, isFormed, generation } = this.#directory.identity;
     const id = hex(nodeId);
-    // Once the store may hold CRDTs, refuse peers of older versions, which would treat such a record as corrupt.
-    const isMerging = (this.#cluster?.local.store.format ?? 0) >= MERGING_FORMAT;
+    // Peers that would take the records of this store for corrupt, or misplace them, are refused.
+    const format = this.#cluster?.local.store.format ?? 0;
+    const forRecords = format >= MERGING_FORMAT ? MERGING_VERSION : VERSIONS.min;
     return {
-      versions: isMerging ? { ...VERSIONS, min: MERGING_VERSION } : VERSIONS,
+      versions: { ...VERSIONS, min: format >= GROUPED_FORMAT ? GROUPED_VERSION : forRecords },
       purpose: "member",
       clusterId: isFormed ? clusterId : NO_CLUSTER,
       clusterName: this.#own.cluster,

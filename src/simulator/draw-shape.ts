@@ -62,7 +62,9 @@ function drawHosts(prng: Prng, seed: number | string, options: DrawOptions): Pla
  * failure, and a write to all replicas may fail at the end of a layout change (docs/consistency.md).
  */
 function withOtherCopies(prng: Prng, plan: Plan): Plan {
-  const hasSome = plan.buckets.some((own) => own.n !== undefined && own !== SCANNED_BUCKET);
+  const hasSome = plan.buckets.some(
+    (own) => own.n !== undefined && !own.name.startsWith(SCANNED_BUCKET.name),
+  );
   if (plan.faults.length === 0 || hasSome) return plan;
   const buckets = drawOtherCopies(
     prng,

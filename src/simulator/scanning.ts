@@ -26,6 +26,7 @@ import {
   type Step,
 } from "./plan.ts";
 import { KEPT_SCAN_MS_MAX } from "../cluster/whole-buckets/listing/kept-scans.ts";
+import { GROUPED_SUFFIX } from "../base/bucket-name.ts";
 
 /** So many keys are written at once. Further puts and deletes follow throughout the run. */
 const FIRST_KEYS = 24;
@@ -34,6 +35,7 @@ const FIRST_SCAN_MS = 150;
 const SCAN_EVERY_MS = 1000;
 /** It outlasts the snapshot that a replica keeps for a scan, which still has the keys that it has dropped. */
 const STALL_MS = KEPT_SCAN_MS_MAX + 200;
+const GROUPED_CHANCE = 0.4;
 const RETRY_MS = 300;
 const TIMEOUT_MS = 2000;
 const NODE_DRAWS = 1000;
@@ -50,8 +52,11 @@ export const SCANNED_BUCKET: PlannedBucket = {
 /** Adds scans of one bucket, and a client that writes each of its keys once, so that their presence is certain. */
 export function withScans(prng: Prng, plan: Plan): Plan {
   const hasOwn = mayMoveOnlyReplica(plan) && prng.chance(0.5);
-  const buckets = hasOwn ? [...plan.buckets, SCANNED_BUCKET] : plan.buckets;
-  const bucket = hasOwn ? plan.buckets.length : prng.below(buckets.length);
+  const all = hasOwn ? [...plan.buckets, SCANNED_BUCKET] : plan.buckets;
+  const bucket = hasOwn ? plan.buckets.length : prng.below(all.length);
+  const name =
+    all[bucket]!.name + (prng.fork("grouped").chance(GROUPED_CHANCE) ? GROUPED_SUFFIX : "");
+  const buckets = all.with(bucket, { ...all[bucket]!, name });
   const length = Math.floor(plan.durationMs / SCAN_EVERY_MS);
   const scans = Array.from({ length }, (_, at) => ({
     // Most layout changes begin in the first seconds of a run, so most scans do too.

@@ -32,7 +32,7 @@ import { LaterFormatError } from "./later-format.ts";
 import { LAST_LEVEL, type Levels } from "./levels/levels.ts";
 import { Manifest, loadManifest } from "./levels/manifest.ts";
 import {
-  CONTENT_FORMAT,
+  BLOB_FORMAT,
   EMPTY_STATE,
   dataFilesOf,
   type ManifestState,
@@ -82,8 +82,8 @@ export async function repairStore(
   const state = readableState(disk, owner);
   const found = await readTables(ports, losses, damagedFiles);
   const segments = readSegments(disk, owner, losses, damagedFiles);
-  // Without a readable manifest, the SSTables may hold any format that this version knows.
-  const format = state === EMPTY_STATE ? CONTENT_FORMAT : state.format;
+  // Without a readable manifest, the SSTables may hold any content. A node finds grouped buckets at its start.
+  const format = state === EMPTY_STATE ? BLOB_FORMAT : state.format;
   losses.push(...missingData(disk, state), ...missingWrites(segments, state));
   const unreadable = unreadableValues(ports, segments, state, losses);
   if (losses.length > 0 && !acceptLoss)

@@ -276,9 +276,13 @@ export class Store {
     } catch (cause) {
       if (!isPassing(cause)) this.failStop.fail(cause);
       this.failStop.refuseStopped();
-      throw new HutchError("disk-full", "Cannot prepare the disk for merged values: it is full", {
-        cause,
-      });
+      throw new HutchError(
+        "disk-full",
+        "Cannot prepare the disk for a new kind of data: it is full",
+        {
+          cause,
+        },
+      );
     }
   }
 

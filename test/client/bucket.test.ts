@@ -68,6 +68,29 @@ describe("one key", () => {
     expect(absent.context).not.toBe("");
   });
 
+  test("add() appends below a prefix, and an iteration takes the newest", async () => {
+    const bucket = clientOf().bucket<number>("orders:grouped");
+    const added = await Promise.all(
+      Array.from({ length: 60 }, (_, i) => bucket.add(i, { prefix: "ann/" })),
+    );
+    await bucket.add(0, { prefix: "anna/" });
+    const keys = added.map(({ key }) => key);
+    expect(keys[0]).toMatch(/^ann\/[0-9a-z]{26}$/);
+    expect(await Array.fromAsync(bucket.keys("ann/"))).toEqual(keys);
+    for (const [take, limit] of [[20], [20, 7], [0], [99]])
+      expect(
+        await Array.fromAsync(bucket.keys({ prefix: "ann/", isReverse: true, take, limit })),
+      ).toEqual(keys.toReversed().slice(0, take));
+    await expect(bucket.keys({ take: -1 }).next()).rejects.toMatchObject({ code: "bad-request" });
+  });
+
+  test("add() with an own idempotency key writes once", async () => {
+    const bucket = clientOf().bucket<number>("once");
+    const { key } = await bucket.add(1, { idempotencyKey: "a" });
+    expect(key).toBe("idem-0-a");
+    await expect(bucket.add(1, { idempotencyKey: "a", prefix: "p/" })).rejects.toThrow("use put");
+  });
+
   test("add() makes a key", async () => {
     const bucket = clientOf().bucket<number>("log");
     const { key } = await bucket.add(1);

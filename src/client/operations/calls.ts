@@ -31,6 +31,7 @@ import {
   keyPath,
   touchRequest,
 } from "../wire/wire.ts";
+import { groupOf } from "../transport/key-partition.ts";
 
 /** A strong key that has moved to other nodes knows the idempotency keys of so many writes (docs/strong.md). */
 const STRONG_RETRIES_MIN = 8;
@@ -286,6 +287,12 @@ export class Calls {
       .finally(() => this.written(`${bucket}/${key}`));
   }
 
+  /** The replicas of all keys with the prefix, if these are of one group. */
+  ownersOfPrefix(bucket: string, prefix: string = ""): readonly string[] | undefined {
+    const group = groupOf(bucket, prefix);
+    return group === undefined ? undefined : this.#options.ring?.ownersOf(bucket, group, false);
+  }
+
   /** Two concurrent attempts are harmless in a strong bucket, and for a plain PUT or DELETE of an ordinary one. */
   #mayMove(bucket: string, { method, headers = {}, body = "" }: WireRequest): boolean {
     if (isOutgoing(body) || body.length > MOVED_BYTES_MAX) return false;
@@ -308,10 +315,12 @@ export class Calls {
     options: CallOptions,
     read: Read<Answer>,
     turn?: Turn,
+    owners: readonly string[] = [],
   ): Promise<Answer> {
     const { transport, kind, awaitsNode } = this.#options;
     const call: TransportCall = {
       isWrite,
+      owners,
       awaitsNode,
       timeoutMs: options.timeoutMs,
       signal: options.signal,

@@ -5,9 +5,15 @@
  */
 
 import { utf8 } from "../../base/bytes.ts";
+import { GROUPED_SUFFIX } from "../../base/bucket-name.ts";
 
 const FIRST_FACTOR = 0x87c37b91114253d5n;
 const SECOND_FACTOR = 0x4cf5ad432745937fn;
+
+/** The part of a key or a prefix that chooses its replicas; `undefined` if that is the whole key. */
+export function groupOf(bucket: string, key: string): string | undefined {
+  return bucket.endsWith(GROUPED_SUFFIX) ? /^[^/]*(?=\/)/.exec(key)?.[0] : undefined;
+}
 
 export function partitionOfKey(bucket: string, key: string, partitionBits: number): number {
   const bytes = utf8(`${bucket}\0${key}`);

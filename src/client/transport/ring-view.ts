@@ -12,7 +12,7 @@
  * the nodes in turn.
  */
 
-import { partitionOfKey } from "./key-partition.ts";
+import { groupOf, partitionOfKey } from "./key-partition.ts";
 import type { NodePool } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
 import { probe } from "./probe.ts";
@@ -72,7 +72,7 @@ export class RingView {
     if (this.#platform.nowMs() >= this.#dueMs) void this.#refresh();
     if (this.#ring === undefined) return NO_OWNERS;
     const { replicasOf, partitionBits } = this.#ring;
-    const owners = replicasOf(partitionOfKey(bucket, key, partitionBits));
+    const owners = replicasOf(partitionOfKey(bucket, groupOf(bucket, key) ?? key, partitionBits));
     for (const id of owners) void this.#meet(id);
     if (isWrite || owners.length < 2) return owners;
     const start = this.#turn++ % owners.length;

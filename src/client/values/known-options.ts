@@ -12,7 +12,7 @@ export const KNOWN_OPTIONS: Readonly<Record<"client" | "bucket" | "call", readon
     ...["ttl", "expiresAt", "touch", "ifMatch", "ifNoneMatch", "idempotencyKey", "metadata"],
     ...["contentType", "contentEncoding", "range", "dot", "onProgress", "onError", "wait"],
     ...["prefix", "start", "end", "isReverse", "limit", "cursor", "delimiter", "all", "dryRun"],
-    ...["since", "onReady", "onMarker", "resizeCaches"],
+    ...["take", "since", "onReady", "onMarker", "resizeCaches"],
     // An entry may be passed as the options of its copy.
     ...["kind", "key", "value", "etag"],
   ],

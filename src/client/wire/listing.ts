@@ -10,7 +10,7 @@ import {
   readJson,
   unreadable,
 } from "./readings.ts";
-import type { ListedKey, ListedPage, PageOptions } from "../values/types.ts";
+import type { ListedKey, ListedPage, ListOptions, PageOptions } from "../values/types.ts";
 import type { Query } from "./wire.ts";
 
 export interface ListedJson extends EntryJson {
@@ -32,7 +32,7 @@ export function listQuery(
   options: Omit<PageOptions, "prefix"> & { readonly prefix?: Query[string] },
   withValues: boolean,
 ): Query {
-  const { prefix, start, end, limit, cursor, delimiter, isReverse = false } = options;
+  const { prefix, start, end, take, limit = take, cursor, delimiter, isReverse = false } = options;
   return {
     prefix,
     start,
@@ -43,6 +43,31 @@ export function listQuery(
     reverse: isReverse ? 1 : undefined,
     values: withValues ? 1 : undefined,
   };
+}
+
+/** The default `limit` of a node. */
+const PAGE_KEYS = 1000;
+
+/** Yields one page after the other, up to `options.take` keys. */
+export async function* pagesOf(
+  options: ListOptions,
+  read: (options: PageOptions) => Promise<PageJson>,
+): AsyncGenerator<PageJson, void, undefined> {
+  const { limit, take } = options;
+  // A node refuses any other `take` than a whole number, as the `limit` that it becomes.
+  for (let cursor = "", left = take ?? Infinity; left !== 0;) {
+    const page = await read({
+      ...options,
+      take: undefined,
+      cursor,
+      limit: left >= (limit ?? PAGE_KEYS) ? limit : left,
+    });
+    yield page;
+    if (!page.cursor) return;
+    if (page.cursor === cursor) throw unreadable("a page leads to itself");
+    cursor = page.cursor;
+    left -= page.keys.length;
+  }
 }
 
 export function listedPage({ keys, prefixes = [], cursor = "", partial }: PageJson): ListedPage {

@@ -97,6 +97,8 @@ export const ROUTED_TOUCH_VERSION = 10;
 export const PAGES_VERSION = 10;
 /** The first protocol version whose scans leave out dead keys and values. The batch format is unchanged. */
 export const RANGE_VERSION = 11;
+/** The first protocol version with grouped buckets. The batch format is unchanged. */
+export const GROUPED_VERSION = 11;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

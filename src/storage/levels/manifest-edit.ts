@@ -49,8 +49,9 @@ export interface ManifestEdit extends LevelsEdit {
  *   2   records with pieces of CRDTs (`causality/parts.ts`)
  *   3   buckets for large values, which lie there in chunks
  *   4   tables that refer to blobs (`blobs/blob.ts`); below 3, they need `Store.allowBlobsWhen`
+ *   6   grouped buckets; 5 is recorded by the tables themselves
  */
-export const CONTENT_FORMAT = 4;
+export const CONTENT_FORMAT = 6;
 export const BLOB_FORMAT = 4;
 export const BLOBS_FROM_FORMAT = 3;
 

@@ -5,6 +5,7 @@ const LARGE = { valueBytesMax: 64 * 1024 * 1024 };
 export const BUCKETS = {
   ordinary: {},
   lww: { conflicts: "lww" },
+  "ordinary:grouped": {},
   strong: { strong: true },
   cache: { cache: { bytesMax: "4MiB" } },
   large: LARGE,

@@ -101,7 +101,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     operations: ["PATCH after PUT"],
-    buckets: ["ordinary", "large", "linked"],
+    buckets: ["ordinary", "ordinary:grouped", "large", "linked"],
     outcome: "wrong-type",
     reason: "`PATCH` changes only CRDTs here. In a strong bucket or a cache it changes any JSON.",
   },

@@ -30,12 +30,18 @@ export class Site {
   readonly at: Place;
   #turn = 0;
 
-  /** Has one bucket, with the name of its kind. A second cluster runs only where the kind is linked. */
-  constructor(seed: string, nodes: number, kind: BucketName, flags: Flags = {}) {
+  /** Has one bucket, named after its kind by default. A second cluster runs only where the kind is linked. */
+  constructor(
+    seed: string,
+    nodes: number,
+    kind: BucketName,
+    flags: Flags = {},
+    bucket: string = kind,
+  ) {
     const names = isLinked(kind) ? ["home", "away"] : ["home"];
-    const all = { redisBuckets: kind, memtableBytes: "1MiB", ...flags };
+    const all = { redisBuckets: bucket, memtableBytes: "1MiB", ...flags };
     this.clusters = new LinkedClusters(`${seed}/${kind}/${nodes}`, names, all, nodes);
-    this.at = this.create(kind, kind);
+    this.at = this.create(kind, bucket);
   }
 
   get world() {

@@ -35,7 +35,7 @@ export const VALUES = {
   },
   JSON: put(utf8(`{"id":1234567890123456789,"price":1.10}`), "application/json"),
   CRDT: {
-    buckets: ["ordinary", "large", "linked", "follower"],
+    buckets: ["ordinary", "ordinary:grouped", "large", "linked", "follower"],
     bytes: utf8(`{"tea":2}`),
     write: (at, key) => onKey(at, "PATCH", key, `{"increment":{"tea":2}}`, { "X-TTL": "1h" }),
   },
@@ -46,7 +46,7 @@ export const VALUES = {
   },
   large: put(new Uint8Array(1024 * 1024 + 1).fill(97), "video/mp4", ["large", "strong-large"]),
   siblings: {
-    buckets: ["ordinary", "large", "linked", "follower"],
+    buckets: ["ordinary", "ordinary:grouped", "large", "linked", "follower"],
     bytes: utf8("newer"),
     async write(at, key) {
       const { headers } = await onKey(at, "PUT", key, "base");

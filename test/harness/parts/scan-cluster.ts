@@ -113,6 +113,7 @@ export function testBucket(changes: Partial<BucketProperties> = {}, name = "demo
     properties,
     shown: properties,
     explicit: changes,
+    hasGroups: name.endsWith(":grouped"),
     isListed: true,
     unknown: "",
   };

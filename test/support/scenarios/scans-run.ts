@@ -8,6 +8,7 @@ import { ScriptedCluster } from "../scripted-cluster.ts";
 import { comparePages } from "./joined-pages.ts";
 import { LEAN_PAGE_SCENES } from "./lean-page-scenes.ts";
 import { compareGroupedPages } from "./grouped-pages.ts";
+import { GROUPED_FORMAT_SCENES } from "./grouped-format-scenes.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `${100 + (i >> 1)}/${i & 1}`);
 
@@ -57,6 +58,7 @@ function exportsAcross(
 
 export const SCAN_SCENES: Record<string, (seed: number) => void> = {
   ...LEAN_PAGE_SCENES,
+  ...GROUPED_FORMAT_SCENES,
   "an export is whole while three nodes grow to five": (seed) => exportsAcross(seed, 3, {}, grow),
   "an export of a strong bucket is whole then too": (seed) =>
     exportsAcross(seed, 3, { strong: true }, grow),

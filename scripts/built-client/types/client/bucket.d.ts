@@ -2,7 +2,7 @@ import type { Calls } from "./operations/calls.js";
 import { type Codec } from "./values/codecs.js";
 import { Lease, type LeaseOptions } from "./operations/lease.js";
 import { type UploadSource } from "./operations/upload.js";
-import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
+import type { BatchOperation, BatchResult, CallOptions, Change, Changed, Download, DownloadOptions, Entry, FailedEntry, GetOrSetOptions, TouchOptions, AddOptions, ListOptions, ListedKey, ListedPage, PageOptions, Patch, PatchOptions, ReadOptions, Resolve, UpdateOptions, Updated, UploadOptions, WatchOptions, WriteOptions, Written } from "./values/types.js";
 import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } from "./operations/prefix-deletion.js";
 export declare const UPDATE_ATTEMPTS_MAX = 10;
 /**
@@ -91,8 +91,8 @@ export declare class Bucket<
 	*   await carts.patch("7", { increment: { tea: 2 }, delete: ["milk"] });
 	*/
 	patch<Given extends Patch = Patch>(key: string, change: Patch | NoInfer<Given>, options?: PatchOptions): Promise<Value | undefined>;
-	/** Writes a value under a new key, which sorts by time. */
-	add(value: Input, options?: WriteOptions): Promise<Written>;
+	/** Writes a value under a new key, which sorts by time. An own `idempotencyKey` determines the key instead. */
+	add(value: Input, options?: AddOptions): Promise<Written>;
 	/**
 	* Runs a read-modify-write until no other write intervenes, so `change` may run several times. If
 	* it returns `undefined`, nothing is written. A write that another node accepted during a failover

@@ -7,12 +7,13 @@
  *   BUCKET.large/0 1 2 ...   the large values
  *
  * Format 3 has `chain` (`chain.ts`) or `only`. Releases up to 0.4.0 refuse it, because they would take a part of the
- * data for all of it. Any other backup has format 2.
+ * data for all of it. Format 4 has a grouped bucket, whose files have `~` for the colon, which shares and Windows
+ * refuse. Any other backup has format 2.
  *
  * A manifest without `format` is from a version up to 1f0a7ed. It has only `at`, `cluster` and `buckets`.
  */
 
-import { BUCKET_NAME } from "../../../base/bucket-name.ts";
+import { BUCKET_NAME, isGroupedName } from "../../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import type { PointMarker } from "../../../administration/recovery-points.ts";
@@ -23,7 +24,8 @@ import { type SavedFile, isCount, isSavedFile } from "./saved-file.ts";
 
 export const MANIFEST = "snapshot.json";
 const PLAIN_FORMAT = 2;
-export const FORMAT = 3;
+export const CHAIN_FORMAT = 3;
+export const FORMAT = 4;
 
 export type NamedBucket = BucketProperties & { readonly name: string };
 
@@ -91,7 +93,23 @@ export function encodeManifest(
   manifest: Required<Omit<Manifest, keyof BackupScope>> & BackupScope,
 ): Uint8Array {
   const isPlain = manifest.chain === undefined && manifest.only === undefined;
-  return withSum({ format: isPlain ? PLAIN_FORMAT : FORMAT, ...manifest });
+  return withSum({
+    format: formatOf(manifest, isPlain ? PLAIN_FORMAT : CHAIN_FORMAT),
+    ...manifest,
+  });
+}
+
+/** The lowest format from `least` on that allows the buckets. */
+export function formatOf(
+  { buckets = [], contents, only = [] }: Pick<BackupLayer, "buckets" | "contents"> & BackupScope,
+  least: number,
+): number {
+  const names = [
+    ...buckets.map(({ name }) => name),
+    ...contents.map(({ bucket }) => bucket),
+    ...only,
+  ];
+  return names.some(isGroupedName) ? FORMAT : least;
 }
 
 export function withSum(members: object): Uint8Array {
@@ -204,7 +222,8 @@ export function spanOf({ at, startedAt = at }: Manifest): BackupSpan {
   return { fromMs: Date.parse(startedAt), untilMs: Date.parse(at) };
 }
 
-export const keysFileOf = (bucket: string): string => `${bucket}.ndjson`;
-export const largeFolderOf = (bucket: string): string => `${bucket}.large`;
+const stemOf = (bucket: string): string => bucket.replace(":", "~");
+export const keysFileOf = (bucket: string): string => `${stemOf(bucket)}.ndjson`;
+export const largeFolderOf = (bucket: string): string => `${stemOf(bucket)}.large`;
 /** Older versions read every `.json` of that folder; they refuse this one, and do not restore a part of the bucket. */
 export const largeIndexOf = (bucket: string): string => `${largeFolderOf(bucket)}/keys.json`;

@@ -3,7 +3,9 @@
 import { HutchError, attempt } from "../../../base/errors.ts";
 import {
   type BackupLayer,
+  CHAIN_FORMAT,
   FORMAT,
+  formatOf,
   type SavedMarker,
   isContents,
   isMarker,
@@ -57,7 +59,7 @@ export function entryNamed(name: string): PointEntry | undefined {
 }
 
 export function encodePoint(point: PointManifest): Uint8Array {
-  return withSum({ format: FORMAT, ...point });
+  return withSum({ format: formatOf(point, CHAIN_FORMAT), ...point });
 }
 
 /** @throws HutchError `data-corrupt`, and `data-refused` for a later format */

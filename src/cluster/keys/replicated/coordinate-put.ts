@@ -39,7 +39,7 @@ import {
   awaitOwnTurn,
   awaitReturn,
   fetchColdBlocks,
-  prepareForCrdt,
+  prepareFormat,
 } from "./write-phases.ts";
 
 /** Each runs once for a write. */
@@ -48,7 +48,7 @@ const PHASES: readonly Phase[] = [
   awaitAdmission,
   awaitLookups,
   awaitReturn,
-  prepareForCrdt,
+  prepareFormat,
   askOtherReplicas,
 ];
 

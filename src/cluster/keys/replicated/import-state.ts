@@ -73,7 +73,7 @@ export async function importState(shared: Coordination, imported: ImportedState)
   const { clock, store } = shared.node;
   const { record } = imported;
   await admitted(store, isDeletion(record) ? "delete" : "put");
-  const preparing = untilStorable(store, record);
+  const preparing = untilStorable(store, imported.place.bucket.name, record);
   if (preparing !== undefined) await preparing;
   const isLong = valueBytesOf(record) > LONG_STATE_BYTES;
   if (isLong) await clock.sleep(0);

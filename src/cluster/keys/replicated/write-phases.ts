@@ -19,6 +19,7 @@ import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
 import type { SparingRevoker } from "./revoke-sparing.ts";
+import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
 
 /** What all writes of one coordinator share. */
 interface Coordinator {
@@ -79,13 +80,16 @@ export function awaitLookups(
   return sparing.revoke(write);
 }
 
-/** Raises the store's format for CRDTs. A fallback node cannot remove parts, because it does not know the state. */
-export function prepareForCrdt({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+/** Raises the store's format. A fallback node cannot remove parts of a CRDT, because it does not know the state. */
+export function prepareFormat({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
   const { kind, value, consistency } = write.request;
-  if (kind !== "patch") return undefined;
-  if (!set.hasSelf && takesAway(decodeChange(value))) throw unavailable("write", 0, consistency.w);
+  const { bucket } = write.place;
   const { store } = node;
-  if (store.format >= MERGING_FORMAT) return undefined;
+  const isPatch = kind === "patch";
+  if (isPatch && !set.hasSelf && takesAway(decodeChange(value)))
+    throw unavailable("write", 0, consistency.w);
+  if (bucket.hasGroups) return bounded(node, untilFormatFor(store, bucket.name), write);
+  if (!isPatch || store.format >= MERGING_FORMAT) return undefined;
   return bounded(node, store.raiseFormat(MERGING_FORMAT), write);
 }
 

@@ -44,6 +44,8 @@ import { OwnTable } from "../keyspace/own-table.ts";
 import { CHUNK_FORMAT, bucketOfChunks, chunkBucketOf, takesChunks } from "./chunk-bucket.ts";
 import { checkProperties } from "./property-rules.ts";
 import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
+import { GROUPED_FORMAT, needsGroupedFormat } from "./grouped-format.ts";
+import { GROUPED_SUFFIX } from "../../../base/bucket-name.ts";
 
 export const BUCKETS = new OwnTable("bucket/", { afterDamage: "rewritten", afterRestore: "kept" });
 /** The maximum number of cached buckets that have never been written to. */
@@ -58,6 +60,8 @@ export interface Bucket {
   readonly prefix: Uint8Array;
   readonly properties: BucketProperties;
   readonly kind: BucketKind;
+  /** Its name ends in `:grouped`, which spares the hot paths a look at it. */
+  readonly hasGroups: boolean;
   /** `properties` as users see them: a cache shows one replica, whatever n the bucket has otherwise. */
   readonly shown: BucketProperties;
   readonly explicit: Partial<BucketProperties>;
@@ -389,12 +393,22 @@ export class Buckets {
     this.damaged.clear();
   }
 
+  /** Returns `undefined` if the store's format allows these entries. */
+  prepareFormat(entries: readonly BucketEntry[]): Promise<void> | undefined {
+    const { store } = this;
+    if (entries.some(({ name }) => needsGroupedFormat(store, name)))
+      return store.raiseFormat(GROUPED_FORMAT);
+    // Versions without chunks would get their replication factor wrong, so the new format makes them refuse the store.
+    return store.format < CHUNK_FORMAT && entries.some(takesChunks)
+      ? store.raiseFormat(CHUNK_FORMAT)
+      : undefined;
+  }
+
   /** The entries are visible at once, and are rolled back if the disk rejects them. */
   private async write(entries: readonly BucketEntry[]): Promise<void> {
     const { store } = this;
-    // Versions without chunks would get their replication factor wrong, so the new format makes them refuse the store.
-    if (store.format < CHUNK_FORMAT && entries.some(takesChunks))
-      await store.raiseFormat(CHUNK_FORMAT);
+    const preparing = this.prepareFormat(entries);
+    if (preparing !== undefined) await preparing;
     const batch = new WriteBatch();
     for (const entry of entries) batch.put(BUCKETS.key(entry.name), encodeEntry(entry));
     const durable = store.apply(batch);
@@ -446,7 +460,18 @@ function makeBucket(
   const properties = { ...all, n: Math.min(all.n, N_MAX) };
   const shown = shownOf(properties);
   const kind = kindOf(properties);
-  return { name, prefix: bucketPrefix(name), properties, kind, shown, explicit, isListed, unknown };
+  const hasGroups = name.endsWith(GROUPED_SUFFIX);
+  return {
+    name,
+    prefix: bucketPrefix(name),
+    properties,
+    kind,
+    hasGroups,
+    shown,
+    explicit,
+    isListed,
+    unknown,
+  };
 }
 
 function shownOf(properties: BucketProperties): BucketProperties {

@@ -18,6 +18,7 @@ import type { Peers } from "../../peers/peer-messages.ts";
 import { VERSIONS } from "../../peers/peer-protocol.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import type { NodeEvents } from "./node-events.ts";
+import { HutchError } from "../../../base/errors.ts";
 
 /** By node id. A lost entry only makes a version unknown. */
 export const ANNOUNCED = new OwnTable("announced/", {
@@ -62,6 +63,31 @@ export class AnnouncedVersions {
     for (const member of this.#parts.views.view.state.members.keys())
       if ((this.of(member) ?? 0) < version) return false;
     return true;
+  }
+
+  /** `expectMembers` by what is known now. */
+  expectAll(version: number, what: string): void {
+    const { views, peers } = this.#parts;
+    const versions = views.view.others.map((other) => ({
+      name: views.view.nameOf(other),
+      min: peers.versionsOf(other)?.min,
+      max: this.of(other),
+    }));
+    // A member whose minimum is this version already holds such values, and admits no older node.
+    if (versions.some(({ min = 0 }) => min >= version)) return;
+    const old = versions.find(({ max }) => max !== undefined && max < version);
+    if (old !== undefined)
+      throw new HutchError(
+        "not-implemented",
+        `Cannot ${what} yet: node "${old.name}" runs an older version; upgrade it first`,
+      );
+    const silent = versions.find(({ max }) => max === undefined);
+    if (silent !== undefined)
+      throw new HutchError(
+        "unavailable",
+        `Cannot ${what} yet: node "${silent.name}" is down, and has not reported its version; ` +
+          "start it, or remove it if it is lost",
+      );
   }
 
   /** The newest protocol version that the member supports; `undefined` if that is not known. */

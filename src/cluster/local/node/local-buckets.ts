@@ -22,6 +22,8 @@ interface Parts {
 export class LocalBuckets extends Buckets {
   readonly fences: BucketFences;
   readonly floors: BucketFloors;
+  /** Throws while a member may not know grouped buckets. The node sets it, because members come after buckets. */
+  expectGroups: (name: string) => void = () => undefined;
   readonly #views: ViewHolder;
   readonly #partitionBits: number;
 
@@ -45,6 +47,7 @@ export class LocalBuckets extends Buckets {
    */
   served(name: string): Bucket {
     const bucket = this.#readable(name);
+    if (bucket.hasGroups) this.expectGroups(name);
     if (bucket.unknown === "") return bucket;
     throw new HutchError(
       "unavailable",

@@ -20,7 +20,7 @@ import type { Outbound } from "../../../ports/outbound.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Store } from "../../../storage/store.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import { BLOB_VERSION } from "../../peers/peer-protocol.ts";
+import { BLOB_VERSION, GROUPED_VERSION } from "../../peers/peer-protocol.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
@@ -31,6 +31,7 @@ import { LocalData } from "./local-data.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { NodeEvents } from "./node-events.ts";
 import { NodeWork } from "./node-work.ts";
+import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
 
 /** A mechanism declares the parts of the node that it needs. One that needs most of them takes the whole node. */
 export type NodeWith<Part extends keyof LocalNode> = Pick<LocalNode, Part>;
@@ -100,6 +101,10 @@ export class LocalNode {
     this.cluster = new KnownCluster(this, views);
     // The first blob raises the store's format, and the node then refuses the first release as a peer.
     store.allowBlobsWhen(() => this.cluster.versions.allSpeak(BLOB_VERSION));
+    this.buckets.expectGroups = (name) => {
+      if (store.format < GROUPED_FORMAT)
+        this.cluster.versions.expectAll(GROUPED_VERSION, `use the grouped bucket "${name}"`);
+    };
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);
   }

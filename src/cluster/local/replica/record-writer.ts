@@ -22,6 +22,7 @@ import { ClockCeiling } from "./clock-ceiling.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
 import type { WriteStamps } from "./write-stamps.ts";
+import { expectFormatFor } from "../buckets/grouped-format.ts";
 
 /** Is notified of every change of a record before it is applied. */
 export interface RecordObserver {
@@ -119,6 +120,7 @@ export class RecordWriter {
 
   /** Adds one record to a batch for `apply`. */
   put(batch: WriteBatch, place: KeyPlace, before: Uint8Array | undefined, after: Uint8Array): void {
+    if (place.bucket.hasGroups) expectFormatFor(this.store, place.bucket.name);
     batch.put(place.internalKey, after);
     this.tell(batch, place, before, after);
     this.list(batch, place.bucket);

@@ -396,7 +396,7 @@ export class Replica {
     options: MergeOptions = PLAIN_MERGE,
     shared?: SharedBatch,
   ): Promise<void> | undefined {
-    const preparing = untilStorable(this.store, incoming);
+    const preparing = untilStorable(this.store, place.bucket.name, incoming);
     if (preparing !== undefined) return this.mergeLate(preparing, place, incoming, options);
     try {
       return this.mergeUnverified(place, incoming, options, shared);
@@ -428,7 +428,7 @@ export class Replica {
     incoming: Record,
     options: MergeOptions,
   ): Promise<{ readonly durable: Promise<void> | undefined }> {
-    const preparing = untilStorable(this.store, incoming);
+    const preparing = untilStorable(this.store, place.bucket.name, incoming);
     if (preparing !== undefined) await preparing;
     try {
       return { durable: this.mergeUnverified(place, incoming, options) };
@@ -468,7 +468,7 @@ export class Replica {
    * no `await` in between. Throws as `merge` does, and `suspect-state` if `merge` would ask the other replicas.
    */
   join(place: KeyPlace, incoming: Record, options: MergeOptions): JoinedState {
-    expectStorable(this.store, incoming);
+    expectStorable(this.store, place.bucket.name, incoming);
     this.witness(incoming, options.isFromPeer === true);
     const stored = this.storedFor(place, options);
     const { encoded, side } = options;

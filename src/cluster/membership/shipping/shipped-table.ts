@@ -27,6 +27,8 @@ import type { ExchangeSide } from "../../repair/anti-entropy/exchange-side.ts";
 import { holdsTree } from "../../repair/anti-entropy/held-trees.ts";
 import type { ShipPage } from "./ship-messages.ts";
 import type { TableSummary, UnpackTask } from "./unpack-pages.ts";
+import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
+import { bucketNameOf } from "../../../ring/partition.ts";
 
 /** The entries of the index by expiry that one turn of the event loop writes. */
 const SLICE_REMINDERS = 512;
@@ -98,6 +100,8 @@ export class ShippedTable implements Installer {
     );
     this.#note = note;
     if (this.#summary.hasPieces) await store.raiseFormat(MERGING_FORMAT);
+    for (const at of this.#summary.bucketStarts)
+      await untilFormatFor(store, bucketNameOf(this.#pending.entries.keyAt(at)));
     await this.#indexExpiries();
     try {
       await work.transfers.timed(this.#pending.install(this));

@@ -92,6 +92,8 @@ export declare class Calls {
 	written(place?: string): void;
 	/** A request for one key. */
 	key<Answer>(bucket: string, key: string, request: WireRequest, options: CallOptions & Pick<TransportCall, "hasFallback">, read: Read<Answer>, turn?: Turn): Promise<Answer>;
+	/** The replicas of all keys with the prefix, if these are of one group. */
+	ownersOfPrefix(bucket: string, prefix?: string): readonly string[] | undefined;
 	/** A request that is not about one key. */
-	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>, turn?: Turn): Promise<Answer>;
+	any<Answer>(request: WireRequest, isWrite: boolean, options: CallOptions, read: Read<Answer>, turn?: Turn, owners?: readonly string[]): Promise<Answer>;
 }

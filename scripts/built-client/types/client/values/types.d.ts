@@ -210,6 +210,12 @@ export interface ListOptions extends CallOptions {
 	readonly isReverse?: boolean | undefined;
 	/** Keys of one page, 1 to 10,000; of the iterators: how many are fetched at a time. */
 	readonly limit?: number | undefined;
+	/** An iteration ends after this many keys, and fetches no more. For one page it is the default `limit`. */
+	readonly take?: number | undefined;
+}
+export interface AddOptions extends WriteOptions {
+	/** The beginning of the new key, such as its group: `"ann/"`. */
+	readonly prefix?: string | undefined;
 }
 export interface PageOptions extends ListOptions {
 	readonly cursor?: string | undefined;

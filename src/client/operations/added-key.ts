@@ -1,0 +1,30 @@
+/**
+ * The keys of `add`, in Crockford's base 32 like those of `POST /v1/kv/{bucket}`. Those of one client ascend, even
+ * within a millisecond and if its clock goes back.
+ *
+ *   Unix ms 10 | count 2 | random 14
+ */
+import type { Platform } from "../platform/platform.ts";
+import { webPlatform } from "../platform/web-platform.ts";
+
+const DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
+const TICKS_PER_MS = 32 ** 2;
+const RANDOM_DIGITS = 7;
+
+const lastTicks = new WeakMap<Platform, number>();
+
+export function addedKey(platform: Platform): string {
+  const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
+  const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
+  lastTicks.set(platform, tick);
+  const random = (): string =>
+    digitsOf(Math.floor(platform.random() * 32 ** RANDOM_DIGITS), RANDOM_DIGITS);
+  return digitsOf(tick, 12) + random() + random();
+}
+
+function digitsOf(number: number, length: number): string {
+  return number
+    .toString(32)
+    .padStart(length, "0")
+    .replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]!);
+}
