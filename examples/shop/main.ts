@@ -12,6 +12,7 @@ import { limit } from "./limit.ts";
 import { live } from "./live.ts";
 import { members } from "./members.ts";
 import { name } from "./name.ts";
+import { orders } from "./orders.ts";
 import { logout, session } from "./session.ts";
 
 const { HUTCH_URL, HUTCH_TOKEN, PORT = "3000", LIMIT = "300" } = process.env;
@@ -27,6 +28,7 @@ const app = new Hono()
   .use(session(hutch))
   .get("/", (c) => c.html(page))
   .route("/cart", cart(hutch))
+  .route("/orders", orders(hutch))
   .route("/name", name(hutch))
   .route("/email", email(hutch))
   .route("/avatar", avatar(hutch))

@@ -11,7 +11,7 @@ testUnless(WHY_NO_WALK ?? WHY_NO_S3)(
   async () => {
     await withDirectory(async (directory) => {
       const s3 = await S3Server.start();
-      const page = pageText("docs/backup.md");
+      const page = pageText("docs/backup.md").split("\n## Node snapshots\n")[0]!;
       const variables = {
         HUTCH_PRESET: "local",
         HUTCH_PARTITIONS: "16",

@@ -1,4 +1,4 @@
-/** docs/from-redis.md: its settings and code in an application, its commands on what other stores export. */
+/** docs/from-redis.md: its settings and code in an application. docs/import.md: its commands on what other stores export. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -20,7 +20,10 @@ import { hutchInShell } from "../harness/program.ts";
 const blocks = blocksOf(pageText("docs/from-redis.md"));
 const textsIn = (wanted) =>
   blocks.filter(({ language }) => language === wanted).map(({ lines }) => lines.join("\n"));
-const [, imports] = textsIn("sh");
+const imports = blocksOf(pageText("docs/import.md"))
+  .filter(({ language }) => language === "sh")
+  .flatMap(({ lines }) => lines)
+  .join("\n");
 const directory = mkdtempSync(join(tmpdir(), "hutch-stores-"));
 const tools = join(directory, "tools");
 /** In seconds, as other stores have it: tomorrow. */

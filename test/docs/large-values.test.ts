@@ -1,4 +1,4 @@
-/** docs/large-values.md, on a cluster of three: its commands in their order, with a film of some MB. */
+/** docs/large-values.md and docs/modelling.md, on a cluster of three: their commands in their order, with a film of some MB. */
 import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,13 +15,14 @@ hutch: a cluster of 3 nodes is running
 \`\`\`
 `;
 
-testUnless(WHY_NO_WALK)("docs/large-values.md", async () => {
+testUnless(WHY_NO_WALK)("docs/large-values.md and docs/modelling.md", async () => {
   await withDirectory(async (directory) => {
     const film = Buffer.alloc(3_000_000, "The film. ");
     writeFileSync(join(directory, "film.mp4"), film);
     const walk = new Walk(directory, { HUTCH_PARTITIONS: "16" });
     try {
       await walk.run([...blocksOf(CLUSTER), ...blocksOf(pageText("docs/large-values.md"))]);
+      await walk.run(blocksOf(pageText("docs/modelling.md")));
     } finally {
       await walk.close();
     }

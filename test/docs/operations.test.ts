@@ -17,7 +17,11 @@ describe("docs/operations.md", () => {
       await withDirectory(async (directory) => {
         const walk = new Walk(directory, { HUTCH_PRESET: "local" });
         try {
-          await walk.run(blocksOf(page));
+          const imports = blocksOf(pageText("docs/import.md")).filter(
+            ({ language }) => language === "console",
+          );
+          // The last block stops the cluster.
+          await walk.run(blocksOf(page).toSpliced(-1, 0, ...imports));
           expect(walk.count).toBeGreaterThan(12);
         } finally {
           await walk.close();

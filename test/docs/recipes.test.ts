@@ -137,6 +137,21 @@ describe.each(Object.entries(COMMANDS))("on %s", (_, command) => {
     ]);
   });
 
+  test("the order history has a visitor's own newest 20 orders, the newest first", async () => {
+    await using shop = await startShop({ HUTCH_URL: node.url }, command);
+    const [ann, bob] = [await visitor(shop.url), await visitor(shop.url)];
+    for (let tea = 1; tea <= 22; tea++) {
+      await client.bucket("carts").patch(ann.id, { increment: { tea } });
+      expect((await ann.ask("POST", "/orders")).status).toBe(204);
+    }
+    expect((await ann.ask("POST", "/orders")).status).toBe(409);
+    const orders = await (await ann.ask("GET", "/orders")).json();
+    expect(orders.map(({ items }) => items.tea)).toEqual(
+      Array.from({ length: 20 }, (_, index) => 22 - index),
+    );
+    expect(await (await bob.ask("GET", "/orders")).json()).toEqual([]);
+  });
+
   test("the shop caches a page, and keeps its flag without its node", async () => {
     const own = await start();
     await using shop = await startShop({ HUTCH_URL: own.url }, command);
@@ -304,6 +319,9 @@ describeUnless(noBrowser)("in a browser", () => {
     await shows(tab, "Nothing yet");
     await press(tab, "Add honey");
     await shows(ann.page, "1 honey");
+    await press(ann.page, "Order");
+    await tab.getByRole("listitem").getByText("1 honey").waitFor();
+    await shows(tab, "Nothing yet");
 
     // Overlapping requests change the session, and it stays readable.
     const rename = (page: Page, name: string) =>
