@@ -104,7 +104,7 @@ function useShortcuts(close: (() => void) | undefined): void {
 
 const NO_SUCH_NAME =
   "The bucket name is invalid. A name has up to 63 characters of a-z, 0-9, dot, underscore and " +
-  "hyphen, and starts with a letter or a digit.";
+  'hyphen, and starts with a letter or a digit. It may end in ":grouped".';
 const TYPED = "input, textarea, select, [contenteditable]";
 
 interface Pages extends Loaded<ListAnswer> {

@@ -45,7 +45,9 @@ function NameDialog({ at, onClose }: NameDialogProps): preact.JSX.Element {
           />
         </label>
         {bucket !== "" && !isBucketValid && (
-          <p class="soft">A bucket name has a-z, 0-9, dot, underscore and hyphen.</p>
+          <p class="soft">
+            A bucket name has a-z, 0-9, dot, underscore and hyphen, and may end in ":grouped".
+          </p>
         )}
         <label class="field">
           Name of the key
