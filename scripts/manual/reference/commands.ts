@@ -14,9 +14,6 @@ const CONNECTION_OPTIONS = optionsOf(clientCommand(new HutchCommand(), "any", ""
 /** An option that at least this many commands describe alike is explained once. */
 const SHARING_COMMANDS_MIN = 2;
 
-/** A command with more options of its own has only those of its examples in its synopsis. */
-const SYNOPSIS_OPTIONS_MAX = 6;
-
 export function commandsPage(): string {
   const commands = subcommandsOf(buildProgram());
   const groups = Map.groupBy(commands, (command) => command.helpGroup().replace(/:$/, ""));
@@ -70,12 +67,8 @@ function synopsisOf(command: Command, own: readonly Option[]): string {
     .usage()
     .replaceAll(/\[(options|command)\]/g, "")
     .trim();
-  const examples = command instanceof HutchCommand ? command.exampleLines : [];
-  const used = examples.flatMap((line) => line.split(" "));
-  const omitted =
-    own.length > SYNOPSIS_OPTIONS_MAX
-      ? own.filter(({ mandatory, long }) => !mandatory && !used.includes(long!))
-      : [];
+  // A table of options follows, so the synopsis need not repeat it.
+  const omitted = own.length > 1 ? own.filter(({ mandatory }) => !mandatory) : [];
   const shown = listedOptionsOf(command).filter((option) => !omitted.includes(option));
   return [
     pathOf(command),
