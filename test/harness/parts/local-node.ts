@@ -89,6 +89,7 @@ function emptyStore(): Store {
     refusal: "",
     onRollback: () => undefined,
     commitAfter: () => undefined,
+    allowBlobsWhen: () => undefined,
     get: () => undefined,
     snapshot: () => snapshot,
     apply: () => Promise.resolve(),

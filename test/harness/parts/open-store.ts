@@ -122,7 +122,13 @@ export function hooksAndWaitsOf(
   store: Store,
 ): Pick<
   Store,
-  "whenCached" | "whenAllCached" | "whenPageCached" | "cold" | "onRollback" | "commitAfter"
+  | "whenCached"
+  | "whenAllCached"
+  | "whenPageCached"
+  | "cold"
+  | "onRollback"
+  | "commitAfter"
+  | "allowBlobsWhen"
 > {
   return {
     whenCached: (key) => store.whenCached(key),
@@ -131,5 +137,6 @@ export function hooksAndWaitsOf(
     cold: store.cold,
     onRollback: (listener) => store.onRollback(listener),
     commitAfter: (endOfTurn) => store.commitAfter(endOfTurn),
+    allowBlobsWhen: (isAllowed) => store.allowBlobsWhen(isAllowed),
   };
 }

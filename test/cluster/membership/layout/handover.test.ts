@@ -59,6 +59,7 @@ test("damage that it meets is reported, so that it does not wait until somebody 
     whenPageCached: () => undefined,
     onRollback: () => undefined,
     commitAfter: () => undefined,
+    allowBlobsWhen: () => undefined,
     ingestion: { whenVisible: () => undefined, isPending: () => false },
     ranges: { bytesIn: () => 0 },
     reportDamage: (thrown: unknown) => reported.push(thrown),
