@@ -17,6 +17,7 @@ import { type CausalContext, covers } from "./causal-context.ts";
 import type { Change, ChangeStep } from "./change.ts";
 import { isDead } from "./distinct.ts";
 import { expiryOf, shownParts } from "./fold.ts";
+import { countWithRuns } from "./member-runs.ts";
 import { SettledTotals, type Settlement, forgetSettled, joinMemos } from "./memos.ts";
 import { type Memo, type Part, WHOLE_KEY, encodeMemo, encodePart } from "./parts.ts";
 import { type Payload, plainValue } from "./payload.ts";
@@ -255,7 +256,7 @@ class Draft {
     const slots = [...this.#fields.values()].flatMap((field) => [...field.slots.values()]);
     const left = [...this.#others, ...slots.flatMap(({ placed }) => placed)];
     const fresh = slots.flatMap(({ fresh: part }) => part ?? []);
-    this.#refuseTooMany(left.length + fresh.length);
+    this.#refuseTooMany(countWithRuns(left) + fresh.length);
     const payloads = fresh.map((part, i) => {
       const begun = part.type === "count" && part.since === 0;
       const bytes = encodePart(begun ? { ...part, since: counter + i } : part);
@@ -273,7 +274,7 @@ class Draft {
   }
 
   #refuseTooMany(count: number): void {
-    if (count <= PARTS_MAX || count <= this.#pieces.parts.length) return;
+    if (count <= PARTS_MAX || count <= countWithRuns(this.#pieces.parts)) return;
     throw new HutchError(
       "value-too-large",
       `Cannot change the key: it would have ${count} counts, members and fields, want at most ${PARTS_MAX}`,

@@ -8,11 +8,12 @@
  * - If concurrent writes have given a key or a field different types, the type of the latest part is visible.
  * - The key expires with its longest-lived part. Parts do not expire individually.
  */
-import { utf8 } from "../base/bytes.ts";
+import { EMPTY_BYTES, utf8 } from "../base/bytes.ts";
 import { compareLww, newestFirst } from "./lww.ts";
+import { addMembers } from "./member-runs.ts";
 import { SettledTotals } from "./memos.ts";
 import { WHOLE_KEY, inByteOrder } from "./parts.ts";
-import { NO_METADATA, tombstone } from "./payload.ts";
+import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
 import { type PlacedMemo, type PlacedPart, hasPieces, piecesOf } from "./pieces.ts";
 import type { Dotted, Record } from "./record.ts";
 
@@ -29,6 +30,7 @@ export function shownValues(record: Record): readonly Dotted[] {
   const newest = newestOf(parts);
   if (newest === undefined) return plain.length > 0 ? sorted(plain) : [deletionOf(memos)];
   const { actor, counter, payload } = newest;
+  const isDeferred = parts.some((placed) => placed.payload.run !== undefined);
   const merged: Dotted = {
     actor,
     counter,
@@ -40,12 +42,29 @@ export function shownValues(record: Record): readonly Dotted[] {
       contentType: JSON_TYPE,
       contentEncoding: "",
       meta: NO_METADATA,
-      value: utf8(fold(parts, memos)),
+      value: isDeferred ? EMPTY_BYTES : utf8(fold(parts, memos)),
     },
   };
+  if (isDeferred) deferValue(merged.payload, () => utf8(fold(parts, memos)));
   return plain.every((dotted) => dotted.payload.isTombstone)
     ? [merged]
     : sorted([merged, ...plain]);
+}
+
+/** Computes `holder.value` at its first use, because the response to an update of a large set often omits it. */
+export function deferValue(
+  holder: { readonly value: Uint8Array },
+  compute: () => Uint8Array,
+): void {
+  let value: Uint8Array | undefined;
+  Object.defineProperty(holder, "value", { get: () => (value ??= compute()) });
+}
+
+export function isValueDeferred(payload: Payload): boolean {
+  return (
+    payload.isMerged === true &&
+    Object.getOwnPropertyDescriptor(payload, "value")?.get !== undefined
+  );
 }
 
 function sorted(values: readonly Dotted[]): readonly Dotted[] {
@@ -114,7 +133,9 @@ function foldField(parts: readonly PlacedPart[], settled: SettledTotals): string
   const { part } = parts[0]!;
   if (part.type === "count") return String(countOf(parts, settled));
   if (part.type === "latest") return textOf(newestOf(parts)!);
-  return `[${inByteOrder(new Set(parts.map(textOf))).join(",")}]`;
+  const members = new Set(parts.map(textOf));
+  for (const { payload } of parts) if (payload.run !== undefined) addMembers(members, payload.run);
+  return `[${inByteOrder(members).join(",")}]`;
 }
 
 function textOf({ part }: PlacedPart): string {

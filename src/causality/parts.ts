@@ -62,6 +62,7 @@ export type Memo = readonly SettledField[];
 
 /** Frozen: codes are written to disk. */
 const TYPES = ["", "count", "member", "latest"] as const;
+export const MEMBER_CODE: number = TYPES.indexOf("member");
 
 export function encodePart(part: Part): Uint8Array {
   const writer = new ByteWriter(64);

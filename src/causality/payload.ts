@@ -22,11 +22,22 @@ export type PayloadMetadata = readonly (readonly [name: string, value: string])[
 
 export const NO_METADATA: PayloadMetadata = [];
 
+/** Consecutive members of a set, as an entry with this `counterMax` encodes them (`member-runs.ts`). */
+export interface MemberRun {
+  readonly bytes: Uint8Array;
+  readonly counterMax: number;
+  readonly count: number;
+  /** The total length of their parts. */
+  readonly valueBytes: number;
+}
+
 export interface Payload {
   /** True if the payload has no visible value, which includes memos. */
   readonly isTombstone: boolean;
   /** Set only for a piece of a CRDT, whose encoding is in `value`. */
   readonly piece?: "part" | "memo";
+  /** The members before this one that were not decoded. Only `decodeAbridged` sets it. */
+  readonly run?: MemberRun;
   /** Marks a value that was folded from CRDT parts for a client. It is never stored. */
   readonly isMerged?: true;
   readonly hlc: number;
@@ -74,9 +85,9 @@ export type NewPayload = { -readonly [Name in keyof Payload]: Payload[Name] };
 
 const KIND_MASK = 0b11;
 export const TOMBSTONE_KIND = 1;
-const PART_KIND = 2;
+export const PART_KIND = 2;
 const MEMO_KIND = 3;
-const HAS_HLC = 1 << 2;
+export const HAS_HLC = 1 << 2;
 export const HAS_EXPIRY = 1 << 3;
 export const HAS_CONTENT_TYPE = 1 << 4;
 const HAS_CONTENT_ENCODING = 1 << 5;

@@ -62,6 +62,7 @@ export function memoBytes(record: Record): number {
 function pieceBytes(record: Record, piece: "part" | "memo"): number {
   let bytes = 0;
   for (const { values } of record)
-    for (const { payload } of values) if (payload.piece === piece) bytes += payload.value.length;
+    for (const { payload } of values)
+      if (payload.piece === piece) bytes += payload.value.length + (payload.run?.valueBytes ?? 0);
   return bytes;
 }

@@ -27,6 +27,7 @@ import {
   writeNode,
   actorAt,
 } from "./actor.ts";
+import { countWithRuns, writeRun } from "./member-runs.ts";
 import { decodeMemo, expectPart } from "./parts.ts";
 import {
   type NewPayload,
@@ -41,7 +42,7 @@ import type { DottedValue, Entry, Siblings } from "./siblings.ts";
 
 export type Record = Siblings<Payload>;
 
-const ANY_STATE = 1;
+export const ANY_STATE = 1;
 export const ONE_VALUE = 2;
 /** The bytes before a plain value in a record of version 2: version, node id, incarnation, counter, flags. */
 export const PLAIN_HEAD_BYTES = 1 + NODE_ID_BYTES + 4 + 8 + 1;
@@ -71,6 +72,7 @@ export function singleOf(record: Record): Dotted | undefined {
   const value = only?.values.length === 1 ? only.values[0]! : undefined;
   if (only === undefined || value === undefined || value.counter !== only.counterMax)
     return undefined;
+  if (value.payload.run !== undefined) return undefined;
   return { actor: only.actor, counter: value.counter, payload: value.payload };
 }
 
@@ -101,7 +103,12 @@ export function supersedes(newer: Uint8Array, older: Uint8Array): boolean {
 export function encodeRecord(writer: ByteWriter, record: Record): void {
   const only = record.length === 1 ? record[0]! : undefined;
   const value = only?.values.length === 1 ? only.values[0]! : undefined;
-  if (only !== undefined && value !== undefined && value.counter === only.counterMax)
+  if (
+    only !== undefined &&
+    value !== undefined &&
+    value.counter === only.counterMax &&
+    value.payload.run === undefined
+  )
     encodeSingle(writer, only.actor, value.counter, value.payload);
   else encodeAny(writer, record);
 }
@@ -145,8 +152,9 @@ function encodeAny(writer: ByteWriter, record: Record): void {
 function writeEntry(writer: ByteWriter, entry: Entry<Payload>): void {
   writer.varint(incarnationOf(entry.actor));
   writer.varint(entry.counterMax);
-  writer.varint(entry.values.length);
+  writer.varint(countWithRuns(entry.values));
   for (const { counter, payload } of entry.values) {
+    if (payload.run !== undefined) writeRun(writer, payload.run, entry.counterMax);
     writer.varint(entry.counterMax - counter);
     writePayloadHead(writer, payload, counter);
     writer.bytes(payload.value);
@@ -190,7 +198,7 @@ function readTail(bytes: Uint8Array, counter: number): Payload {
 }
 
 /** Validates a CRDT piece now, so that `fold.ts` never meets a malformed one. */
-function withValue(payload: NewPayload, value: Uint8Array): Payload {
+export function withValue(payload: NewPayload, value: Uint8Array): Payload {
   if (payload.piece === "part") expectPart(value);
   else if (payload.piece === "memo") decodeMemo(value);
   else if (payload.isTombstone && value.length > 0)
@@ -199,19 +207,20 @@ function withValue(payload: NewPayload, value: Uint8Array): Payload {
   return payload;
 }
 
-function decodeAny(bytes: Uint8Array): Record {
+/** Decodes a record of version 1. `read` reads the values of each entry. */
+export function decodeAny(bytes: Uint8Array, read: typeof readValues = readValues): Record {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   if (version !== ANY_STATE) throw new DecodeError(`Cannot read record: version ${version}`);
   const entries: Entry<Payload>[] = [];
   const groups = reader.varint();
-  for (let group = 0; group < groups; group++) readGroup(reader, entries);
+  for (let group = 0; group < groups; group++) readGroup(reader, entries, read);
   reader.expectEnd();
   expectCanonical(entries);
   return entries;
 }
 
-function readGroup(reader: ByteReader, entries: Entry<Payload>[]): void {
+function readGroup(reader: ByteReader, entries: Entry<Payload>[], read: typeof readValues): void {
   const nodeStart = reader.offset;
   const node = readNode(reader);
   const count = reader.varint();
@@ -222,7 +231,7 @@ function readGroup(reader: ByteReader, entries: Entry<Payload>[]): void {
     const actor = actorAt(reader.bytes, nodeStart, readIncarnation(reader));
     const counterMax = reader.varint();
     if (counterMax === 0) throw new DecodeError("Cannot read record: an entry without a counter");
-    entries.push({ actor, counterMax, values: readValues(reader, counterMax) });
+    entries.push({ actor, counterMax, values: read(reader, counterMax) });
   }
 }
 

@@ -11,9 +11,10 @@
  */
 import { DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
+import { decodeAbridged } from "./abridged-record.ts";
 import { wallMsOfHlc } from "./hlc.ts";
 import type { Payload } from "./payload.ts";
-import { type Record, beginsForever, decodeRecord, isPlainValue } from "./record.ts";
+import { type Record, beginsForever, isPlainValue } from "./record.ts";
 
 /** The byte after the partition in an internal key; bucket names start with a letter or digit. Frozen. */
 export const SYSTEM_KEY_MARK = 0x01;
@@ -80,7 +81,8 @@ export function mayCollect(bytes: Uint8Array, collectBeforeMs: number): boolean 
 export function deathOf(bytes: Uint8Array): number {
   if (isPlainValue(bytes)) return Infinity;
   // This runs for every write, so it avoids decoding a set that may have thousands of members.
-  const read = (): number => (beginsForever(bytes) ? Infinity : deathOfRecord(decodeRecord(bytes)));
+  const read = (): number =>
+    beginsForever(bytes) ? Infinity : deathOfRecord(decodeAbridged(bytes));
   return attempt(DecodeError, read) ?? Infinity;
 }
 
@@ -89,7 +91,7 @@ export function expiryOf(bytes: Uint8Array): number {
   if (isPlainValue(bytes)) return Infinity;
   const read = (): number => {
     if (beginsForever(bytes)) return Infinity;
-    const payloads = decodeRecord(bytes).flatMap(({ values }) =>
+    const payloads = decodeAbridged(bytes).flatMap(({ values }) =>
       values.map(({ payload }) => payload),
     );
     const ends = payloads.map(

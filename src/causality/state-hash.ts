@@ -8,17 +8,23 @@
 import { hex } from "../base/bytes.ts";
 import { hashKey, kernelWriter } from "../kernels/kernels.ts";
 import { type Actor, incarnationOf, writeNode } from "./actor.ts";
-import type { Siblings } from "./siblings.ts";
+import { ValueCursor, countWithRuns } from "./member-runs.ts";
+import type { Record } from "./record.ts";
 
 const scratch = kernelWriter();
 const words = new Uint32Array(4);
 const hash = new Uint8Array(8);
 
-export function etagOf<P>(state: Siblings<P>): string {
+export function etagOf(state: Record): string {
   scratch.reset();
   for (const { actor, counterMax, values } of state) {
-    writeEntryHead(actor, counterMax, values.length);
-    for (const { counter } of values) scratch.u64(counter);
+    writeEntryHead(actor, counterMax, countWithRuns(values));
+    for (const { counter, payload } of values) {
+      if (payload.run !== undefined)
+        for (const cursor = ValueCursor.of(payload.run); cursor.next();)
+          scratch.u64(cursor.counter);
+      scratch.u64(counter);
+    }
   }
   return hashScratch();
 }

@@ -15,6 +15,7 @@ import { Abandoned, Meter } from "./limits/meter.ts";
 import { Failure, type Reply, decodeReply, encodeReply } from "./reply.ts";
 import { Room, type RoomSetting, WritesElsewhere } from "./limits/room.ts";
 import { repliesOfTurn } from "./run-words.ts";
+import { type Excerpt, excerptFor } from "./values/excerpt.ts";
 import { type StoredEntry, entryOf, storedOf } from "./values/stored-entry.ts";
 import type { TurnWork } from "./limits/turn-work.ts";
 import { textLengthOf } from "./values/typed-value.ts";
@@ -49,7 +50,8 @@ export function runCall(
   const entries = new Map(
     others.map((other) => [other.key, decodedOnDemand(other.entry, meter, entryOf)] as const),
   );
-  entries.set(key, entryOf(current));
+  const excerpt = excerptFor(call, current);
+  entries.set(key, entryOf(excerpt?.stored ?? current));
   const room = new Room(entries, key, setting, meter);
   const replies = new ReplyList();
   try {
@@ -72,7 +74,7 @@ export function runCall(
   } finally {
     turn?.add(meter.spent);
   }
-  return { change: changeOf(room, key, setting), result: replies.finish() };
+  return { change: changeOf(room, key, setting, excerpt), result: replies.finish() };
 }
 
 /** Encodes each reply at once: the next command may change the collection that it shows. */
@@ -102,14 +104,20 @@ function elsewhere(key: string): Uint8Array {
   return writer.finish();
 }
 
-function changeOf(room: Room, key: string, { bytesMax }: RoomSetting): Change {
+function changeOf(
+  room: Room,
+  key: string,
+  { bytesMax }: RoomSetting,
+  excerpt: Excerpt | undefined,
+): Change {
   if (!room.isChanged) return "none";
   const entry = room.entry(key);
   if (entry === undefined) return "deleted";
   // A script can put one long string into a list many times, and encoding would copy each.
   const length = entry.value.kind === "string" ? 0 : textLengthOf(entry.value);
   expectRoomFor(length, { valueBytesMax: bytesMax }, ", and a list, hash or set is one value");
-  return storedOf(entry);
+  const stored = storedOf(entry);
+  return excerpt === undefined ? stored : { ...stored, bytes: excerpt.splice(entry.value) };
 }
 
 /** @throws DecodeError */

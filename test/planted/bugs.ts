@@ -33,6 +33,7 @@ import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SECOND_FAULTS } from "./second-fault-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
+import { QUICK_UPDATES } from "./quick-update-bugs.ts";
 import { SLABS } from "./slab-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
@@ -59,6 +60,7 @@ export const OWN_RUN_NAMES = [
   "one store",
   "deep store",
   "block cache",
+  "quick updates",
   "trees",
   "moving ring",
   "shapes",
@@ -801,6 +803,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LARGE,
   ...LEVELS,
   ...SLABS,
+  ...QUICK_UPDATES,
   ...LINKS,
   ...BUCKETS,
   ...CONNECTIONS,

@@ -49,6 +49,7 @@ import {
 import { runPages } from "../support/scenarios/pages-run.ts";
 import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
 import { runPoints } from "../support/scenarios/points-run.ts";
+import { runQuickUpdates } from "../support/scenarios/quick-updates-run.ts";
 import { runQuotas } from "../support/scenarios/quota-run.ts";
 import { runRareSituations } from "../support/scenarios/rare-run.ts";
 import { runExpiredExports } from "../support/scenarios/expired-export-run.ts";
@@ -116,6 +117,10 @@ export const OWN_RUNS = {
   "one store": (seed) => brokenStore(seed),
   "deep store": (seed) => brokenStore(seed, { isDeep: true, callsMax: 4000 }),
   "block cache": (seed) => runBlockCache(seed),
+  "quick updates": (seed) => {
+    runQuickUpdates(seed);
+    return "";
+  },
   blobs: (seed) => runBlobs(seed),
   trees: (seed) => new MerkleCrashRun(seed).run(),
   "moving ring": brokenRing,

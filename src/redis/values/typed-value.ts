@@ -43,29 +43,29 @@ export function encodeValue(value: Value): StoredValue {
 }
 
 function jsonOf(value: Exclude<Value, { readonly kind: "string" }>): string {
-  switch (value.kind) {
-    case "hash":
-      return objectOf(value.items, (text) => JSON.stringify(jsonTextOf(text)));
-    case "list":
-    case "set":
-      return JSON.stringify([...value.items].map(jsonTextOf));
-    case "zset":
-      return objectOf(value.items, (score) =>
-        Number.isFinite(score) ? scoreText(score) : `"${scoreText(score)}"`,
-      );
-  }
+  if (value.kind === "hash" || value.kind === "zset") return `{${memberTexts(value).join(",")}}`;
+  return JSON.stringify([...value.items].map(jsonTextOf));
+}
+
+/** The JSON text `"name":value` of each member. */
+export function memberTexts(value: ValueOf<"hash" | "zset">): string[] {
+  if (value.kind === "hash")
+    return pairsOf(value.items, (text) => JSON.stringify(jsonTextOf(text)));
+  return pairsOf(value.items, (score) =>
+    Number.isFinite(score) ? scoreText(score) : `"${scoreText(score)}"`,
+  );
 }
 
 /** An object would put names that look like numbers first. */
-function objectOf<Member>(
+function pairsOf<Member>(
   members: ReadonlyMap<string, Member>,
   write: (value: Member) => string,
-): string {
+): string[] {
   const written: string[] = [];
   members.forEach((value, name) =>
     written.push(`${JSON.stringify(jsonTextOf(name))}:${write(value)}`),
   );
-  return `{${written.join(",")}}`;
+  return written;
 }
 
 /** The total length of its strings. Its encoding has at least as many bytes. */

@@ -2,7 +2,8 @@
 import { HutchError } from "../../../base/errors.ts";
 import { decodeChange, takesAway } from "../../../causality/change.ts";
 import { type Dots, satisfies, seenOf } from "../../../causality/session-token.ts";
-import { type Record, decodeRecord } from "../../../causality/record.ts";
+import { decodeAbridged } from "../../../causality/abridged-record.ts";
+import type { Record } from "../../../causality/record.ts";
 import { deathOf } from "../../../causality/retention.ts";
 import { knowsAll } from "../../../causality/siblings.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
@@ -111,7 +112,7 @@ export class ReadBeforeWrite {
    */
   async #join(write: PendingWrite, value: Uint8Array): Promise<void> {
     const { place, request } = write;
-    const shown = decodeRecord(value);
+    const shown = decodeAbridged(value);
     const { store } = this.#node;
     // Most commands are no deletes, and must not fetch missed values into the reserve. Another replica runs them.
     const isShort = request.condition.kind === "command" && !store.hasRoomFor("put");

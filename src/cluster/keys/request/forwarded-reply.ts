@@ -6,6 +6,7 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Waiter } from "../../../base/concurrency/waiter.ts";
+import { decodeAbridged } from "../../../causality/abridged-record.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
@@ -64,7 +65,7 @@ export function writtenOf(
   if (reply.kind !== "coordinated") throw new HutchError("internal", "Cannot use the peer's reply");
   const { context, acks, session, isReplay, result, nowMs } = reply;
   let { record } = reply;
-  let minted = record.length === 0 ? [] : decodeRecord(record);
+  let minted = record.length === 0 ? [] : decodeAbridged(record);
   if (reply.isValueOmitted) {
     minted = withValue(minted, request.value);
     // Only linked clusters are sent the record from here.

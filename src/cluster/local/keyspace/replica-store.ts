@@ -19,9 +19,12 @@ export function systemKey(name: string): Uint8Array {
  * A stored record that has a valid checksum but cannot be decoded is corrupt: the result is `data-corrupt`, never
  * "absent".
  */
-export function decodeStored(bytes: Uint8Array): Record {
+export function decodeStored(
+  bytes: Uint8Array,
+  decode: typeof decodeRecord = decodeRecord,
+): Record {
   try {
-    return decodeRecord(bytes);
+    return decode(bytes);
   } catch (thrown) {
     throw asCorruption(thrown);
   }

@@ -2,6 +2,7 @@
 import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
+import { decodeAbridged } from "../../../causality/abridged-record.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { MergeMessage, PeerReply } from "../../peers/peer-messages.ts";
@@ -97,7 +98,7 @@ class Merge implements Decision {
       );
     const place = node.buckets.locate(internalKey);
     if (!node.cluster.isOwner(place)) throw notOwner(node.view, place);
-    const incoming = recordIn(record);
+    const incoming = recordIn(record, decodeAbridged);
     const source = { node: this.#from, purpose, ownedSince: 0 };
     // A state from a linked cluster may be older than unrelated local tombstones, so the floor does not apply.
     const isVerified = purpose === "link";
@@ -133,6 +134,6 @@ async function untilAdmitted(
 }
 
 /** Throws `bad-request` for a malformed state. */
-export function recordIn(record: Uint8Array): Record {
-  return readSent(() => decodeRecord(record), "Cannot read the state: ");
+export function recordIn(record: Uint8Array, decode: typeof decodeRecord = decodeRecord): Record {
+  return readSent(() => decode(record), "Cannot read the state: ");
 }

@@ -10,7 +10,7 @@ import { type Actor, dotText } from "../../../causality/actor.ts";
 import { EMPTY_CONTEXT } from "../../../causality/causal-context.ts";
 import type { ContextTokens } from "../../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../../causality/distinct.ts";
-import { shownValues } from "../../../causality/fold.ts";
+import { deferValue, isValueDeferred, shownValues } from "../../../causality/fold.ts";
 import { type LargeValue, largeValueIn, shownMetadata } from "../../../causality/large-value.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { NO_METADATA, type Payload, type PayloadMetadata } from "../../../causality/payload.ts";
@@ -52,7 +52,8 @@ export class SiblingView implements Sibling {
     this.isDeleted = isDeleted;
     this.isMerged = payload.isMerged === true;
     this.large = !isDeleted && payload.meta.length > 0 ? largeValueIn(payload) : undefined;
-    this.value = isDeleted || this.large !== undefined ? EMPTY_BYTES : payload.value;
+    const isDeferred = !isDeleted && isValueDeferred(payload);
+    this.value = isDeleted || isDeferred || this.large !== undefined ? EMPTY_BYTES : payload.value;
     this.contentType = isDeleted ? "" : payload.contentType;
     this.contentEncoding = isDeleted ? "" : payload.contentEncoding;
     const meta = isDeleted ? NO_METADATA : payload.meta;
@@ -60,6 +61,7 @@ export class SiblingView implements Sibling {
     this.expiresAtMs = payload.expiresAtMs;
     this.actor = actor;
     this.counter = counter;
+    if (isDeferred) deferValue(this, () => payload.value);
   }
 
   get dot(): string {

@@ -19,13 +19,26 @@
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
 import { attempt, CorruptionError, HutchError } from "../../../base/errors.ts";
+import {
+  ABRIDGED_BYTES_MIN,
+  absorbs,
+  decodeAbridged,
+  isAbridged,
+} from "../../../causality/abridged-record.ts";
+import { decodeChange } from "../../../causality/change.ts";
 import type { Actor } from "../../../causality/actor.ts";
 import { counterOf } from "../../../causality/causal-context.ts";
 import type { DecodedContext } from "../../../causality/context-token.ts";
 import { type HybridClock, type Observation, hlcOfWallMs } from "../../../causality/hlc.ts";
 import { collapse } from "../../../causality/lww.ts";
 import { siblingCount } from "../../../causality/pieces.ts";
-import { type Record, encodeRecord, supersedes, onlyPayloadOf } from "../../../causality/record.ts";
+import {
+  type Record,
+  decodeRecord,
+  encodeRecord,
+  supersedes,
+  onlyPayloadOf,
+} from "../../../causality/record.ts";
 import { entryOf, knowsAll, merge, valueCount } from "../../../causality/siblings.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
@@ -39,6 +52,7 @@ import {
   encodeRemembered,
   idempotencyKeyOf,
 } from "./idempotency.ts";
+import { encodeState } from "./join-states.ts";
 import type { KeyAnswer, KeyAnswers } from "./key-state.ts";
 import type { MergeGate, MergeOptions } from "./merge-gate.ts";
 import type { SideEntry } from "../../peers/peer-messages.ts";
@@ -460,7 +474,7 @@ export class Replica {
     options: MergeOptions,
   ): Promise<void> {
     if (this.gate === undefined || !isSuspectState(thrown)) throw thrown;
-    return this.gate.consider(place, incoming, options);
+    return this.gate.consider(place, unabridged(incoming, options), options);
   }
 
   /**
@@ -476,9 +490,31 @@ export class Replica {
     const isNewer =
       stored !== undefined && encoded !== undefined && supersedes(encoded, stored.value);
     if (!isNewer || this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true)
-      return this.joinDecoded(place, stored, incoming, options);
+      return (
+        this.joinAbridged(place, stored, incoming, options) ??
+        this.joinDecoded(place, stored, unabridged(incoming, options), options)
+      );
     this.counters.merged++;
     refuseOversized(encoded.length, side?.value.length ?? 0, 1);
+    return { stored, after: encoded };
+  }
+
+  /** Takes the bytes of an updated set as they are, if the stored state adds nothing to them. */
+  private joinAbridged(
+    place: KeyPlace,
+    stored: StoreRead | undefined,
+    incoming: Record,
+    { encoded, side, isVerified }: MergeOptions,
+  ): JoinedState | undefined {
+    if (stored === undefined || encoded === undefined || !isAbridged(incoming)) return undefined;
+    if (place.bucket.properties.conflicts === "lww" || !absorbs(encoded, stored.value))
+      return undefined;
+    if (isVerified !== true && this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true)
+      this.checkNotSuspect(place, decodeStored(stored.value, decodeAbridged), incoming);
+    if (side === undefined && equalBytes(encoded, stored.value))
+      return { stored, after: undefined };
+    this.counters.merged++;
+    refuseOversized(encoded.length, side?.value.length ?? 0, siblingCount(incoming));
     return { stored, after: encoded };
   }
 
@@ -585,8 +621,16 @@ export class Replica {
  * Decodes the stored record as the base of a write. A CRDT update keeps most of it, and one copy of the whole is
  * cheaper than a copy of each piece.
  */
-function writtenOn({ kind }: WriteRequest, { value }: StoreRead): Record {
-  return decodeStored(kind === "patch" ? value.slice() : value);
+function writtenOn(request: WriteRequest, { value }: StoreRead): Record {
+  if (request.kind !== "patch") return decodeStored(value);
+  if (value.length < ABRIDGED_BYTES_MIN) return decodeStored(value.slice());
+  // `decideChange` reports a malformed change.
+  const change = attempt(HutchError, () => decodeChange(request.value));
+  return decodeStored(value.slice(), (bytes) => decodeAbridged(bytes, change));
+}
+
+function unabridged(incoming: Record, { encoded }: MergeOptions): Record {
+  return isAbridged(incoming) ? decodeRecord(encoded ?? encodeState(incoming)) : incoming;
 }
 
 /** True if the result of a merge is the incoming state, and that has one value. */

@@ -1,0 +1,74 @@
+/** Mistakes in the updates of collections that decode only some members. */
+import type { Edit, PlantedBug } from "./bugs.ts";
+
+function bug(name: string, what: string, edit: Edit): PlantedBug {
+  return { name, what, foundBy: "quick updates", edits: [edit] };
+}
+
+export const QUICK_UPDATES: readonly PlantedBug[] = [
+  bug("named-member-in-run", "A member that a change names stays encoded.", {
+    file: "causality/abridged-record.ts",
+    find: "named.size === 0 ||",
+    replace: "true ||",
+  }),
+  bug("run-newer-than-representative", "A run hides the newest member.", {
+    file: "causality/abridged-record.ts",
+    find: "cursor.hlc >= hlc",
+    replace: "true",
+  }),
+  bug("run-outlives-representative", "A run hides the member that lives longest.", {
+    file: "causality/abridged-record.ts",
+    find: "cursor.expiresAtMs >= expiresAtMs",
+    replace: "true",
+  }),
+  bug("run-spans-fields", "A run has members of several fields.", {
+    file: "causality/abridged-record.ts",
+    find: "2 + bytes[valueStart + 1]!",
+    replace: "1",
+  }),
+  bug("run-deleted-whole", "The deletion of a field judges a run by one dot.", {
+    file: "causality/abridged-record.ts",
+    find: '"delete") return decodeRecord(bytes);',
+    replace: '"delete") continue;',
+  }),
+  bug("run-not-validated", "A malformed member passes in a run.", {
+    file: "causality/abridged-record.ts",
+    find: "bits >= 0x80",
+    replace: "false",
+  }),
+  bug("run-keeps-distances", "A run is copied although its entry has a new counter.", {
+    file: "causality/member-runs.ts",
+    find: "counterMax === run.counterMax",
+    replace: "true",
+  }),
+  bug("absorbs-newer-entry", "A record replaces one with a later dot.", {
+    file: "causality/abridged-record.ts",
+    find: " || newerMax < olderMax",
+    replace: "",
+  }),
+  bug("absorbs-removal", "A record brings a removed member back.", {
+    file: "causality/abridged-record.ts",
+    find: "sent.counter) return false;",
+    replace: "sent.counter) continue;",
+  }),
+  bug("absorbs-touch", "A record undoes a touch.", {
+    file: "causality/abridged-record.ts",
+    find: "sent.end - sent.payloadStart",
+    replace: "0",
+  }),
+  bug("excerpt-of-malformed-text", "Text after the last member is ignored.", {
+    file: "redis/values/excerpt.ts",
+    find: 'json.slice(at) === "}"',
+    replace: "true",
+  }),
+  bug("excerpt-lacks-member", "An excerpt has only the first field of HSET.", {
+    file: "redis/values/excerpt.ts",
+    find: '["HSET", fields]',
+    replace: '["HSET", first]',
+  }),
+  bug("excerpt-repeats-member", "A replaced member is also appended.", {
+    file: "redis/values/excerpt.ts",
+    find: "written.delete(name);",
+    replace: "",
+  }),
+];
