@@ -8,7 +8,7 @@ import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
 import { readNode } from "./actor.ts";
 import type { Change } from "./change.ts";
-import { ValueCursor } from "./member-runs.ts";
+import { HIGH_BITS, ValueCursor, wordsOf } from "./member-runs.ts";
 import { MEMBER_CODE, encodePart, expectPart } from "./parts.ts";
 import { type Payload, readPayloadHead } from "./payload.ts";
 import {
@@ -34,7 +34,7 @@ export function decodeAbridged(bytes: Uint8Array, change?: Change): Record {
     if (step.word === "delete") return decodeRecord(bytes);
     if (step.word === "increment") continue;
     const part = encodePart({ type: "member", field: step.field, json: step.json });
-    named.add(hashOf(part, 0, part.length));
+    if (part.length >= 4) named.add(hashOf(wordsOf(part), 0, part.length));
   }
   return decodeAny(bytes, (reader, counterMax) => readRuns(reader, counterMax, named));
 }
@@ -70,7 +70,7 @@ function readRuns(
       isNextUnnamed &&
       cursor.hlc >= hlc &&
       cursor.expiresAtMs >= expiresAtMs &&
-      isSame(bytes, valueStart, bytes, cursor.valueStart, 2 + bytes[valueStart + 1]!);
+      isSame(cursor.words, valueStart, cursor.words, cursor.valueStart, 2 + bytes[valueStart + 1]!);
     if (isRepresented) {
       count++;
       valueBytes += end - valueStart;
@@ -87,36 +87,36 @@ function readRuns(
   return values;
 }
 
-/** Also validates the member. A field whose length takes two bytes gets no runs. */
+/** Also validates it. A member that is shorter than a word, or whose field has 128 bytes or more, joins no run. */
 function isUnnamedMember(
   bytes: Uint8Array,
   cursor: ValueCursor,
   named: ReadonlySet<number>,
 ): boolean {
-  const { isBarePart, valueStart, end } = cursor;
-  if (!isBarePart || bytes[valueStart] !== MEMBER_CODE) return false;
+  const { isBarePart, valueStart, end, words } = cursor;
+  if (!isBarePart || end - valueStart < 4 || bytes[valueStart] !== MEMBER_CODE) return false;
   const fieldBytes = bytes[valueStart + 1] ?? 0;
   if (fieldBytes >= 0x80 || end - valueStart <= 2 + fieldBytes) return false;
-  let bits = 0;
-  for (let at = valueStart; at < end; at++) bits |= bytes[at]!;
-  if (bits >= 0x80) expectPart(bytes.subarray(valueStart, end));
-  return named.size === 0 || !named.has(hashOf(bytes, valueStart, end));
+  let bits = words.getInt32(end - 4, true);
+  for (let at = valueStart; at + 4 < end; at += 4) bits |= words.getInt32(at, true);
+  if ((bits & HIGH_BITS) !== 0) expectPart(bytes.subarray(valueStart, end));
+  return named.size === 0 || !named.has(hashOf(words, valueStart, end));
 }
 
-function hashOf(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0;
-  for (let at = start; at < end; at++) hash = ((hash << 5) - hash + bytes[at]!) | 0;
+/** Takes at least four bytes. The last word may overlap the one before it. */
+function hashOf(words: DataView, start: number, end: number): number {
+  let hash = words.getInt32(end - 4, true);
+  for (let at = start; at + 4 < end; at += 4)
+    hash = Math.imul(hash, 0x01000193) ^ words.getInt32(at, true);
   return hash;
 }
 
-function isSame(
-  a: Uint8Array,
-  aStart: number,
-  b: Uint8Array,
-  bStart: number,
-  length: number,
-): boolean {
-  for (let i = 0; i < length; i++) if (a[aStart + i] !== b[bStart + i]) return false;
+function isSame(a: DataView, aStart: number, b: DataView, bStart: number, length: number): boolean {
+  if (bStart + length > b.byteLength) return false;
+  let i = 0;
+  for (; i + 4 <= length; i += 4)
+    if (a.getInt32(aStart + i, true) !== b.getInt32(bStart + i, true)) return false;
+  for (; i < length; i++) if (a.getUint8(aStart + i) !== b.getUint8(bStart + i)) return false;
   return true;
 }
 
@@ -152,8 +152,7 @@ function absorbsEntry(newer: ByteReader, older: ByteReader): boolean {
     while (held.counter < sent.counter && held.next());
     if (held.counter !== sent.counter) return false;
     const length = sent.end - sent.payloadStart;
-    if (!isSame(newer.bytes, sent.payloadStart, older.bytes, held.payloadStart, length))
-      return false;
+    if (!isSame(sent.words, sent.payloadStart, held.words, held.payloadStart, length)) return false;
   }
   while (held.next());
   return true;

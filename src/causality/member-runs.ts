@@ -8,6 +8,7 @@
 import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { utf8Text } from "../base/bytes.ts";
+import { byteText } from "../redis/byte-text.ts";
 import {
   HAS_EXPIRY,
   HAS_HLC,
@@ -17,6 +18,8 @@ import {
   readPayloadHead,
 } from "./payload.ts";
 
+/** The highest bit of each byte of a word. */
+export const HIGH_BITS: number = 0x80808080 | 0;
 const BEYOND_ASCII = /[\x80-\xff]/;
 
 /** Steps through the encoded values of one entry. Throws `DecodeError`. */
@@ -30,11 +33,14 @@ export class ValueCursor {
   payloadStart = 0;
   valueStart = 0;
   end = 0;
+  /** The bytes of the reader, for loops that take four at a time. */
+  readonly words: DataView;
   readonly #reader: ByteReader;
   readonly #counterMax: number;
   #remaining: number;
 
   constructor(reader: ByteReader, counterMax: number, count: number) {
+    this.words = wordsOf(reader.bytes);
     this.#reader = reader;
     this.#counterMax = counterMax;
     this.#remaining = count;
@@ -48,7 +54,7 @@ export class ValueCursor {
     if (this.#remaining === 0) return false;
     this.#remaining--;
     const reader = this.#reader;
-    const counter = this.#counterMax - reader.varint();
+    const counter = this.#counterMax - this.#varint();
     if (counter <= this.counter) throw new DecodeError("Cannot read record: counters out of order");
     this.counter = counter;
     this.payloadStart = reader.offset;
@@ -64,15 +70,42 @@ export class ValueCursor {
     return true;
   }
 
+  /** `ByteReader.varint` without a loop, because the timestamps of each member take up to eight bytes. */
+  #varint(): number {
+    const reader = this.#reader;
+    const at = reader.offset;
+    if (at + 8 > reader.end) return reader.varint();
+    const low = this.words.getInt32(at, true);
+    const isShort = (~low & HIGH_BITS) !== 0;
+    const last = isShort ? low : this.words.getInt32(at + 4, true);
+    const ends = ~last & HIGH_BITS;
+    // The bits up to the end of the first byte without a continuation bit.
+    const mask = ends ^ ((ends - 1) | 0);
+    const top = septetsOf(last & mask);
+    if (!isShort && (ends === 0 || top >= 2 ** 25)) return reader.varint(); // which throws
+    reader.offset = at + (isShort ? 4 : 8) - (Math.clz32(mask) >> 3);
+    return isShort ? top : top * 2 ** 28 + septetsOf(low);
+  }
+
   #readBareHead(): boolean {
     const reader = this.#reader;
     const flags = reader.u8();
     if ((flags & ~(HAS_HLC | HAS_EXPIRY)) !== PART_KIND) return false;
     const hasHlc = (flags & HAS_HLC) !== 0;
-    this.hlc = hasHlc ? reader.varint() : this.counter;
-    this.expiresAtMs = (flags & HAS_EXPIRY) === 0 ? Infinity : reader.varint();
+    this.hlc = hasHlc ? this.#varint() : this.counter;
+    this.expiresAtMs = (flags & HAS_EXPIRY) === 0 ? Infinity : this.#varint();
     return this.hlc !== 0 && this.expiresAtMs !== 0 && hasHlc === (this.hlc !== this.counter);
   }
+}
+
+function septetsOf(word: number): number {
+  return (
+    (word & 0x7f) | ((word >> 1) & 0x3f80) | ((word >> 2) & 0x1fc000) | ((word >> 3) & 0xfe00000)
+  );
+}
+
+export function wordsOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** The number of values, including those in runs. */
@@ -86,13 +119,17 @@ export function countWithRuns(values: readonly { readonly payload: Payload }[]):
 export function writeRun(writer: ByteWriter, run: MemberRun, counterMax: number): void {
   const { bytes } = run;
   if (counterMax === run.counterMax) return writer.raw(bytes);
+  // Each distance has at most eight bytes, so the buffer is not replaced below.
+  writer.reserve(bytes.length + 8 * run.count);
+  const { buffer } = writer;
+  const target = wordsOf(buffer);
   for (const cursor = ValueCursor.of(run); cursor.next();) {
-    const { counter, payloadStart, end } = cursor;
+    const { counter, payloadStart, end, words } = cursor;
     writer.varint(counterMax - counter);
-    writer.reserve(end - payloadStart);
-    const { buffer } = writer;
     let to = writer.length;
-    for (let at = payloadStart; at < end; at++) buffer[to++] = bytes[at]!;
+    let at = payloadStart;
+    for (; at + 4 <= end; at += 4, to += 4) target.setInt32(to, words.getInt32(at, true), true);
+    for (; at < end; at++) buffer[to++] = bytes[at]!;
     writer.length = to;
   }
 }
@@ -101,7 +138,7 @@ export function writeRun(writer: ByteWriter, run: MemberRun, counterMax: number)
 export function addMembers(texts: Set<string>, run: MemberRun): void {
   const { bytes } = run;
   // One string for the whole run costs far less than a decoder call for each member.
-  const latin1 = Buffer.prototype.toString.call(bytes, "latin1");
+  const latin1 = byteText(bytes);
   for (const cursor = ValueCursor.of(run); cursor.next();) {
     const start = cursor.valueStart + 2 + bytes[cursor.valueStart + 1]!;
     const text = latin1.slice(start, cursor.end);

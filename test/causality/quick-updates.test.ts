@@ -21,6 +21,6 @@ test("members that stay encoded count towards the limit of a set", () => {
   const full = encodeState(changeParts([], all, setting));
   const apply = (change: Change) =>
     changeParts(decodeAbridged(full, change), change, { ...setting, counter: 2 * PARTS_MAX });
-  expect(valueCount(apply(adding(500)))).toBeLessThan(10);
+  expect(valueCount(apply(adding(500)))).toBeLessThan(20);
   expect(() => apply(adding(-1))).toThrow(`${PARTS_MAX + 1} counts`);
 });

@@ -10,6 +10,8 @@ import { MAC_BYTES, seal } from "../../src/causality/mac.ts";
 import { decodeChange } from "../../src/causality/change.ts";
 import { decodeMemo, decodePart, encodeMemo, encodePart } from "../../src/causality/parts.ts";
 import { readPayloadHead, writePayloadHead, type Payload } from "../../src/causality/payload.ts";
+import { decodeAbridged } from "../../src/causality/abridged-record.ts";
+import { etagOf } from "../../src/causality/state-hash.ts";
 import { recordFromJson, recordToJson } from "../../src/causality/record-json.ts";
 import {
   decodeRecord,
@@ -59,13 +61,18 @@ const records: readonly Decoder[] = [
     covers: [
       "causality/record.ts decodeRecord",
       "causality/record.ts decodeSingle",
+      "causality/record.ts decodeAny",
+      "causality/abridged-record.ts decodeAbridged",
       "causality/actor.ts readActor",
       "causality/actor.ts readNode",
       "causality/actor.ts readIncarnation",
     ],
     valid: arbitraryRecord.map(bytesOf),
     decode: (input) => {
+      const abridged = decodeAbridged(input);
       const record = decodeRecord(input);
+      if (etagOf(abridged) !== etagOf(record))
+        throw new Error("the abridged record has other dots");
       const single = decodeSingle(input);
       if (isPlainValue(input) && single?.payload.expiresAtMs !== 0)
         throw new Error("a plain value expires");

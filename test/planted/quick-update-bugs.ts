@@ -33,7 +33,7 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("run-not-validated", "A malformed member passes in a run.", {
     file: "causality/abridged-record.ts",
-    find: "bits >= 0x80",
+    find: "(bits & HIGH_BITS) !== 0",
     replace: "false",
   }),
   bug("run-keeps-distances", "A run is copied although its entry has a new counter.", {

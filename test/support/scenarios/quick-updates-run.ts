@@ -42,6 +42,7 @@ export function runQuickUpdates(seed: number | string): {
 function runSets(random: Prng): { abridged: number; absorbed: number } {
   const counts = { abridged: 0, absorbed: 0 };
   const states: Record[] = ACTORS.map(() => []);
+  const stride = Math.floor(2 ** (5 + 40 * random.float()));
   const history: Record[] = [[]];
   const [hasFields, expires] = [random.chance(0.7), random.chance(0.5)];
   for (let step = 1; step <= STEPS; step++) {
@@ -51,8 +52,8 @@ function runSets(random: Prng): { abridged: number; absorbed: number } {
     const setting = {
       actor: ACTORS[at]!,
       holder: ACTORS[at]!,
-      counter: step * 2 ** 40,
-      hlc: (step + random.pick([0, 0, 9])) * 2 ** 40,
+      counter: step * stride,
+      hlc: (step + random.pick([0, 0, 9])) * stride,
       nowMs: step,
       settledHlc: 0,
       context: random.chance(0.4) ? contextOf(random.pick(history)) : undefined,
