@@ -8,7 +8,6 @@
 import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { utf8Text } from "../base/bytes.ts";
-import { byteText } from "../redis/byte-text.ts";
 import {
   HAS_EXPIRY,
   HAS_HLC,
@@ -20,7 +19,6 @@ import {
 
 /** The highest bit of each byte of a word. */
 export const HIGH_BITS: number = 0x80808080 | 0;
-const BEYOND_ASCII = /[\x80-\xff]/;
 
 /** Steps through the encoded values of one entry. Throws `DecodeError`. */
 export class ValueCursor {
@@ -137,11 +135,13 @@ export function writeRun(writer: ByteWriter, run: MemberRun, counterMax: number)
 /** Adds the JSON text of each member to `texts`. */
 export function addMembers(texts: Set<string>, run: MemberRun): void {
   const { bytes } = run;
-  // One string for the whole run costs far less than a decoder call for each member.
-  const latin1 = byteText(bytes);
+  // One string for the whole run costs far less than a decoder call for each member. A zero marks other text.
+  const masked = new Uint8Array(bytes.length);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at]! < 0x80) masked[at] = bytes[at]!;
+  const ascii = utf8Text(masked)!;
   for (const cursor = ValueCursor.of(run); cursor.next();) {
     const start = cursor.valueStart + 2 + bytes[cursor.valueStart + 1]!;
-    const text = latin1.slice(start, cursor.end);
-    texts.add(BEYOND_ASCII.test(text) ? utf8Text(bytes.subarray(start, cursor.end))! : text);
+    const text = ascii.slice(start, cursor.end);
+    texts.add(text.includes("\0") ? utf8Text(bytes.subarray(start, cursor.end))! : text);
   }
 }

@@ -63,6 +63,7 @@ const records: readonly Decoder[] = [
       "causality/record.ts decodeSingle",
       "causality/record.ts decodeAny",
       "causality/abridged-record.ts decodeAbridged",
+      "causality/member-runs.ts",
       "causality/actor.ts readActor",
       "causality/actor.ts readNode",
       "causality/actor.ts readIncarnation",

@@ -3,6 +3,9 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { HutchError } from "../../../../src/base/errors.ts";
+import { absorbs, decodeAbridged } from "../../../../src/causality/abridged-record.ts";
+import { encodePart } from "../../../../src/causality/parts.ts";
+import { plainValue } from "../../../../src/causality/payload.ts";
 import { joinActor } from "../../../../src/causality/actor.ts";
 import {
   type Record,
@@ -66,7 +69,8 @@ function joined(
   replica.isLost = () => isLost;
   replica.clock.last = replica.counters.merged = replica.counters.conflictsDropped = 0;
   try {
-    const { after } = replica.join(place, decodeRecord(incoming), { ...options, ...more });
+    const decode = more.encoded === undefined ? decodeRecord : decodeAbridged;
+    const { after } = replica.join(place, decode(incoming), { ...options, ...more });
     return { after: after?.toHex(), hlc: replica.clock.last, ...replica.counters };
   } catch (thrown) {
     if (thrown instanceof HutchError) return thrown.code;
@@ -84,6 +88,38 @@ test("a join has the same result and effects with and without the incoming bytes
       if (typeof result !== "string" && stored && supersedes(incoming, stored)) shortcuts++;
     }),
     { numRuns: RUNS },
+  );
+  expect(shortcuts).toBeGreaterThan(RUNS / 20);
+});
+
+/** A set that lacks one member. Its last dots may be those of plain values. */
+const largeSet = fc
+  .tuple(fc.integer({ min: 40, max: 43 }), fc.nat(2))
+  .map(([counterMax, removed]) => {
+    const values = Array.from({ length: counterMax }, (_, at) => {
+      const payload = plainValue(
+        at + 1,
+        encodePart({ type: "member", field: "", json: `"m${at}"` }),
+      );
+      return {
+        counter: at + 1,
+        payload: at > 40 ? payload : { ...payload, piece: "part" as const },
+      };
+    });
+    return encodeState([
+      { actor: joinActor("00000000000000a1", 1), counterMax, values: values.toSpliced(removed, 1) },
+    ]);
+  });
+
+test("a join of large sets has the same result and effects whether or not it decodes their members", () => {
+  let shortcuts = 0;
+  fc.assert(
+    fc.property(situation, largeSet, largeSet, (others, stored, incoming) => {
+      const drawn = { ...others, stored, incoming };
+      expect(joined(drawn, { encoded: incoming })).toEqual(joined(drawn, {}));
+      if (absorbs(incoming, stored)) shortcuts++;
+    }),
+    { numRuns: RUNS, seed: 1 },
   );
   expect(shortcuts).toBeGreaterThan(RUNS / 20);
 });
