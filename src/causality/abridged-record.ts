@@ -5,10 +5,11 @@
  * for. It must not be given to `merge` or `discard`, which judge each dot.
  */
 import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
+import { equalBytes } from "../base/bytes.ts";
 import { attempt } from "../base/errors.ts";
 import { readNode } from "./actor.ts";
 import type { Change } from "./change.ts";
-import { HIGH_BITS, ValueCursor, wordsOf } from "./member-runs.ts";
+import { HIGH_BITS, ValueCursor, isSame, wordsOf } from "./member-runs.ts";
 import { MEMBER_CODE, encodePart, expectPart } from "./parts.ts";
 import { type Payload, readPayloadHead } from "./payload.ts";
 import {
@@ -23,6 +24,7 @@ import type { DottedValue } from "./siblings.ts";
 
 /** A shorter record has too few members to gain anything. */
 export const ABRIDGED_BYTES_MIN = 256;
+const WORDWISE_BYTES_MIN = 4096;
 
 /** Accepts exactly the bytes that `decodeRecord` accepts. The members that `change` names are in no run. */
 export function decodeAbridged(bytes: Uint8Array, change?: Change): Record {
@@ -111,13 +113,10 @@ function hashOf(words: DataView, start: number, end: number): number {
   return hash;
 }
 
-function isSame(a: DataView, aStart: number, b: DataView, bStart: number, length: number): boolean {
-  if (bStart + length > b.byteLength) return false;
-  let i = 0;
-  for (; i + 4 <= length; i += 4)
-    if (a.getInt32(aStart + i, true) !== b.getInt32(bStart + i, true)) return false;
-  for (; i < length; i++) if (a.getUint8(aStart + i) !== b.getUint8(bStart + i)) return false;
-  return true;
+/** `equalBytes`, a word at a time where that pays for the two views. */
+export function equalRecords(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length || a.length < WORDWISE_BYTES_MIN) return equalBytes(a, b);
+  return isSame(wordsOf(a), 0, wordsOf(b), 0, a.length);
 }
 
 /** True only if the merge of two records is `newer`, byte for byte. Records with different actors give false. */
@@ -149,10 +148,7 @@ function absorbsEntry(newer: ByteReader, older: ByteReader): boolean {
   const held = new ValueCursor(older, olderMax, older.varint());
   while (sent.next()) {
     if (sent.counter > olderMax) continue;
-    while (held.counter < sent.counter && held.next());
-    if (held.counter !== sent.counter) return false;
-    const length = sent.end - sent.payloadStart;
-    if (!isSame(sent.words, sent.payloadStart, held.words, held.payloadStart, length)) return false;
+    while (!held.skipIfSame(sent)) if (!held.next()) return false;
   }
   while (held.next());
   return true;

@@ -68,6 +68,20 @@ export class ValueCursor {
     return true;
   }
 
+  /** Passes the next value without parsing it, if it has the counter and the bytes of the value at `other`. */
+  skipIfSame(other: ValueCursor): boolean {
+    if (this.#remaining === 0) return false;
+    const reader = this.#reader;
+    const start = reader.offset;
+    const length = other.end - other.payloadStart;
+    const isEqual =
+      this.#counterMax - this.#varint() === other.counter &&
+      isSame(other.words, other.payloadStart, this.words, reader.offset, length);
+    reader.offset = isEqual ? reader.offset + length : start;
+    if (isEqual) this.#remaining--;
+    return isEqual;
+  }
+
   /** `ByteReader.varint` without a loop, because the timestamps of each member take up to eight bytes. */
   #varint(): number {
     const reader = this.#reader;
@@ -94,6 +108,21 @@ export class ValueCursor {
     this.expiresAtMs = (flags & HAS_EXPIRY) === 0 ? Infinity : this.#varint();
     return this.hlc !== 0 && this.expiresAtMs !== 0 && hasHlc === (this.hlc !== this.counter);
   }
+}
+
+export function isSame(
+  a: DataView,
+  aStart: number,
+  b: DataView,
+  bStart: number,
+  length: number,
+): boolean {
+  if (bStart + length > b.byteLength) return false;
+  let i = 0;
+  for (; i + 4 <= length; i += 4)
+    if (a.getInt32(aStart + i, true) !== b.getInt32(bStart + i, true)) return false;
+  for (; i < length; i++) if (a.getUint8(aStart + i) !== b.getUint8(bStart + i)) return false;
+  return true;
 }
 
 function septetsOf(word: number): number {

@@ -48,13 +48,13 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("absorbs-removal", "A record brings a removed member back.", {
     file: "causality/abridged-record.ts",
-    find: "sent.counter) return false;",
-    replace: "sent.counter) continue;",
+    find: "(!held.next()) return false;",
+    replace: "(!held.next()) break;",
   }),
   bug("absorbs-touch", "A record undoes a touch.", {
-    file: "causality/abridged-record.ts",
-    find: "sent.end - sent.payloadStart",
-    replace: "0",
+    file: "causality/member-runs.ts",
+    find: "isSame(other.words, other.payloadStart, this.words, reader.offset, length)",
+    replace: "true",
   }),
   bug("excerpt-of-malformed-text", "Text after the last member is ignored.", {
     file: "redis/values/excerpt.ts",

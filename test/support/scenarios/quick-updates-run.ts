@@ -105,7 +105,9 @@ function withoutNewDot(random: Prng, record: Record): Record {
     ...entry,
     values: entry.values.flatMap(({ counter, payload }) => {
       if (random.chance(0.97)) return [{ counter, payload }];
-      return isTouch ? [{ counter, payload: { ...payload, expiresAtMs: 9000 } }] : [];
+      return isTouch
+        ? [{ counter, payload: { ...payload, expiresAtMs: payload.expiresAtMs + 9 } }]
+        : [];
     }),
   }));
 }
