@@ -5,11 +5,10 @@
  * for. It must not be given to `merge` or `discard`, which judge each dot.
  */
 import { ByteReader, DecodeError } from "../base/encoding/byte-reader.ts";
-import { equalBytes } from "../base/bytes.ts";
 import { attempt } from "../base/errors.ts";
 import { readNode } from "./actor.ts";
 import type { Change } from "./change.ts";
-import { HIGH_BITS, ValueCursor, isSame, wordsOf } from "./member-runs.ts";
+import { ValueCursor, isSame } from "./member-runs.ts";
 import { MEMBER_CODE, encodePart, expectPart } from "./parts.ts";
 import { type Payload, readPayloadHead } from "./payload.ts";
 import {
@@ -24,7 +23,6 @@ import type { DottedValue } from "./siblings.ts";
 
 /** A shorter record has too few members to gain anything. */
 export const ABRIDGED_BYTES_MIN = 256;
-const WORDWISE_BYTES_MIN = 4096;
 
 /** Accepts exactly the bytes that `decodeRecord` accepts. The members that `change` names are in no run. */
 export function decodeAbridged(bytes: Uint8Array, change?: Change): Record {
@@ -36,7 +34,7 @@ export function decodeAbridged(bytes: Uint8Array, change?: Change): Record {
     if (step.word === "delete") return decodeRecord(bytes);
     if (step.word === "increment") continue;
     const part = encodePart({ type: "member", field: step.field, json: step.json });
-    if (part.length >= 4) named.add(hashOf(wordsOf(part), 0, part.length));
+    named.add(hashOf(part, 0, part.length));
   }
   return decodeAny(bytes, (reader, counterMax) => readRuns(reader, counterMax, named));
 }
@@ -72,7 +70,7 @@ function readRuns(
       isNextUnnamed &&
       cursor.hlc >= hlc &&
       cursor.expiresAtMs >= expiresAtMs &&
-      isSame(cursor.words, valueStart, cursor.words, cursor.valueStart, 2 + bytes[valueStart + 1]!);
+      isSame(bytes, valueStart, bytes, cursor.valueStart, 2 + bytes[valueStart + 1]!);
     if (isRepresented) {
       count++;
       valueBytes += end - valueStart;
@@ -89,34 +87,26 @@ function readRuns(
   return values;
 }
 
-/** Also validates it. A member that is shorter than a word, or whose field has 128 bytes or more, joins no run. */
+/** Also validates it. A member whose field has 128 bytes or more joins no run. */
 function isUnnamedMember(
   bytes: Uint8Array,
   cursor: ValueCursor,
   named: ReadonlySet<number>,
 ): boolean {
-  const { isBarePart, valueStart, end, words } = cursor;
-  if (!isBarePart || end - valueStart < 4 || bytes[valueStart] !== MEMBER_CODE) return false;
+  const { isBarePart, valueStart, end } = cursor;
+  if (!isBarePart || bytes[valueStart] !== MEMBER_CODE) return false;
   const fieldBytes = bytes[valueStart + 1] ?? 0;
   if (fieldBytes >= 0x80 || end - valueStart <= 2 + fieldBytes) return false;
-  let bits = words.getInt32(end - 4, true);
-  for (let at = valueStart; at + 4 < end; at += 4) bits |= words.getInt32(at, true);
-  if ((bits & HIGH_BITS) !== 0) expectPart(bytes.subarray(valueStart, end));
-  return named.size === 0 || !named.has(hashOf(words, valueStart, end));
+  let bits = 0;
+  for (let at = valueStart; at < end; at++) bits |= bytes[at]!;
+  if (bits >= 0x80) expectPart(bytes.subarray(valueStart, end));
+  return named.size === 0 || !named.has(hashOf(bytes, valueStart, end));
 }
 
-/** Takes at least four bytes. The last word may overlap the one before it. */
-function hashOf(words: DataView, start: number, end: number): number {
-  let hash = words.getInt32(end - 4, true);
-  for (let at = start; at + 4 < end; at += 4)
-    hash = Math.imul(hash, 0x01000193) ^ words.getInt32(at, true);
+function hashOf(bytes: Uint8Array, start: number, end: number): number {
+  let hash = 0;
+  for (let at = start; at < end; at++) hash = (Math.imul(hash, 31) + bytes[at]!) | 0;
   return hash;
-}
-
-/** `equalBytes`, a word at a time where that pays for the two views. */
-export function equalRecords(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length || a.length < WORDWISE_BYTES_MIN) return equalBytes(a, b);
-  return isSame(wordsOf(a), 0, wordsOf(b), 0, a.length);
 }
 
 /** True only if the merge of two records is `newer`, byte for byte. Records with different actors give false. */

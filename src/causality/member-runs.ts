@@ -17,9 +17,6 @@ import {
   readPayloadHead,
 } from "./payload.ts";
 
-/** The highest bit of each byte of a word. */
-export const HIGH_BITS: number = 0x80808080 | 0;
-
 /** Steps through the encoded values of one entry. Throws `DecodeError`. */
 export class ValueCursor {
   counter = 0;
@@ -31,14 +28,11 @@ export class ValueCursor {
   payloadStart = 0;
   valueStart = 0;
   end = 0;
-  /** The bytes of the reader, for loops that take four at a time. */
-  readonly words: DataView;
   readonly #reader: ByteReader;
   readonly #counterMax: number;
   #remaining: number;
 
   constructor(reader: ByteReader, counterMax: number, count: number) {
-    this.words = wordsOf(reader.bytes);
     this.#reader = reader;
     this.#counterMax = counterMax;
     this.#remaining = count;
@@ -52,7 +46,7 @@ export class ValueCursor {
     if (this.#remaining === 0) return false;
     this.#remaining--;
     const reader = this.#reader;
-    const counter = this.#counterMax - this.#varint();
+    const counter = this.#counterMax - reader.varint();
     if (counter <= this.counter) throw new DecodeError("Cannot read record: counters out of order");
     this.counter = counter;
     this.payloadStart = reader.offset;
@@ -75,28 +69,11 @@ export class ValueCursor {
     const start = reader.offset;
     const length = other.end - other.payloadStart;
     const isEqual =
-      this.#counterMax - this.#varint() === other.counter &&
-      isSame(other.words, other.payloadStart, this.words, reader.offset, length);
+      this.#counterMax - reader.varint() === other.counter &&
+      isSame(other.#reader.bytes, other.payloadStart, reader.bytes, reader.offset, length);
     reader.offset = isEqual ? reader.offset + length : start;
     if (isEqual) this.#remaining--;
     return isEqual;
-  }
-
-  /** `ByteReader.varint` without a loop, because the timestamps of each member take up to eight bytes. */
-  #varint(): number {
-    const reader = this.#reader;
-    const at = reader.offset;
-    if (at + 8 > reader.end) return reader.varint();
-    const low = this.words.getInt32(at, true);
-    const isShort = (~low & HIGH_BITS) !== 0;
-    const last = isShort ? low : this.words.getInt32(at + 4, true);
-    const ends = ~last & HIGH_BITS;
-    // The bits up to the end of the first byte without a continuation bit.
-    const mask = ends ^ ((ends - 1) | 0);
-    const top = septetsOf(last & mask);
-    if (!isShort && (ends === 0 || top >= 2 ** 25)) return reader.varint(); // which throws
-    reader.offset = at + (isShort ? 4 : 8) - (Math.clz32(mask) >> 3);
-    return isShort ? top : top * 2 ** 28 + septetsOf(low);
   }
 
   #readBareHead(): boolean {
@@ -104,35 +81,21 @@ export class ValueCursor {
     const flags = reader.u8();
     if ((flags & ~(HAS_HLC | HAS_EXPIRY)) !== PART_KIND) return false;
     const hasHlc = (flags & HAS_HLC) !== 0;
-    this.hlc = hasHlc ? this.#varint() : this.counter;
-    this.expiresAtMs = (flags & HAS_EXPIRY) === 0 ? Infinity : this.#varint();
+    this.hlc = hasHlc ? reader.varint() : this.counter;
+    this.expiresAtMs = (flags & HAS_EXPIRY) === 0 ? Infinity : reader.varint();
     return this.hlc !== 0 && this.expiresAtMs !== 0 && hasHlc === (this.hlc !== this.counter);
   }
 }
 
 export function isSame(
-  a: DataView,
+  a: Uint8Array,
   aStart: number,
-  b: DataView,
+  b: Uint8Array,
   bStart: number,
   length: number,
 ): boolean {
-  if (bStart + length > b.byteLength) return false;
-  let i = 0;
-  for (; i + 4 <= length; i += 4)
-    if (a.getInt32(aStart + i, true) !== b.getInt32(bStart + i, true)) return false;
-  for (; i < length; i++) if (a.getUint8(aStart + i) !== b.getUint8(bStart + i)) return false;
+  for (let i = 0; i < length; i++) if (a[aStart + i] !== b[bStart + i]) return false;
   return true;
-}
-
-function septetsOf(word: number): number {
-  return (
-    (word & 0x7f) | ((word >> 1) & 0x3f80) | ((word >> 2) & 0x1fc000) | ((word >> 3) & 0xfe00000)
-  );
-}
-
-export function wordsOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** The number of values, including those in runs. */
@@ -149,14 +112,11 @@ export function writeRun(writer: ByteWriter, run: MemberRun, counterMax: number)
   // Each distance has at most eight bytes, so the buffer is not replaced below.
   writer.reserve(bytes.length + 8 * run.count);
   const { buffer } = writer;
-  const target = wordsOf(buffer);
   for (const cursor = ValueCursor.of(run); cursor.next();) {
-    const { counter, payloadStart, end, words } = cursor;
+    const { counter, payloadStart, end } = cursor;
     writer.varint(counterMax - counter);
     let to = writer.length;
-    let at = payloadStart;
-    for (; at + 4 <= end; at += 4, to += 4) target.setInt32(to, words.getInt32(at, true), true);
-    for (; at < end; at++) buffer[to++] = bytes[at]!;
+    for (let at = payloadStart; at < end; at++) buffer[to++] = bytes[at]!;
     writer.length = to;
   }
 }

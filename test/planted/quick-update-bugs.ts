@@ -33,7 +33,7 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("run-not-validated", "A malformed member passes in a run.", {
     file: "causality/abridged-record.ts",
-    find: "(bits & HIGH_BITS) !== 0",
+    find: "bits >= 0x80",
     replace: "false",
   }),
   bug("run-keeps-distances", "A run is copied although its entry has a new counter.", {
@@ -53,7 +53,7 @@ export const QUICK_UPDATES: readonly PlantedBug[] = [
   }),
   bug("absorbs-touch", "A record undoes a touch.", {
     file: "causality/member-runs.ts",
-    find: "isSame(other.words, other.payloadStart, this.words, reader.offset, length)",
+    find: "isSame(other.#reader.bytes, other.payloadStart, reader.bytes, reader.offset, length)",
     replace: "true",
   }),
   bug("excerpt-of-malformed-text", "Text after the last member is ignored.", {

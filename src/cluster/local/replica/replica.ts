@@ -23,7 +23,6 @@ import {
   ABRIDGED_BYTES_MIN,
   absorbs,
   decodeAbridged,
-  equalRecords,
   isAbridged,
 } from "../../../causality/abridged-record.ts";
 import { decodeChange } from "../../../causality/change.ts";
@@ -512,7 +511,7 @@ export class Replica {
       return undefined;
     if (isVerified !== true && this.gate?.isSuspect(place.partition, NO_STATE, incoming) === true)
       this.checkNotSuspect(place, decodeStored(stored.value, decodeAbridged), incoming);
-    if (side === undefined && equalRecords(encoded, stored.value))
+    if (side === undefined && equalBytes(encoded, stored.value))
       return { stored, after: undefined };
     this.counters.merged++;
     refuseOversized(encoded.length, side?.value.length ?? 0, siblingCount(incoming));
@@ -530,8 +529,7 @@ export class Replica {
     // The read before a command mostly brings the stored record back.
     const sent =
       options.side === undefined && valueCount(before) === 1 ? options.encoded : undefined;
-    if (sent !== undefined && equalRecords(sent, stored!.value))
-      return { stored, after: undefined };
+    if (sent !== undefined && equalBytes(sent, stored!.value)) return { stored, after: undefined };
     const joined = merge(before, incoming);
     const after = place.bucket.properties.conflicts === "lww" ? collapse(joined) : joined;
     const isIncoming = stored === undefined ? after === joined : isSameValue(after, incoming);
