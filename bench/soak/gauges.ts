@@ -7,14 +7,7 @@ import { readdir, readlink, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB } from "../depth/limits.ts";
 import type { Servers } from "./servers.ts";
-
-export interface Holdings {
-  readonly descriptors: number;
-  /** Includes deleted files that are still open. */
-  readonly diskMib: number;
-  /** Tables in level 0. */
-  readonly backlog: number | undefined;
-}
+import type { Holdings } from "./results.ts";
 
 const pidsOf = ({ processes, directories }: Servers): number[] =>
   directories.map((_, index) => processes.pid(index));

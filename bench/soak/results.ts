@@ -1,5 +1,4 @@
 /** The results of the soak bench as they are saved, and the verdicts that follow from them. */
-import type { Holdings } from "./gauges.ts";
 import { ALLOWANCES, type Trend, trendOf } from "./growth.ts";
 import { type Plan, type Rate, isSearch } from "./plan.ts";
 
@@ -23,6 +22,14 @@ export interface Service {
   readonly served: number;
   readonly reads: Latencies;
   readonly writes: Latencies;
+}
+
+export interface Holdings {
+  readonly descriptors: number;
+  /** Includes deleted files that are still open. */
+  readonly diskMib: number;
+  /** Tables in level 0. */
+  readonly backlog: number | undefined;
 }
 
 export interface Row extends Service, Holdings {

@@ -8,6 +8,7 @@ import { type DumpedKey, TrailingDataError, dumpedKeys } from "../redis/dump/rdb
 import { encodeValue } from "../redis/values/typed-value.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { Chunks } from "./text.ts";
+import type { ImportWarnings } from "./import-warnings.ts";
 
 /** Rows are emitted when their number or their total length reaches these limits. */
 const ROWS_TOGETHER = 256;
@@ -30,13 +31,17 @@ export async function* dumpRows(
   lengthMax: number,
   valueBytesMax: number,
   selected: number | undefined,
+  warnings?: ImportWarnings,
 ): AsyncGenerator<readonly Row[]> {
   const keptMax = Math.min(lengthMax, PACKED_RATIO_MAX * valueBytesMax + KEY_ROOM_BYTES);
   let rows: Row[] = [];
   let length = 0;
   let line = 0;
+  const onLaterVersion = (version: number): void => {
+    if (warnings !== undefined) warnings.laterVersion = version;
+  };
   try {
-    for await (const dumped of dumpedKeys(chunks, keptMax)) {
+    for await (const dumped of dumpedKeys(chunks, keptMax, onLaterVersion)) {
       line++;
       const row =
         dumped.database === (selected ?? 0)

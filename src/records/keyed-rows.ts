@@ -16,6 +16,7 @@ import { dynamoDbAdvice, dynamoDbResponse } from "./dynamodb-response.ts";
 import { literalAt, numberText } from "./number-text.ts";
 import { type Row, refusedRow } from "./row.ts";
 import type { SeenKeys } from "./seen-keys.ts";
+import type { ImportWarnings } from "./import-warnings.ts";
 
 const MONGO_WRAPPERS: readonly string[] = ["$oid", "$numberInt", "$numberLong", "$uuid"];
 const SHOWN_MAX = 64;
@@ -26,6 +27,7 @@ const FIELDS_COMPARED_MAX = 4096;
 const WORD_SEPARATOR = /(?!^)[\s_-]/g;
 /** From 1973 to 5138. A shorter number is rather a duration, and a longer one has milliseconds. */
 const UNIX_SECONDS = /^\d{9,11}(?:\.\d+)?$/;
+const DYNAMODB_TTL_AGE_MS_MAX = 5 * 365 * 24 * 3_600_000;
 /** The usual ways to say that a row never expires. */
 const NEVER: readonly unknown[] = [undefined, null, "", 0, "0", -1, "-1"];
 
@@ -39,6 +41,7 @@ export class KeyedRows {
   readonly #fields: string;
   readonly #expiryField: string;
   readonly #seenKeys: SeenKeys;
+  readonly #warnings: ImportWarnings | undefined;
   /** The line of the latest record; 0 before the first. */
   #lastLine = 0;
   #hasFoundExpiry = false;
@@ -49,10 +52,11 @@ export class KeyedRows {
    * @param fields one, or several with commas between them
    * @param expiryField "" for none
    */
-  constructor(fields: string, expiryField: string, seenKeys: SeenKeys) {
+  constructor(fields: string, expiryField: string, seenKeys: SeenKeys, warnings?: ImportWarnings) {
     this.#fields = fields;
     this.#expiryField = expiryField;
     this.#seenKeys = seenKeys;
+    this.#warnings = warnings;
   }
 
   recordsOf(row: Row): Row[] {
@@ -92,17 +96,20 @@ export class KeyedRows {
     const item: unknown = JSON.parse(json);
     const key = keyIn(json, item, this.#fields);
     return typeof key === "string"
-      ? this.#record(line, key, json, item)
+      ? this.#record(line, key, json, item, true)
       : withoutKey(line, key, item);
   }
 
-  #record(line: number, key: string, value: string, parsed: unknown): Row {
+  #record(line: number, key: string, value: string, parsed: unknown, isItem = false): Row {
     if (!this.#seenKeys.add(key)) return repeated(line, key, this.#fields);
     const field = this.#expiryField;
     const expiry = field === "" ? undefined : pathOf(field, parsed).reduce(memberOf, parsed);
     this.#lastLine = line;
     this.#hasFoundExpiry ||= expiry !== undefined;
-    const member = expiryMember(unwrapped(memberOf(expiry, "$date") ?? expiry));
+    const member =
+      isItem && this.#isIgnoredTtl(expiry)
+        ? ""
+        : expiryMember(unwrapped(memberOf(expiry, "$date") ?? expiry));
     if (member === undefined)
       return refusedRow(
         line,
@@ -114,6 +121,18 @@ export class KeyedRows {
       json: `{"key":${JSON.stringify(key)},"value":${value}${member}}`,
       refusal: undefined,
     };
+  }
+
+  /** Counts a past TTL whose item DynamoDB has kept. */
+  #isIgnoredTtl(expiry: unknown): boolean {
+    const warnings = this.#warnings;
+    if (warnings === undefined || NEVER.includes(expiry)) return false;
+    const isIgnored =
+      typeof expiry === "number"
+        ? expiry * 1000 < warnings.nowMs - DYNAMODB_TTL_AGE_MS_MAX
+        : (instantOf(expiry) ?? Infinity) < warnings.nowMs;
+    if (isIgnored) warnings.ignoredTtlCount++;
+    return isIgnored;
   }
 }
 
@@ -132,9 +151,13 @@ function keyIn(json: string, row: unknown, fields: string): string | MissingKey 
 /** The JSON to append to a record; `undefined` if `expiry` is no time. */
 function expiryMember(expiry: unknown): string | undefined {
   if (NEVER.includes(expiry)) return "";
-  const text = typeof expiry === "string" ? expiry.trim() : JSON.stringify(expiry);
-  const atMs = UNIX_SECONDS.test(text) ? Math.round(Number(text) * 1000) : parseInstant(text);
+  const atMs = instantOf(expiry);
   return atMs === undefined ? undefined : `,"expiresAt":"${rfc3339(atMs)}"`;
+}
+
+function instantOf(expiry: unknown): number | undefined {
+  const text = typeof expiry === "string" ? expiry.trim() : JSON.stringify(expiry);
+  return UNIX_SECONDS.test(text) ? Math.round(Number(text) * 1000) : parseInstant(text);
 }
 
 /** The name of a member may itself have the separator in it. */

@@ -14,6 +14,7 @@ import { ROW_LENGTH_MAX, type Row, type RowReader } from "./row.ts";
 import { SeenKeys } from "./seen-keys.ts";
 import { TableRows } from "./table-rows.ts";
 import { type Chunks, type Headed, appendOnlyRefusal, openBytes, readText } from "./text.ts";
+import type { ImportWarnings } from "./import-warnings.ts";
 
 export interface RowOptions {
   /**
@@ -33,6 +34,8 @@ export interface RowOptions {
   readonly expiryField?: string;
   /** Remembers the keys that `keyField` finds; `requestKeys()` unless given. */
   readonly seenKeys?: SeenKeys;
+  /** Collects what the user should be told. */
+  readonly warnings?: ImportWarnings;
   /** Characters of one record; above: it is refused. */
   readonly lengthMax?: number;
   /** The bucket's limit, if it is known. A value in a dump that is far larger is not even decoded. */
@@ -56,25 +59,26 @@ export async function* readRows(
   options: RowOptions = {},
 ): AsyncGenerator<readonly Row[]> {
   const bytes = await openBytes(chunks);
-  const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity, database } = options;
+  const { lengthMax = ROW_LENGTH_MAX, valueBytesMax = Infinity, database, warnings } = options;
   if (options.expiryField && (!options.keyField || isDump(bytes.head)))
     throw new HutchError(
       "bad-request",
       "Cannot take the expiry from a field: that needs JSON or CSV, and --key (in a request ?key=)",
     );
-  if (isDump(bytes.head)) yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax, database);
+  if (isDump(bytes.head))
+    yield* dumpRows(bytes.chunks(), lengthMax, valueBytesMax, database, warnings);
   else yield* withKeys(textRows(bytes, options), options);
 }
 
 /** Makes records of the rows of a text, if the options name the field with their key. */
 export async function* withKeys(
   batches: AsyncIterable<readonly Row[]>,
-  { keyField = "", expiryField = "", seenKeys = requestKeys(), database }: RowOptions,
+  { keyField = "", expiryField = "", seenKeys = requestKeys(), database, warnings }: RowOptions,
 ): AsyncGenerator<readonly Row[]> {
   if (database !== undefined)
     throw new HutchError("bad-request", "Cannot select a database: the input is no dump of Redis");
   if (keyField === "") return yield* batches;
-  const keyed = new KeyedRows(keyField, expiryField, seenKeys);
+  const keyed = new KeyedRows(keyField, expiryField, seenKeys, warnings);
   for await (const rows of batches) yield rows.flatMap((row) => keyed.recordsOf(row));
   yield keyed.end();
 }

@@ -4,6 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readRows } from "../../src/records/read-rows.ts";
 import { TEMPLATE_ENTRIES } from "./samples.ts";
+import { ImportWarnings } from "../../src/records/import-warnings.ts";
 
 const DUMPS = join(import.meta.dir, "dumps");
 const dumpOf = (name: string): Promise<Uint8Array> => Bun.file(join(DUMPS, name)).bytes();
@@ -95,9 +96,25 @@ test("a value that is too long is skipped, not unpacked or collected", async () 
   });
 });
 
-test("a later version, and a type that only the other server has, end the dump", async () => {
-  await expect(keysIn(dumpWith("REDIS0016"))).rejects.toThrow("its version is 16, want 15");
-  await expect(keysIn(dumpWith("VALKEY081"))).rejects.toThrow("its version is 81, want 80");
+const WITHOUT_CHECKSUM = `\0\x01z\x011\xff${"\0".repeat(8)}`;
+
+test.each([
+  ["REDIS0017", ["version 17"]],
+  ["VALKEY081", ["version 81"]],
+  ["REDIS0012\x6b\x40\x80\x79\x05", []],
+])(
+  "a later version has a warning, and the hints of Redis Enterprise pass: %j",
+  async (start, told) => {
+    const warnings = new ImportWarnings(0);
+    const dump = piecesOf(Buffer.from(start + WITHOUT_CHECKSUM, "latin1"), 3);
+    const rows = (await Array.fromAsync(readRows(dump, { warnings }))).flat();
+    expect(rows.map(({ json }) => JSON.parse(json))).toMatchObject([{ key: "z", value: "1" }]);
+    expect(warnings.texts()).toEqual(told.map((text) => expect.stringContaining(text)));
+  },
+);
+
+test("an unknown code, and a type that only the other server has, end the dump", async () => {
+  await expect(keysIn(dumpWith("REDIS0017", "\x50\x01a"))).rejects.toThrow('"a" is of type 80');
   await expect(keysIn(dumpWith("VALKEY080", "\x18\x01a"))).rejects.toThrow('"a" is of type 24');
 });
 

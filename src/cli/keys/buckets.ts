@@ -31,14 +31,21 @@ export async function listBuckets(options: Options): Promise<void> {
   for (const line of cacheLines(await ask(client, "/v1/caches"), terminalWidth())) print(line);
 }
 
-/** A cache has one replica, so it has no conflicts. */
+/** A cache has one replica, and a strong bucket one order of writes, so neither has conflicts. */
 const COLUMNS: readonly Column<ListedBucket>[] = [
   { title: "bucket", widthMin: 12, cell: ({ name }) => name },
   { title: "keys", align: "right", cell: ({ size }) => (isKnownSize(size) ? size.keys : "-") },
   { title: "size", align: "right", cell: usageText },
   { title: "copies", align: "right", cell: ({ n }) => String(n) },
-  { title: "conflicts", cell: ({ cache, conflicts }) => (cache ? "-" : conflicts) },
-  { title: "blind put", dropRank: 3, cell: ({ cache, blindPut }) => (cache ? "-" : blindPut) },
+  {
+    title: "conflicts",
+    cell: ({ cache, strong, conflicts }) => (cache ? "-" : strong ? "strong" : conflicts),
+  },
+  {
+    title: "blind put",
+    dropRank: 3,
+    cell: ({ cache, strong, blindPut }) => (cache || strong ? "-" : blindPut),
+  },
   { title: "consistency", widthMin: 8, cell: consistencyText },
   { title: "strict", dropRank: 4, cell: ({ strict }) => (strict ? "yes" : "no") },
   { title: "expiry", align: "right", cell: ({ ttl }) => ttlText(ttl) },

@@ -34,6 +34,7 @@ import type { RestoreCounts } from "../../administration/restore.ts";
 import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
 import { sourceAt } from "./import-path.ts";
 import type { ImportSource } from "./import-source.ts";
+import { ImportWarnings } from "../../records/import-warnings.ts";
 
 /** The usual start of a record, which gives its key without parsing. */
 const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;
@@ -79,6 +80,7 @@ export async function importFile(bucket: string, file: string, options: Options)
   const { expired, otherDatabases } = sink.leftOut;
   if (expired > 0) note(`left out ${counted(expired, "key")} that had expired`);
   if (otherDatabases > 0) note(`left out ${counted(otherDatabases, "key")} of other databases`);
+  for (const text of reading.warnings.texts()) note(`hutch: warning: ${text}`);
   if (sink.hasConsulRecords)
     note('read the records with "flags" as those of Consul, and decoded their values from base64');
   if (reading.escape === "backslash" && sink.hasEscapes)
@@ -144,6 +146,7 @@ function rowOptionsOf(
     expiryField: String(expiryField ?? ""),
     database: numberIfGiven(options, "database", undefined, 0),
     seenKeys: new SeenKeys(SEEN_KEYS_BYTES_MAX),
+    warnings: new ImportWarnings(Date.now()),
   };
 }
 

@@ -171,6 +171,7 @@ export const KEY_SCHEMAS = {
     unchecked: optional(about("Rows that were not checked for a repeated key.", INTEGER)),
     expired: optional(about("Keys of a Redis dump that have expired since.", INTEGER)),
     otherDatabases: optional(about("Keys of a Redis dump that `database` leaves out.", INTEGER)),
+    warnings: optional(about("What was read differently than one may expect.", TEXTS)),
   }),
   RestoreReport: objectOf<RestoreAnswer>({
     counts: COUNTS,

@@ -57,6 +57,7 @@ import { refuseNewKey } from "./new-key.ts";
 import { NDJSON_TYPE, ndjsonAnswer } from "../exchange/streams.ts";
 import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { causeFields, keyMember, restCodeOf } from "../text/problem.ts";
+import { ImportWarnings } from "../../records/import-warnings.ts";
 
 export const EXPORT_QUERY = z.object({
   after: z.string().optional().describe("resumes after this key"),
@@ -171,7 +172,13 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
   const { expired, otherDatabases } = task.leftOut;
   const counts = Object.entries({ unchecked, expired, otherDatabases }).filter(([, n]) => n > 0);
   const report = { imported, failed, errors, counts: task.counts, ...Object.fromEntries(counts) };
-  return jsonAnswer(exchange, report, 200, headers);
+  const warnings = task.warnings.texts();
+  return jsonAnswer(
+    exchange,
+    { ...report, ...(warnings.length > 0 && { warnings }) },
+    200,
+    headers,
+  );
 }
 
 /** One record, decoded: its key, and the function that writes it. */
@@ -195,6 +202,7 @@ class Import {
   readonly counts: RestoreCounts | undefined;
   readonly seenKeys = requestKeys();
   readonly leftOut = new LeftOut();
+  readonly warnings: ImportWarnings;
   /** After one write has used up its attempts, the others get only one. */
   #attemptsMax = WRITE_ATTEMPTS_MAX;
   readonly #exchange: Exchange;
@@ -207,6 +215,7 @@ class Import {
   constructor(exchange: Exchange, bucket: string) {
     this.#exchange = exchange;
     this.#bucket = bucket;
+    this.warnings = new ImportWarnings(exchange.services.clock.wallMs());
     this.#mode = exchange.query.word("mode", MODES);
     this.counts = exchange.query.flag("counts") ? noCounts() : undefined;
     this.#properties = exchange.services.kv.buckets.properties(bucket);
@@ -221,6 +230,7 @@ class Import {
     const options = {
       ...rowOptionsOf(exchange),
       seenKeys: this.seenKeys,
+      warnings: this.warnings,
       valueBytesMax: wholeBytesMax(this.#properties),
     };
     const takesPages = exchange.services.kv.backups?.takesPages(this.#bucket) === true;

@@ -38,6 +38,7 @@ export class TrailingDataError extends DecodeError {}
 
 interface Dialect {
   readonly versionMin: number;
+  /** A later version is read too, until it has an unknown code. */
   readonly versionMax: number;
   readonly values: ValueReaders;
   /** The code of metadata that modules have attached to the next key. */
@@ -59,6 +60,8 @@ const PADDING: ReadonlySet<number> = new Set(Buffer.from("\0\n\r "));
 const WITH_METADATA = unsupported("has metadata of a module, and only that can read it");
 /** Entries that are not data, by their codes: they are skipped. */
 const NOTES: Readonly<Record<number, (input: DumpInput) => Promise<unknown>>> = {
+  107: (input) => input.length(), // these two are hints of Redis Enterprise
+  121: (input) => input.length(),
   0xf4: (input) => input.skipLengths(3), // the sizes of a cluster slot
   0xf5: (input) => input.string(), // a library of functions
   0xf7: passModule,
@@ -74,14 +77,16 @@ export function isDump(bytes: Uint8Array): boolean {
 
 /**
  * @param bytesMax of a key and its value, unpacked
- * @throws DecodeError where the file is damaged, or has a version or a type that is not known
+ * @throws DecodeError where the file is damaged, or has a type that is not known
  */
 export async function* dumpedKeys(
   chunks: AsyncIterable<Uint8Array>,
   bytesMax: number,
+  onLaterVersion?: (version: number) => void,
 ): AsyncGenerator<DumpedKey, void, undefined> {
   const input = new DumpInput(chunks);
   const { dialect, version } = headerOf(byteText(await input.raw(HEADER_BYTES)));
+  if (version > dialect.versionMax) onLaterVersion?.(version);
   const templates = dialect === REDIS && version >= 15 ? new HashTemplates() : undefined;
   const values = { ...dialect.values, ...templates?.readers };
   let database = 0;
@@ -140,10 +145,9 @@ function headerOf(header: string): { dialect: Dialect; version: number } {
   const [, ofRedis, ofValkey] = HEADER.exec(header) ?? [];
   const dialect = ofValkey === undefined ? REDIS : VALKEY;
   const version = Number(ofValkey ?? ofRedis);
-  if (version >= dialect.versionMin && version <= dialect.versionMax) return { dialect, version };
+  if (version >= dialect.versionMin) return { dialect, version };
   throw new DecodeError(
-    `Cannot read the dump: its version is ${version}, want ${dialect.versionMax} at most ` +
-      "(Redis up to 8.10, Valkey up to 9.1)",
+    `Cannot read the dump: its version is ${version}, want ${dialect.versionMin} at least`,
   );
 }
 

@@ -8,6 +8,7 @@ import { pageText } from "../../harness/pages.ts";
 import type { BenchReport } from "../../../src/cli/bench/bench-report.ts";
 import { NodeProcess, hutch, runInTerminal, startCommand } from "../../harness/node-process.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { until } from "../../harness/until.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -298,9 +299,23 @@ describe("hutch cluster --scale", () => {
       hutch(["cluster", ...args, "--data-dir", dataDir]);
     const removeDead = async (id: string): Promise<void> => {
       expect((await order("--kill", id)).exitCode).toBe(0);
-      const isDown = async () => new RegExp(`^down +${id} `, "m").test((await run("nodes")).stdout);
-      while (!(await isDown())) await Bun.sleep(100);
-      expect((await run("remove", id, "--yes")).exitCode).toBe(0);
+      const down = new RegExp(`^down +${id} `, "m");
+      await until(
+        `${id} is down`,
+        () => run("nodes"),
+        ({ stdout }) => down.test(stdout),
+        30_000,
+      );
+      let removal;
+      void run("remove", id, "--yes").then((result) => (removal = result));
+      await until(
+        `${id} is removed`,
+        () => run("layout"),
+        () => removal !== undefined,
+        60_000,
+        1000,
+      );
+      expect(removal).toMatchObject({ exitCode: 0 });
     };
     await run("put", "scaled/key", "value");
     const grown = await scale(4);

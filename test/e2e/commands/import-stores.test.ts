@@ -71,7 +71,7 @@ const summary = (changes: object = {}): Files => ({
     ...changes,
   }),
 });
-const FIRST = gzipSync(lines(item("old", 1.7e9), item("later", LATER)));
+const FIRST = gzipSync(lines(item("old", LATER - 200_000), item("later", LATER)));
 const EXPORT: Files = {
   ...summary(),
   _started: "",
@@ -117,6 +117,19 @@ test("an attribute gives the expiry", async () => {
     imported: 1,
     failed: 0,
     expired: 1,
+  });
+});
+
+test("an item whose past TTL DynamoDB ignores is kept and counted", async () => {
+  const asText = { Item: { id: { S: "text" }, ttl: { S: `${LATER - 200_000}` } } };
+  const input = lines(item("old", 1_000_000_000), asText, item("gone", LATER - 200_000));
+  const { keys, stderr } = await imported(file(input), "--key", "id", "--expiry-field", "ttl");
+  expect(Object.keys(keys)).toEqual(["old", "text"]);
+  expect(stderr).toContain("kept 2 items without an expiry");
+  expect(JSON.parse((await posted(input, "key=id&expiry-field=ttl")).text)).toMatchObject({
+    imported: 2,
+    expired: 1,
+    warnings: [expect.stringContaining("kept 2 items")],
   });
 });
 
