@@ -28,12 +28,8 @@ import type {
   PeerRequest,
   Sender,
 } from "../cluster/peers/peer-messages.ts";
-import {
-  type Hello,
-  GROUPED_VERSION,
-  MERGING_VERSION,
-  VERSIONS,
-} from "../cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../cluster/peers/capabilities.ts";
+import { type Hello, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
 import { MERGING_FORMAT } from "../cluster/local/replica/merging-format.ts";
@@ -104,9 +100,12 @@ export class ClusterBootstrap implements PeerHandler {
     const id = hex(nodeId);
     // Peers that would take the records of this store for corrupt, or misplace them, are refused.
     const format = this.#cluster?.local.store.format ?? 0;
-    const forRecords = format >= MERGING_FORMAT ? MERGING_VERSION : VERSIONS.min;
+    const forRecords = format >= MERGING_FORMAT ? CAPABILITIES.crdts.version : VERSIONS.min;
     return {
-      versions: { ...VERSIONS, min: format >= GROUPED_FORMAT ? GROUPED_VERSION : forRecords },
+      versions: {
+        ...VERSIONS,
+        min: format >= GROUPED_FORMAT ? CAPABILITIES.groups.version : forRecords,
+      },
       purpose: "member",
       clusterId: isFormed ? clusterId : NO_CLUSTER,
       clusterName: this.#own.cluster,

@@ -8,7 +8,7 @@ function bug(name: string, what: string, firstSeed: number, edit: Edit): Planted
 export const BLOB_BUGS: readonly PlantedBug[] = [
   bug("blobs-beside-older-member", "Blobs begin before all members are upgraded.", 1, {
     file: "cluster/local/node/local-node.ts",
-    find: "allSpeak(BLOB_VERSION)",
+    find: 'allHave("blobs")',
     replace: "allSpeak(1)",
   }),
   bug("blobs-with-table-version-1", "Table version 1 does not keep the format.", 2, {

@@ -101,7 +101,13 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "current-member-counts-as-release",
     what: "The horizon is not awaited although every member takes part in its rounds.",
     foundBy: "horizon waiters",
-    edits: [{ file: KEEPER, find: "< HORIZON_VERSION", replace: "< Infinity" }],
+    edits: [
+      {
+        file: KEEPER,
+        find: 'lacks(versions.of(id), "horizon")',
+        replace: "versions.of(id) !== undefined",
+      },
+    ],
   },
   {
     name: "upgrade-unnoticed",

@@ -71,7 +71,7 @@ export const RESTORES: readonly PlantedBug[] = [
   }),
   ofExpiry("older-member-gets-trimmed-dot", "An import gives one dot two payloads too early.", {
     file: "cluster/whole-buckets/imports/unsafe-tombstones.ts",
-    find: "node.cluster.versions.allSpeak(TRIMMING_VERSION)",
+    find: 'node.cluster.versions.allHave("trimming")',
     replace: "true",
   }),
   bug(

@@ -296,7 +296,7 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
-        find: " || this.#sender.version < SHORT_REPLY_VERSION",
+        find: ' || lacks(this.#sender.version, "shortReplies")',
         replace: "",
       },
     ],

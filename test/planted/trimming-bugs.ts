@@ -54,7 +54,7 @@ export const TRIMMING: readonly PlantedBug[] = [
     "trimmed-beside-a-release",
     "A value is trimmed while a member cannot merge its tombstone.",
     5,
-    { file: SWEEP, find: "versions.allSpeak(TRIMMING_VERSION)", replace: "true" },
+    { file: SWEEP, find: 'versions.allHave("trimming")', replace: "true" },
   ),
   bug(
     "linked-value-trimmed",

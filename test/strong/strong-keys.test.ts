@@ -1,6 +1,6 @@
 /** What a strong bucket promises, in simulated clusters: through any node, while nodes die, and on a node alone. */
 import { describe, expect, test } from "bun:test";
-import { ABSENT_CONTEXT_VERSION } from "../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { announceRelease } from "../support/announce-release.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
@@ -106,7 +106,7 @@ describe("strong keys", () => {
 
   test("an absent key has no context while a replica runs a release that would refuse it", () => {
     const { cluster, send } = strongCluster("older");
-    const upgrade = announceRelease(cluster, 2, ABSENT_CONTEXT_VERSION - 1);
+    const upgrade = announceRelease(cluster, 2, CAPABILITIES.absentContexts.version - 1);
     expect(send(0, "name").headers.has("x-causal-context")).toBe(false);
     upgrade();
     expect(send(0, "name").headers.has("x-causal-context")).toBe(true);

@@ -1,4 +1,4 @@
-import { HORIZON_VERSION } from "../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../src/cluster/peers/capabilities.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 
 /**
@@ -8,7 +8,7 @@ import type { SimCluster } from "../../src/simulator/cluster.ts";
 export function announceRelease(
   cluster: SimCluster,
   member: number,
-  version = HORIZON_VERSION - 1,
+  version = CAPABILITIES.horizon.version - 1,
 ): () => void {
   const { id } = cluster.clusterOf(member).local;
   let isUpgraded = false;

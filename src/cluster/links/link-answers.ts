@@ -5,7 +5,6 @@ import { HutchError } from "../../base/errors.ts";
 import type { ClientRequests } from "../interface/clients/client-requests.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import { forEachConcurrently } from "../peers/pacing/for-each-concurrently.ts";
-import { TOUCH_VERSION } from "../peers/peer-protocol.ts";
 import type { TombstoneCollector } from "../repair/tombstones/tombstone-collector.ts";
 import {
   GREETING,
@@ -55,7 +54,7 @@ export class LinkAnswers {
     const { ask } = question;
     if (ask.kind === "greet") return GREETING.encode(await this.#greeting(bucketName, ask.looks));
     if (ask.kind === "touches")
-      return MERGES_TOUCHES.encode(this.#node.cluster.versions.allSpeak(TOUCH_VERSION));
+      return MERGES_TOUCHES.encode(this.#node.cluster.versions.allHave("touches"));
     this.#expectLinked(bucketName, question);
     const { linkTimeoutMs } = this.#node.config;
     const bucket = this.#node.buckets.served(bucketName);

@@ -17,7 +17,7 @@ import type { BucketExchange } from "../local/node/bucket-exchange.ts";
 import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
-import { ABSENCE_VERSION } from "../peers/peer-protocol.ts";
+import { has } from "../peers/capabilities.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
 import { MemberLives } from "./member-lives.ts";
@@ -119,7 +119,7 @@ export class NodeMembership implements Mechanism {
     const isFenced = state.isStale(member);
     if (planned.size > LINKS_KEPT && !isFenced && !peers.cannotCall(member)) return true;
     if (!(await peers.callBack(member, CALL_BACK_MS))) return false;
-    return !isFenced || (peers.versionsOf(member)?.max ?? 0) >= ABSENCE_VERSION;
+    return !isFenced || has(peers.versionsOf(member)?.max, "passingOver");
   }
 
   /** Tells the other nodes to send no more requests to this one. */

@@ -52,7 +52,7 @@ export interface MergeMessage extends Traced {
   readonly kind: "merge";
   readonly internalKey: Uint8Array;
   readonly record: Uint8Array;
-  /** `handoff`: a delivered hint. `repair`: read repair. `link`: from another cluster, from `LINK_VERSION` on. */
+  /** `handoff`: a delivered hint. `repair`: read repair. `link`: from another cluster. */
   readonly purpose: "write" | "repair" | "handoff" | "link";
   /** Refuse with `precondition-failed` unless the replica's own state is covered by the record. */
   readonly isConditional: boolean;

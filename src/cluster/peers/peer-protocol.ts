@@ -41,64 +41,12 @@ import { decodeRequest, encodeRequest, REQUEST_CODES } from "./peer-codec-reques
 import type { PeerReply, PeerRequest } from "./peer-messages.ts";
 import { isTraceable, readTrace, TRACE_BYTES_MIN, traceOf, writeTrace } from "./peer-trace.ts";
 
-/** Versions of batches that this build speaks. */
+/** Versions of batches that this build speaks. They share one format, and differ in `capabilities.ts`. */
 export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
 export const VERSIONS: VersionRange = { min: 1, max: 11 };
-/** The first protocol version with CRDTs. The batch format is unchanged. */
-export const MERGING_VERSION = 2;
-/** The first protocol version that runs Redis commands at the key's coordinator. The batch format is unchanged. */
-export const COMMAND_VERSION = 3;
-/** The first protocol version with strong buckets. The batch format is unchanged. */
-export const STRONG_VERSION = 4;
-/** The first protocol version with caches. The batch format is unchanged. */
-export const CACHE_VERSION = 5;
-/** The first protocol version with large values in chunks. The batch format is unchanged. */
-export const LARGE_VERSION = 5;
-/** The first protocol version with linked buckets. The batch format is unchanged. */
-export const LINK_VERSION = 5;
-/** The first protocol version that runs the commands of a transaction as one step. The batch format is unchanged. */
-export const STEP_VERSION = 6;
-/** The first protocol version that forwards a first attempt as such. The batch format is unchanged. */
-export const FIRST_ATTEMPT_VERSION = 6;
-/** The first protocol version that enforces quotas. The batch format is unchanged. */
-export const QUOTA_VERSION = 6;
-/** The first protocol version whose releases read blobs of the log. The batch format is unchanged. */
-export const BLOB_VERSION = 6;
-/** The first protocol version that reads summaries and differences of layouts. The batch format is unchanged. */
-export const SUMMARY_VERSION = 6;
-/** The first protocol version whose layout changes pass over absent members. The batch format is unchanged. */
-export const ABSENCE_VERSION = 6;
-/** The first protocol version that takes part in the rounds of the horizon. The batch format is unchanged. */
-export const HORIZON_VERSION = 7;
-/** The first protocol version that lets a strong bucket continue its tombstones. The batch format is unchanged. */
-export const TIMELINE_VERSION = 7;
-/** The first protocol version that reports its losses for watches. The batch format is unchanged. */
-export const LOSSES_VERSION = 7;
-/** The first protocol version that tells abstaining voters of a removal. The batch format is unchanged. */
-export const REMOVAL_NOTICE_VERSION = 7;
-/** The first protocol version whose reply to a forwarded write may omit the value. The batch format is unchanged. */
-export const SHORT_REPLY_VERSION = 8;
-/** The first protocol version that merges the tombstone of a trimmed value. The batch format is unchanged. */
-export const TRIMMING_VERSION = 8;
-/** The first protocol version that forwards a touch, and merges its later expiry. The batch format is unchanged. */
-export const TOUCH_VERSION = 9;
-/** The first protocol version whose change feed reports expiries. The batch format is unchanged. */
-export const EXPIRY_EVENTS_VERSION = 9;
-/** The first protocol version that takes the context of an absent strong key. The batch format is unchanged. */
-export const ABSENT_CONTEXT_VERSION = 9;
-/** The first protocol version that takes part in recovery points. The batch format is unchanged. */
-export const POINT_VERSION = 10;
-/** The first protocol version that takes a forwarded touch of an ordinary bucket. The batch format is unchanged. */
-export const ROUTED_TOUCH_VERSION = 10;
-/** The first protocol version that takes pages of keys, and resumes scans. The batch format is unchanged. */
-export const PAGES_VERSION = 10;
-/** The first protocol version whose scans leave out dead keys and values. The batch format is unchanged. */
-export const RANGE_VERSION = 11;
-/** The first protocol version with grouped buckets. The batch format is unchanged. */
-export const GROUPED_VERSION = 11;
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;

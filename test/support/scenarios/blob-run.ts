@@ -1,7 +1,7 @@
 /** Scenarios with large values in ordinary buckets. No tombstone is collected in them. */
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { BLOB_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { filesOf } from "../../../src/storage/file-names.ts";
 import { BLOB_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
@@ -86,7 +86,7 @@ class BlobCluster {
 
 function blobsWaitForAnOlderMember(seed: number): void {
   const run = new BlobCluster(seed, 3);
-  const upgrade = announceRelease(run.cluster, 2, BLOB_VERSION - 1);
+  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.blobs.version - 1);
   run.put("early", 6);
   run.maintain("flush");
   check(run.format === 1 && run.sizesOf("blob").length === 0, "a blob preceded the upgrade");

@@ -10,7 +10,8 @@ import { decodeRecord, recordOf } from "../../../src/causality/record.ts";
 import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import { takeState } from "../../../src/cluster/local/node/take-state.ts";
 import type { MergeMessage, PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
-import { SHORT_REPLY_VERSION, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
+import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { ClockCeiling } from "../../../src/cluster/local/replica/clock-ceiling.ts";
 import { idempotencyKeyOf } from "../../../src/cluster/local/replica/idempotency.ts";
 import { encodeState } from "../../../src/cluster/local/replica/join-states.ts";
@@ -414,7 +415,7 @@ function shortReplyInLinkedBucket(seed: number): void {
 
 function fullReplyToOlderProtocol(seed: number): void {
   const { max } = VERSIONS;
-  Object.assign(VERSIONS, { max: SHORT_REPLY_VERSION - 1 });
+  Object.assign(VERSIONS, { max: CAPABILITIES.shortReplies.version - 1 });
   try {
     const cluster = new HeldTurns(`older protocol/${seed}`);
     const omitted = watchReplies(cluster.local(1));

@@ -1,6 +1,6 @@
 /** Scenarios with touches, in each kind of bucket. The seed selects one, and draws its nodes and delays. */
 import { messageOf } from "../../../src/base/errors.ts";
-import { TOUCH_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { announceRelease } from "../announce-release.ts";
@@ -260,7 +260,7 @@ function isRefusedByName(seed: number): void {
   expectRefusal("large/k", "large value");
   expectMissed(run.cluster, "large/k");
   run.store("plain/old", "1h");
-  const upgrade = announceRelease(run.cluster, 2, TOUCH_VERSION - 1);
+  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.touches.version - 1);
   expectRefusal("plain/k", "older version");
   expectMissed(run.cluster, "plain/old");
   upgrade();
@@ -345,7 +345,7 @@ function crossesALink(seed: number): void {
 function waitsForALinkedCluster(seed: number): void {
   const linked = new LinkedClusters(`touch/${seed}`);
   const near = linked.sides[0]!;
-  const upgrade = announceRelease(linked.sides[1]!, 2, TOUCH_VERSION - 1);
+  const upgrade = announceRelease(linked.sides[1]!, 2, CAPABILITIES.touches.version - 1);
   linked.link().put(near, "k", "v", { "X-TTL": "1h" });
   linked.world.run(1000);
   const touch = (): Answer =>

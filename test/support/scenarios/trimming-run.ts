@@ -1,6 +1,6 @@
 /** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
 import { messageOf } from "../../../src/base/errors.ts";
-import { TRIMMING_VERSION } from "../../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
@@ -150,7 +150,7 @@ function withAClockAhead(seed: number): void {
 
 function besideAnOlderMember(seed: number): void {
   const run = start(seed);
-  const upgrade = announceRelease(run.cluster, 2, TRIMMING_VERSION - 1);
+  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.trimming.version - 1);
   putPage(run, 0, "plain/k");
   run.cluster.world.run(TRIMMED_MS);
   check(copiesOf(run.cluster) === 3, "a value was trimmed beside an older member");

@@ -35,7 +35,6 @@ import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
 import type { RequestGate } from "../../keys/request/request-gate.ts";
-import { STEP_VERSION } from "../../peers/peer-protocol.ts";
 import { Touches } from "./touches.ts";
 import { WriteEntry, type WriteParts } from "./write-entry.ts";
 
@@ -75,7 +74,7 @@ export class KeyRequests {
   }
 
   get knowsSteps(): boolean {
-    return this.#node.cluster.versions.allSpeak(STEP_VERSION);
+    return this.#node.cluster.versions.allHave("atomicSteps");
   }
 
   get counters(): Readonly<Replica["counters"]> {

@@ -17,7 +17,6 @@ import {
 } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
-import { TOUCH_VERSION } from "../../peers/peer-protocol.ts";
 import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
@@ -88,8 +87,7 @@ export class Touches {
       expectWritable(bucket.properties);
       this.#replicated.linked?.expectTouches(bucket);
     }
-    if (!node.cluster.versions.allSpeak(TOUCH_VERSION))
-      await expectMembers(node, TOUCH_VERSION, "touch a key");
+    if (!node.cluster.versions.allHave("touches")) await expectMembers(node, "touches");
     const request = emptyWrite("touch", read.consistency, read.timeoutMs);
     request.expiry = { kind: "after", ttlMs };
     const write = pendingWrite(

@@ -29,7 +29,6 @@ import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { MERGING_VERSION } from "../../peers/peer-protocol.ts";
 import { type StandAside, isPassedOn, standingAside } from "../../peers/stand-aside.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isRefusal } from "../../local/replica/replica-rules.ts";
@@ -88,7 +87,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     refuseHopeless(this.#set, request);
     if (request.kind !== "patch" || node.store.format >= MERGING_FORMAT) return this.#choose();
     // From the first CRDT value on, nodes of older versions are not admitted.
-    const upgraded = expectMembers(node, MERGING_VERSION, "change the key");
+    const upgraded = expectMembers(node, "crdts");
     detour(upgraded, this.#waiter, () => this.#choose());
   }
 

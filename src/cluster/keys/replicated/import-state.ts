@@ -15,7 +15,7 @@ import type { MergeTally } from "../../local/replica/merge-gate.ts";
 import { untilStorable } from "../../local/replica/merging-format.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { LINK_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { ReplicationPlan } from "./replication-plan.ts";
 import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
@@ -171,8 +171,7 @@ export async function spreadState(
 /** An older version would close the connection, and such a node may have returned since the bucket was linked. */
 function knowLinks({ view, cluster }: NodeParts, owners: readonly NodeId[]): boolean {
   return owners.every(
-    (owner) =>
-      owner === view.self || !view.isUp(owner) || (cluster.versions.of(owner) ?? 0) >= LINK_VERSION,
+    (owner) => owner === view.self || !view.isUp(owner) || has(cluster.versions.of(owner), "links"),
   );
 }
 

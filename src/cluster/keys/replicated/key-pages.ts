@@ -14,7 +14,7 @@ import { joinFloors } from "../../local/buckets/bucket-floors.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { FloorExchange } from "../../local/node/floor-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import {
   PAGED_RECORD_BYTES_MAX,
@@ -50,8 +50,7 @@ export class KeyPages {
         cluster.aside.has(node) || this.#reads.avoids(node) || this.#merges.avoids(node);
       if (!isServing || isSlow) return undefined;
       if (isSelf) continue;
-      if (!peers.isReachable(node) || (cluster.versions.of(node) ?? 0) < PAGES_VERSION)
-        return undefined;
+      if (!peers.isReachable(node) || !has(cluster.versions.of(node), "keyPages")) return undefined;
     }
     return holders;
   }

@@ -13,7 +13,7 @@ import { type WriteRequest, ttlOfTouch } from "../../../quorum/operation.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { ROUTED_TOUCH_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { ForwardedWrite } from "../request/forward-write.ts";
 import { type CoordinatedWrite, type PendingWrite, inTime } from "../request/pending-write.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
@@ -32,7 +32,7 @@ export async function forwardTouch(
 ): Promise<CoordinatedWrite | undefined> {
   const { replicaSets, aside, versions } = node.cluster;
   const [first = node.id] = replicaSets.of(write.place).minters(aside);
-  if (first === node.id || (versions.of(first) ?? 0) < ROUTED_TOUCH_VERSION) return undefined;
+  if (first === node.id || !has(versions.of(first), "forwardedTouches")) return undefined;
   const halfMs = Math.max(1, (write.deadlineMonoMs - node.clock.monoMs()) / 2);
   try {
     return await promised<CoordinatedWrite>((waiter) =>

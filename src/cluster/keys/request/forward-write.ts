@@ -14,7 +14,7 @@ import { WriteQuorum } from "../../../quorum/write-quorum.ts";
 import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { COMMAND_VERSION, FIRST_ATTEMPT_VERSION } from "../../peers/peer-protocol.ts";
+import { type Capability, has } from "../../peers/capabilities.ts";
 import { type CoordinateMessage, PeerError, type PeerReply } from "../../peers/peer-messages.ts";
 import { writtenOf } from "./forwarded-reply.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
@@ -55,12 +55,12 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   /** @param isLast no other node will be offered the write */
   begin(leftMs: number, isLast: boolean): void {
     const isCommand = this.#write.request.condition.kind === "command";
-    if (!isCommand || this.#speaks(COMMAND_VERSION)) this.#forward(leftMs, isLast);
+    if (!isCommand || this.#targetHas("commands")) this.#forward(leftMs, isLast);
     else detour(this.#expectCommands(), this.#waiter, () => this.#forward(leftMs, isLast));
   }
 
-  #speaks(version: number): boolean {
-    return (this.#node.cluster.versions.of(this.#target) ?? 0) >= version;
+  #targetHas(capability: Capability): boolean {
+    return has(this.#node.cluster.versions.of(this.#target), capability);
   }
 
   /** An old release announces its versions in the handshake, before any response. */
@@ -70,7 +70,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     const target = this.#target;
     if (versions.of(target) === undefined)
       await peers.call(target, { kind: "status" }, config.replicaTimeoutMs, "client");
-    if (this.#speaks(COMMAND_VERSION)) return;
+    if (this.#targetHas("commands")) return;
     throw new HutchError(
       "not-implemented",
       `Cannot run the command yet: node "${view.nameOf(target)}" runs an older version; upgrade it first`,
@@ -100,7 +100,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   #kind(): CoordinateMessage["kind"] {
     const { isLastResort, request } = this.#write;
     if (isLastResort === true) return "insist";
-    return request.isFirstAttempt === true && this.#speaks(FIRST_ATTEMPT_VERSION)
+    return request.isFirstAttempt === true && this.#targetHas("firstAttempts")
       ? "first"
       : "coordinate";
   }

@@ -11,7 +11,7 @@ import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
 import type { CoordinatedReply, PeerReply, Sender } from "../../peers/peer-messages.ts";
-import { SHORT_REPLY_VERSION } from "../../peers/peer-protocol.ts";
+import { lacks } from "../../peers/capabilities.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { KeyAnswers } from "../../local/replica/key-state.ts";
 import { type CoordinatedWrite, type PendingWrite, coordinatedReply } from "./pending-write.ts";
@@ -39,7 +39,7 @@ export class ForwardedReply implements Waiter<CoordinatedWrite> {
 
   /** A PATCH or a command stores other bytes than those of its request. */
   #mayOmit({ state, record }: CoordinatedWrite): boolean {
-    if (this.#value.length < OMITTED_BYTES_MIN || this.#sender.version < SHORT_REPLY_VERSION)
+    if (this.#value.length < OMITTED_BYTES_MIN || lacks(this.#sender.version, "shortReplies"))
       return false;
     return record.length > 0 && state.siblings[0]?.value === this.#value;
   }

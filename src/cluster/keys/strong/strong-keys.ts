@@ -20,7 +20,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { KeyAnswer } from "../../local/replica/key-state.ts";
 import { readTimeout } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
-import { ABSENT_CONTEXT_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { refusalOf } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
 import { IMPORT_MS_MAX, importedWrite } from "../request/imported-write.ts";
@@ -120,7 +120,7 @@ export class StrongKeys implements KeyProtocol {
   #withContext(place: KeyPlace, result: ReadResult): ReadResult {
     if (result.siblings.length > 0 || !(result instanceof KeyAnswer)) return result;
     const { versions } = this.node.cluster;
-    const knows = (owner: NodeId): boolean => (versions.of(owner) ?? 0) >= ABSENT_CONTEXT_VERSION;
+    const knows = (owner: NodeId): boolean => has(versions.of(owner), "absentContexts");
     if (this.owners.setsOf(place).flat().every(knows)) result.useEmptyContext();
     return result;
   }

@@ -19,6 +19,11 @@ import { VERSIONS } from "../../peers/peer-protocol.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import type { NodeEvents } from "./node-events.ts";
 import { HutchError } from "../../../base/errors.ts";
+import {
+  CAPABILITIES,
+  type Capability,
+  type RequiredCapability,
+} from "../../peers/capabilities.ts";
 
 /** By node id. A lost entry only makes a version unknown. */
 export const ANNOUNCED = new OwnTable("announced/", {
@@ -59,6 +64,10 @@ export class AnnouncedVersions {
   }
 
   /** True if every member of the active layouts, up or down, is known to support `version`. Sends no message. */
+  allHave(capability: Capability): boolean {
+    return this.allSpeak(CAPABILITIES[capability].version);
+  }
+
   allSpeak(version: number): boolean {
     for (const member of this.#parts.views.view.state.members.keys())
       if ((this.of(member) ?? 0) < version) return false;
@@ -66,7 +75,8 @@ export class AnnouncedVersions {
   }
 
   /** `expectMembers` by what is known now. */
-  expectAll(version: number, what: string): void {
+  expectAll(capability: RequiredCapability, what: string = CAPABILITIES[capability].refused): void {
+    const { version } = CAPABILITIES[capability];
     const { views, peers } = this.#parts;
     const versions = views.view.others.map((other) => ({
       name: views.view.nameOf(other),

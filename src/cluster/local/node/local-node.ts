@@ -20,7 +20,6 @@ import type { Outbound } from "../../../ports/outbound.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Store } from "../../../storage/store.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import { BLOB_VERSION, GROUPED_VERSION } from "../../peers/peer-protocol.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
@@ -100,10 +99,10 @@ export class LocalNode {
     this.buckets = new LocalBuckets(this, views, newStamp, () => this.#bucketsChanged());
     this.cluster = new KnownCluster(this, views);
     // The first blob raises the store's format, and the node then refuses the first release as a peer.
-    store.allowBlobsWhen(() => this.cluster.versions.allSpeak(BLOB_VERSION));
+    store.allowBlobsWhen(() => this.cluster.versions.allHave("blobs"));
     this.buckets.expectGroups = (name) => {
       if (store.format < GROUPED_FORMAT)
-        this.cluster.versions.expectAll(GROUPED_VERSION, `use the grouped bucket "${name}"`);
+        this.cluster.versions.expectAll("groups", `use the grouped bucket "${name}"`);
     };
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);

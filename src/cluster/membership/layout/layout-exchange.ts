@@ -16,7 +16,7 @@ import {
 import { type NodeId, SMALL_CLUSTER_MAX } from "../../../gossip/member.ts";
 import { LayoutState } from "../../../ring/layout-state.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { SUMMARY_VERSION } from "../../peers/peer-protocol.ts";
+import { lacks } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import { type Assumed, LayoutSummaries, milestoneOf, SUMMARY } from "./layout-summary.ts";
 
@@ -61,7 +61,7 @@ export class LayoutExchange {
 
   /** True if `other` is known to run a version without summaries. */
   isOlder(other: NodeId): boolean {
-    return (this.node.peers.versionsOf(other)?.max ?? SUMMARY_VERSION) < SUMMARY_VERSION;
+    return lacks(this.node.peers.versionsOf(other)?.max, "layoutSummaries");
   }
 
   /** Returns true if `other` has responded. Never rejects. */

@@ -59,7 +59,7 @@ import {
   variants,
   varint,
 } from "../../../base/encoding/message-table.ts";
-import { REMOVAL_NOTICE_VERSION, SUMMARY_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { ask } from "../../peers/topics.ts";
 import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
@@ -223,7 +223,7 @@ export class LayoutVotes {
   private readersOfRemovals(voters: readonly NodeId[]): NodeId[] {
     const { id, peers, view } = this.node;
     const canRead = (node: NodeId): boolean =>
-      view.isUp(node) && (peers.versionsOf(node)?.max ?? 0) >= REMOVAL_NOTICE_VERSION;
+      view.isUp(node) && has(peers.versionsOf(node)?.max, "removalNotices");
     return voters.filter((node) => node === id || canRead(node));
   }
 
@@ -231,7 +231,7 @@ export class LayoutVotes {
   private askAll(voters: readonly NodeId[], question: Question, short = question): Promise<Vote[]> {
     const [body, shortBody] = [PROPOSE.encode(question), PROPOSE.encode(short)];
     const canRead = (node: NodeId): boolean =>
-      short !== question && (this.node.peers.versionsOf(node)?.max ?? 0) >= SUMMARY_VERSION;
+      short !== question && has(this.node.peers.versionsOf(node)?.max, "layoutSummaries");
     return Promise.all(voters.map((node) => this.ask(node, canRead(node) ? shortBody : body)));
   }
 

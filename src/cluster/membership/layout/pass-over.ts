@@ -11,7 +11,6 @@
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Absence } from "../../../ring/absences.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { ABSENCE_VERSION } from "../../peers/peer-protocol.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { Proposal } from "./layout-vote.ts";
 
@@ -55,7 +54,7 @@ export class PassOver {
     const { down, dueMs } = this.delay;
     if (clock.monoMs() < Math.max(dueMs, this.notBeforeMs)) return undefined;
     this.notBeforeMs = clock.monoMs() + TURN_MS;
-    if (!versions.allSpeak(ABSENCE_VERSION) || !this.keepsMajorities(down)) return undefined;
+    if (!versions.allHave("passingOver") || !this.keepsMajorities(down)) return undefined;
     const { state } = view;
     const layout = state.nextAs(state.newest);
     return { layout, lost: [], absent: absencesOf(this.node, down, layout.version) };

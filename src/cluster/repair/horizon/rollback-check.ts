@@ -9,7 +9,7 @@ import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { HorizonTimes } from "../../local/node/horizon.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { HORIZON_VERSION } from "../../peers/peer-protocol.ts";
+import { has, lacks } from "../../peers/capabilities.ts";
 import { hear, survey } from "../../peers/topics.ts";
 import { HORIZON_QUESTION, TELL_ANSWER } from "./horizon-messages.ts";
 
@@ -52,7 +52,7 @@ export async function checkDisk(node: NodeParts): Promise<void> {
   const { horizon, trusted } = node.time;
   const { versions } = node.cluster;
   const isRecent = trusted.isVerified && !horizon.mayHavePassedDisk;
-  const hasNoWitness = view.others.every((id) => (versions.of(id) ?? Infinity) < HORIZON_VERSION);
+  const hasNoWitness = view.others.every((id) => lacks(versions.of(id), "horizon"));
   if (isRecent || hasNoWitness) horizon.isDiskInDoubt = false;
   else
     await askForHorizon(
@@ -71,7 +71,7 @@ export async function askForHorizon(node: NodeParts, members: Iterable<NodeId>):
   const { versions } = node.cluster;
   if (!horizon.mayHavePassedDisk && !horizon.isDiskInDoubt) return true;
   const witnesses = [...members]
-    .filter((member) => (versions.of(member) ?? 0) >= HORIZON_VERSION && node.view.isUp(member))
+    .filter((member) => has(versions.of(member), "horizon") && node.view.isUp(member))
     .slice(0, WITNESSES_MAX);
   const told = await survey(witnesses, (member) =>
     hear(peers, member, TELL, TELL_ANSWER, CALL_TIMEOUT_MS, "replica"),

@@ -17,7 +17,6 @@ import {
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
-import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { isExpected } from "../../peers/topics.ts";
 import type { RecordObserver } from "../../local/replica/record-writer.ts";
 import { announceExpiry, dueByMs, eventAtMs } from "../../local/node/expiry-events.ts";
@@ -109,7 +108,7 @@ export class ExpirySweep implements RecordObserver {
   get #mayTrim(): boolean {
     const { trusted } = this.#node.time;
     const { versions } = this.#node.cluster;
-    return !trusted.isWrong && versions.allSpeak(TRIMMING_VERSION);
+    return !trusted.isWrong && versions.allHave("trimming");
   }
 
   /**

@@ -35,15 +35,6 @@ import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
-import {
-  CACHE_VERSION,
-  EXPIRY_EVENTS_VERSION,
-  LARGE_VERSION,
-  LINK_VERSION,
-  QUOTA_VERSION,
-  STRONG_VERSION,
-  TIMELINE_VERSION,
-} from "../../peers/peer-protocol.ts";
 import type { Listing } from "../listing/listing.ts";
 import { wholeBytesMax } from "../../../quorum/whole-value.ts";
 import { continuesTimeline } from "../../keys/strong/continues-timeline.ts";
@@ -204,10 +195,8 @@ export class BucketAdmin {
   ): Promise<void> {
     this.node.buckets.expectRoom(name, wanted);
     await this.expectLinkable(name, before, wanted, mode === "put" ? properties : wanted);
-    if (wholeBytesMax(wanted) < wanted.valueBytesMax)
-      await expectMembers(this.node, LARGE_VERSION, "let the bucket take larger values");
-    if (wanted.quotaBytes && !before.quotaBytes)
-      await expectMembers(this.node, QUOTA_VERSION, "give the bucket a quota");
+    if (wholeBytesMax(wanted) < wanted.valueBytesMax) await expectMembers(this.node, "largeValues");
+    if (wanted.quotaBytes && !before.quotaBytes) await expectMembers(this.node, "quotas");
     if (wanted.expiryEvents === true && wanted.cache !== null)
       throw new HutchError(
         "bad-property",
@@ -215,9 +204,9 @@ export class BucketAdmin {
         { data: { property: "expiryEvents" } },
       );
     if (wanted.expiryEvents === true && before.expiryEvents !== true)
-      await expectMembers(this.node, EXPIRY_EVENTS_VERSION, "let the bucket report expiries");
+      await expectMembers(this.node, "expiryEvents");
     if (namesClusters(wanted.consistency) && wanted.consistency !== before.consistency)
-      await expectMembers(this.node, LINK_VERSION, `make ${wanted.consistency} the default`);
+      await expectMembers(this.node, "links", `make ${wanted.consistency} the default`);
     await this.exchange.expectRoomEverywhere(name);
     if (wanted.cache !== null) this.expectRoom(name, wanted.cache);
   }
@@ -290,7 +279,7 @@ export class BucketAdmin {
   }
 
   private async expectCacheable(name: string): Promise<void> {
-    await expectMembers(this.node, CACHE_VERSION, "make the bucket a cache");
+    await expectMembers(this.node, "caches");
     if (!(await isProvenEmpty(this.listing, this.node.buckets.served(name))))
       throw notEmpty(`make bucket "${name}" a cache: it holds keys; use a new bucket`);
   }
@@ -342,7 +331,7 @@ export class BucketAdmin {
     const isNew =
       `${wanted.links.join()} ${wanted.readOnly}` !== `${before.links.join()} ${before.readOnly}`;
     if (isNew && (wanted.links.length > 0 || wanted.readOnly))
-      await expectMembers(this.node, LINK_VERSION, "link the bucket");
+      await expectMembers(this.node, "links");
     if (wanted.links.some((link) => !before.links.includes(link)))
       await this.expectNoLargeValue(name);
   }
@@ -377,7 +366,7 @@ export class BucketAdmin {
     const { config } = this.node;
     if (!config.isDurable) throw notStrong("this node runs with fsync=os, and promises nothing");
     if (config.gcDelayMs < STRONG_GC_DELAY_MS_MIN) throw notStrong("gc-delay is less than 10s");
-    await expectMembers(this.node, STRONG_VERSION, "make the bucket strong");
+    await expectMembers(this.node, "strong");
     if (await this.mayBeStrong(name, wanted.n)) return this.expectFixedN(name, before, wanted);
     throw notEmpty(
       `change "strong", or "n" of a strong bucket: bucket "${name}" holds keys, or tombstones ` +
@@ -387,7 +376,7 @@ export class BucketAdmin {
 
   /** An older voter cannot tell the tombstones of a timeline from others. */
   private get continuesTimelines(): boolean {
-    return this.node.cluster.versions.allSpeak(TIMELINE_VERSION);
+    return this.node.cluster.versions.allHave("strongTombstones");
   }
 
   private async mayBeStrong(name: string, n: number): Promise<boolean> {

@@ -52,7 +52,6 @@ import { untilReached } from "../../keys/replicated/import-state.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { CHUNK_BYTES, LargeUpload } from "../../keys/large/large-values.ts";
 import { IMPORT_MS_MAX } from "../../keys/request/imported-write.ts";
-import { PAGES_VERSION } from "../../peers/peer-protocol.ts";
 import { SavedState, largeValuesOf, withoutExpiredLarge } from "./saved-state.ts";
 import { UnsafeTombstones } from "./unsafe-tombstones.ts";
 import { trimmedByMs } from "../listing/listing.ts";
@@ -102,7 +101,7 @@ export class KeyRestore {
   takesPages(bucket: string): boolean {
     const { buckets, cluster, view } = this.#node;
     const { strong, cache } = buckets.entryOf(bucket)?.explicit ?? {};
-    return !strong && !cache && view.down.length === 0 && cluster.versions.allSpeak(PAGES_VERSION);
+    return !strong && !cache && view.down.length === 0 && cluster.versions.allHave("keyPages");
   }
 
   takesProperties(bucket: string, savedMs: number): boolean {

@@ -12,7 +12,6 @@ import { type Payload, tombstone } from "../../../causality/payload.ts";
 import type { Record } from "../../../causality/record.ts";
 import { entryOf } from "../../../causality/siblings.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import { TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 
 export class UnsafeTombstones {
   readonly #saved: Record;
@@ -22,7 +21,7 @@ export class UnsafeTombstones {
     const isSafe = ({ expiresAtMs }: Payload): boolean =>
       expiresAtMs <= node.nowMs() &&
       node.buckets.served(bucket).properties.links.length === 0 &&
-      node.cluster.versions.allSpeak(TRIMMING_VERSION);
+      node.cluster.versions.allHave("trimming");
     this.#saved = saved;
     for (const { values } of saved)
       for (const { payload } of values)

@@ -29,7 +29,6 @@ import { ScanMemory } from "./scan-memory.ts";
 import { decodeCursor } from "./list-cursor.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, ScanAnswers } from "./scan-answer.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
-import { RANGE_VERSION, TRIMMING_VERSION } from "../../peers/peer-protocol.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isWithinGroup } from "../../../ring/partition.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
@@ -217,7 +216,7 @@ export class Listing {
             only,
           );
     }
-    const areAllCurrent = cluster.versions.allSpeak(RANGE_VERSION);
+    const areAllCurrent = cluster.versions.allHave("leanScans");
     const content = areAllCurrent ? wanted : "records";
     const expiredByMs = Math.floor(areAllCurrent ? local.nowMs() : trimmedByMs(local));
     const plan = {
@@ -241,7 +240,7 @@ export class Listing {
  * scan, and would import such an export without the care of `imports/unsafe-tombstones.ts`.
  */
 export function trimmedByMs(node: LocalNode): number {
-  return node.cluster.versions.allSpeak(TRIMMING_VERSION) ? node.nowMs() : 0;
+  return node.cluster.versions.allHave("trimming") ? node.nowMs() : 0;
 }
 
 /**

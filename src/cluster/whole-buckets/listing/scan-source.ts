@@ -22,7 +22,7 @@ import {
 } from "../../peers/peer-messages.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { PAGES_VERSION, RANGE_VERSION } from "../../peers/peer-protocol.ts";
+import { has } from "../../peers/capabilities.ts";
 import { tooManyScans } from "./scan-memory.ts";
 import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, type ScanAnswers } from "./scan-answer.ts";
 
@@ -41,7 +41,7 @@ export interface ScanPlan {
   /** The node that runs the scan. */
   readonly local: LocalNode;
   readonly answers: ScanAnswers;
-  /** Anything but `records` requires that all members speak `RANGE_VERSION`. */
+  /** Anything but `records` requires that all members have `leanScans`. */
   readonly content: ScanContent;
   /** The monotonic time after which a busy replica is not asked again. */
   readonly untilMs: number;
@@ -185,9 +185,9 @@ export class ScanSource {
     const { local, content, wantedKeys, expiredByMs, isReverse } = this.plan;
     if (content !== "records") return "range";
     const version = local.cluster.versions.of(this.node) ?? 0;
-    if (version >= RANGE_VERSION) return "range";
+    if (has(version, "leanScans")) return "range";
     const isLong = this.reader !== "" && wantedKeys > PAGE_KEYS_MAX && !isReverse;
-    if (isLong && version >= PAGES_VERSION) return "resume";
+    if (isLong && has(version, "keyPages")) return "resume";
     return expiredByMs === 0 ? "scan" : "list";
   }
 

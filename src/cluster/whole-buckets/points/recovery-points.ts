@@ -29,7 +29,6 @@ import type { RequestGate } from "../../keys/request/request-gate.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
-import { POINT_VERSION } from "../../peers/peer-protocol.ts";
 import type { KeptScans } from "../listing/kept-scans.ts";
 import type { ChangeFeed } from "../watching/change-feed.ts";
 import { type FeedPosition, positionAt } from "../watching/changes-message.ts";
@@ -60,7 +59,7 @@ export class RecoveryPoints implements RecoveryPointApi {
 
   async begin(previous: string): Promise<PointMarker> {
     this.#gate.admit();
-    await expectMembers(this.#node, POINT_VERSION, "save recovery points");
+    await expectMembers(this.#node, "recoveryPoints");
     const before = previous === "" ? undefined : this.#positionsIn(previous);
     const beganMs = Math.floor(this.#node.nowMs());
     const sinceMs = before?.beganMs ?? beganMs;

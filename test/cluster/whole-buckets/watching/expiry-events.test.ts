@@ -1,6 +1,6 @@
 /** Watches miss no deletion and no expiry, and a layout change repeats nothing. */
 import { describe, expect, test } from "bun:test";
-import { EXPIRY_EVENTS_VERSION } from "../../../../src/cluster/peers/peer-protocol.ts";
+import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
 import { SHOP } from "../../../support/linked-clusters.ts";
@@ -119,7 +119,7 @@ describe("expiry events", () => {
 
   test("are refused until all members know them", () => {
     const { cluster } = new OutageCluster("expiry events", 3, { seed: 6, flags });
-    const upgrade = announceRelease(cluster, 2, EXPIRY_EVENTS_VERSION - 1);
+    const upgrade = announceRelease(cluster, 2, CAPABILITIES.expiryEvents.version - 1);
     expect(enable(cluster, "plain").text).toContain("n3");
     upgrade();
     expect(enable(cluster, "plain").status).toBe(200);
