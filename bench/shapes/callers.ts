@@ -26,7 +26,11 @@ export interface StoreCaller {
   close(): void;
 }
 
-const JSON_BODY = "Content-Type: application/json\r\n";
+export function expectThat(isRight: boolean, problem: string): void {
+  if (!isRight) throw new Error(problem);
+}
+
+export const JSON_BODY = "Content-Type: application/json\r\n";
 
 export class HutchCaller implements StoreCaller {
   readonly #http: HttpConnection;

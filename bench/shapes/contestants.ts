@@ -83,12 +83,13 @@ export abstract class Contestant {
   }
 }
 
-/** Repeats a step of the set-up while the cluster sheds it. */
+/** Repeats a step of the set-up while the cluster sheds it, or its links are not up yet. */
 async function insist(step: () => Promise<unknown>): Promise<void> {
   const isDone = (): Promise<boolean> =>
     step().then(
       () => true,
-      (error) => (messageOf(error).includes("overloaded") ? false : Promise.reject(error)),
+      (error) =>
+        /overloaded|indeterminate/.test(messageOf(error)) ? false : Promise.reject(error),
     );
   await until("the cluster accepts the data", isDone, Boolean, WAIT_MS_MAX);
 }
@@ -214,6 +215,7 @@ export class HutchContestant extends Contestant {
     const [caller, key] = [this.caller(index), keyOf(index)];
     const members = Array.from({ length: memberCount }, (_, at) => memberOf(at));
     if (kind === "hash") await caller.redis("HSET", key, ...members.flatMap((name) => [name, "1"]));
+    else if (kind === "list") await caller.redis("RPUSH", key, ...members);
     else if (kind === "zset")
       await caller.redis("ZADD", key, ...members.flatMap((name, at) => [`${at + 1}`, name]));
     else

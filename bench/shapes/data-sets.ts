@@ -1,6 +1,8 @@
 /** The data of the rows. A value follows from the index of its key, so each response can be checked. */
 import { Prng } from "../../src/base/prng.ts";
 
+type CollectionKind = "set" | "hash" | "zset" | "list";
+
 export interface DataSet {
   /** A version without grouped buckets gets `-grouped` for `:grouped`. In etcd, the bucket is a prefix of the keys. */
   readonly bucket: string;
@@ -11,7 +13,7 @@ export interface DataSet {
   /** All keys but the last so many are deleted again. */
   readonly survivorCount?: number;
   /** Each key is a collection instead of a value. */
-  readonly collection?: { readonly kind: "set" | "hash" | "zset"; readonly memberCount: number };
+  readonly collection?: { readonly kind: CollectionKind; readonly memberCount: number };
 }
 
 const SCALED_KEYS_MIN = 10_001;
@@ -30,7 +32,7 @@ export function groups(bucket: string, keyCount: number, groupSize: number): Dat
   return { bucket, keyCount, valueBytes: 300, keyOf };
 }
 
-export function collections(kind: "set" | "hash" | "zset", memberCount: number): DataSet {
+export function collections(kind: CollectionKind, memberCount: number): DataSet {
   const bucket = `${kind}-${memberCount}`;
   const keyOf = (index: number): string => `${bucket}-${index}`;
   return { bucket, keyCount: 16, valueBytes: 0, keyOf, collection: { kind, memberCount } };
@@ -59,3 +61,4 @@ export function valueOf({ valueBytes }: DataSet, index: number): string {
 }
 
 export const randomBelow = (count: number): number => prng.u32() % count;
+export const anyKey = (data: DataSet): string => data.keyOf(randomBelow(data.keyCount));

@@ -1,7 +1,8 @@
 /** The table of calls. A call throws if its response is wrong, and the message names the problem in the report. */
-import type { HutchCaller, Range, StoreCaller } from "./callers.ts";
+import { type HutchCaller, type Range, type StoreCaller, expectThat } from "./callers.ts";
 import {
   type DataSet,
+  anyKey,
   collections,
   groups,
   memberOf,
@@ -10,6 +11,7 @@ import {
   randomBelow,
   valueOf,
 } from "./data-sets.ts";
+import * as wide from "./wide-calls.ts";
 
 export type Call<Caller> = (caller: Caller, data: DataSet) => Promise<void>;
 
@@ -36,12 +38,11 @@ const DELETED = { ...plain("deleted", 50_010, 300), survivorCount: 10 };
 const ORDERS = groups("orders", 200_000, 10);
 const GROUPED = groups("orders:grouped", 200_000, 10);
 const ONE_GROUP = groups("history:grouped", 1_000_000, Infinity);
+const LARGE_SET = collections("set", 9000);
+const LARGE_HASH = collections("hash", 10_000);
+const LARGE_ZSET = collections("zset", 10_000);
 const THREAD_KEYS = 1000;
 const THREADS = { ...groups("threads:grouped", 50_000, THREAD_KEYS), valueBytes: 1000 };
-
-function expectThat(isRight: boolean, problem: string): void {
-  if (!isRight) throw new Error(problem);
-}
 
 const get: Call<StoreCaller> = async (caller, data) => {
   const index = randomBelow(data.keyCount);
@@ -107,7 +108,6 @@ const workloadE: Call<StoreCaller> = (caller, data) => {
   return expectPage(caller, data, { prefix, start: data.keyOf(first), limit, values: true }, first);
 };
 
-const anyKey = (data: DataSet): string => data.keyOf(randomBelow(data.keyCount));
 const anyMember = (data: DataSet): string => memberOf(randomBelow(data.collection!.memberCount));
 
 /** The member exists and gets a new dot, so the set keeps its size. */
@@ -155,9 +155,24 @@ export const ROWS: readonly Row[] = [
   row("put-100kb-deep", "put 100 KB, on 2 GB", DEEP, put),
   hutchRow("set-1000", "add to a set of 1,000 members", collections("set", 1000), add),
   hutchRow("set-5000", "add to a set of 5,000 members", collections("set", 5000), add),
-  hutchRow("set-9000", "add to a set of 9,000 members", collections("set", 9000), add),
-  hutchRow("hset", "HSET on 10,000 fields", collections("hash", 10_000), hset),
-  hutchRow("zincrby", "ZINCRBY on 10,000 members", collections("zset", 10_000), zincrby),
+  hutchRow("set-9000", "add to a set of 9,000 members", LARGE_SET, add),
+  hutchRow("hset", "HSET on 10,000 fields", LARGE_HASH, hset),
+  hutchRow("zincrby", "ZINCRBY on 10,000 members", LARGE_ZSET, zincrby),
+  hutchRow("set-get", "get a set of 9,000 members", LARGE_SET, wide.getSet),
+  hutchRow("hgetall", "HGETALL of 10,000 fields", LARGE_HASH, wide.allOf("HGETALL")),
+  hutchRow("zrange", "ZRANGE of 10,000 members", LARGE_ZSET, wide.allOf("ZRANGE", "0", "-1")),
+  hutchRow("eval", "a script that reads 10,000 fields", LARGE_HASH, wide.script),
+  hutchRow("list-push", "RPUSH and LPOP on 10,000 items", collections("list", 10_000), wide.rotate),
+  hutchRow("mget", "MGET of ten values of 100 KB", VALUES_100KB, wide.mget),
+  hutchRow("keys", "KEYS over 10,000 keys", SMALL, wide.keys),
+  hutchRow("keys-deleted", "KEYS after 50,000 deleted keys", DELETED, wide.keys),
+  hutchRow("batch-1000", "a batch of 1,000 gets", SMALL, wide.batch(1000)),
+  hutchRow("batch-100kb", "a batch of ten gets of 100 KB", VALUES_100KB, wide.batch(10)),
+  hutchRow("folders", "list 100 prefixes with a delimiter", ORDERS, wide.folders),
+  hutchRow("export", "export 1,000 values of 10 KB", VALUES_10KB, wide.exportAll),
+  hutchRow("import", "import 1,000 small values", SMALL, wide.importSome),
+  hutchRow("touch", "touch 100 KB", VALUES_100KB, wide.touch),
+  hutchRow("unstorage-keys", "unstorage's list of 10,000 keys", SMALL, wide.unstorageKeys),
   { name: "save", what: "save 200,000 keys", data: ORDERS, command: "save" },
   { name: "restore", what: "restore 200,000 keys", data: ORDERS, command: "restore" },
   { name: "delete", what: "delete 200,000 keys", data: ORDERS, command: "delete" },
