@@ -43,6 +43,8 @@ export const FINDING_CODES = [
   "clocks-apart",
   "clock-stepped",
   "replicas-missing",
+  "large-group",
+  "listings-want-group",
 ] as const;
 
 export interface Finding {
@@ -56,7 +58,20 @@ export interface Finding {
   readonly remedy: string;
 }
 
+/** The main group of a partition that is much larger than the others of its node. */
+export interface LargeGroup {
+  readonly node: string;
+  readonly bucket: string;
+  /** With its slash. It is empty if the caller may not see it. */
+  readonly group: Uint8Array;
+  readonly bytes: number;
+  /** Its share of the node's data. */
+  readonly share: number;
+}
+
 export interface FindingsReport {
+  /** The buckets that an operator has made read-only, which is no finding. */
+  readonly readOnlyBuckets?: readonly string[];
   /** Problems come first. The list is empty only if every node was checked. */
   readonly findings: readonly Finding[];
   /** The nodes that were checked, by version; the most common version is first. */

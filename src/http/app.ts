@@ -13,7 +13,7 @@ import { zValidator } from "@hono/zod-validator";
 import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
 import { HutchError } from "../base/errors.ts";
 import { problemAnswer } from "./exchange/answers.ts";
-import { Exchange } from "./exchange/exchange.ts";
+import { type CallRule, Exchange } from "./exchange/exchange.ts";
 import { answerWhen, problemOf } from "./exchange/late-answer.ts";
 import type { HttpServer } from "./request/request-context.ts";
 import { refuseConditions } from "./exchange/headers.ts";
@@ -34,6 +34,7 @@ import { pathEndOf, pathStartOf } from "./text/query.ts";
 import { schemaError } from "./text/schema-error.ts";
 import type { AccessRule } from "./tokens/grant.ts";
 import { admissionOffsetOf, whenAdmitted } from "./exchange/admitted-request.ts";
+import { callRuleFor, callRuleOf, heavyLaneOf, inLane } from "./exchange/heavy-request.ts";
 
 /** The server is handed over per request, as Hono's environment. */
 export type App = Hono<{ readonly Bindings: HttpServer }>;
@@ -108,6 +109,7 @@ interface HandlerRule extends AccessRule {
   readonly path: string;
   /** The result of `admissionOffsetOf`. */
   readonly bucketOffset: number;
+  readonly call: CallRule | undefined;
   readonly parameters: ParameterNames;
   readonly handle: Handler;
 }
@@ -132,6 +134,7 @@ function plainRule(route: Route): HandlerRule {
     name: `${method} ${path}`,
     path,
     bucketOffset,
+    call: callRuleOf(method, path),
     parameters,
     handle,
   };
@@ -222,6 +225,21 @@ function answerBy(
     guard.admit(exchange);
     exchange.services.access?.admit(exchange, rule);
     if (exchange.hasQuery && !rule.parameters.isEmpty) rule.parameters.check(exchange.query);
+    const call = (exchange.callRule = callRuleFor(exchange, rule.call));
+    const lane = call && heavyLaneOf(exchange, call);
+    if (call === undefined || lane === undefined) return admitted(rule, exchange, context);
+    return inLane(exchange, call, lane, () => admitted(rule, exchange, context));
+  } catch (thrown) {
+    return problemOf(exchange, thrown);
+  }
+}
+
+function admitted(
+  rule: HandlerRule,
+  exchange: Exchange,
+  context: Context,
+): Response | Promise<Response> {
+  try {
     if (rule.bucketOffset < 0 || exchange.services.admission.isOpen)
       return handled(rule, exchange, context);
     return whenAdmitted(exchange, rule.bucketOffset, () => handled(rule, exchange, context));
@@ -254,6 +272,7 @@ const NO_ROUTE: HandlerRule = {
   name: "no route",
   path: "",
   bucketOffset: -1,
+  call: undefined,
   role: "none",
   checksScopes: true,
   parameters: new ParameterNames([], []),

@@ -246,6 +246,13 @@ export interface ListRequest {
   readonly patienceMs?: number;
   /** Is told the bytes of values while a large page grows, and throws to end it. */
   readonly expectRoomFor?: (valueBytes: number) => void;
+  /** Is told the work of each page, for admission control. */
+  readonly onScanned?: (
+    partitions: number,
+    keys: number,
+    deadKeys: number,
+    valueBytes: number,
+  ) => void;
 }
 
 /** The first keys of a bucket. */

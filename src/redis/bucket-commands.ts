@@ -48,6 +48,7 @@ import type { BucketSize } from "../administration/reports.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
 import type { Channels } from "./pubsub/channels.ts";
+import { costOfBytes, costOfState } from "../quorum/call-cost.ts";
 
 /** The interface that the commands need from a node. */
 export interface CommandStore {
@@ -79,6 +80,8 @@ export interface CommandCaller {
   requirePrefix(prefix: Uint8Array, isWrite: boolean): void;
   /** For a command without keys: the role, and some key of the bucket. @throws HutchError `forbidden` */
   requireBucket(isWrite: boolean): void;
+  /** Is told the estimated cost of each operation, for admission control. */
+  addCost?(costMs: number): void;
   /** Runs `work`, and records it in the audit log under the name `act`. */
   audited<Result>(act: string, work: () => Promise<Result>): Promise<Result>;
 }
@@ -427,7 +430,9 @@ export class BucketCommands {
     );
   }
 
-  #visible({ siblings }: ReadResult, properties: BucketProperties): StoredEntry | undefined {
+  #visible(state: ReadResult, properties: BucketProperties): StoredEntry | undefined {
+    const { siblings } = state;
+    this.caller.addCost?.(costOfState(state));
     const stored = visibleOf(siblings, properties);
     this.#reads.count(stored?.bytes.length ?? 0);
     return stored;
@@ -455,7 +460,15 @@ export class BucketCommands {
     request.condition = condition;
     request.isContextUnused = condition === NO_CONDITION;
     if (this.#isQuotaWaived) request.isQuotaWaived = true;
-    return this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
+    const written = this.#reads.write(() => this.world.store.keys.write(this.bucket, key, request));
+    if (condition.kind !== "command") {
+      this.caller.addCost?.(costOfBytes(value.length));
+      return written;
+    }
+    return written.then((result) => {
+      this.caller.addCost?.(costOfState(result.state, true));
+      return result;
+    });
   }
 
   #keyOf(name: string, bytesMax: number): Uint8Array {

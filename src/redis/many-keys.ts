@@ -20,6 +20,7 @@ import { kindOf } from "./values/typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
 import { Rename } from "./rename.ts";
 import { aboutChannels, publish } from "./pubsub/channel-commands.ts";
+import { costOfPage } from "../quorum/call-cost.ts";
 
 type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */
@@ -110,7 +111,10 @@ async function pageOf(
   bucket.caller.requirePrefix(prefix, false);
   const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
   const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
-  const { keys, cursor } = await wholePage(bucket.world.store.listings, bucket.bucket, request);
+  const { keys, cursor } = await wholePage(bucket.world.store.listings, bucket.bucket, {
+    ...request,
+    onScanned: (...work) => bucket.caller.addCost?.(costOfPage(...work)),
+  });
   const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);

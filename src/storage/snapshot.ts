@@ -35,6 +35,7 @@ export class Snapshot {
   private readonly sequenceMax: number;
   private readonly durableSequence: number;
   private readonly durable: Promise<void> | undefined;
+  private recentBlocks: CacheProbe["recentBlocks"] = undefined;
   private since: number | undefined = undefined;
 
   constructor(views: ViewOwner, cold: ColdReads, log: WriteAheadLog, sequenceMax: number) {
@@ -113,6 +114,7 @@ export class Snapshot {
   ): ScanIterator {
     const probe = new CacheProbe();
     probe.isOn = this.asksPageCache;
+    probe.recentBlocks = this.recentBlocks ??= new Map();
     return new ScanIterator(this.merged(levels, probe, selection), lostRanges, probe, this.waits);
   }
 

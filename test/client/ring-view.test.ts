@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { HutchClient } from "../../src/client/index.ts";
-import { partitionOfKey } from "../../src/client/transport/key-partition.ts";
+import { groupOf, partitionOfKey } from "../../src/client/transport/key-partition.ts";
 import { addressOf, bucketPrefix } from "../../src/ring/partition.ts";
 import { FakeWorld, type Sent, problem, refuse, reply } from "./fake-world.ts";
 
@@ -16,9 +16,9 @@ test(`${KEYS} keys are in the partition that the nodes say`, () => {
       String.fromCodePoint(prng.below(4) === 0 ? 0x20 + prng.below(0x3000) : 0x21 + prng.below(90)),
     ).join("");
     const bits = 4 + prng.below(13);
-    const bucket = `b${prng.below(100)}`;
+    const bucket = `b${prng.below(100)}${prng.pick(["", ":grouped"])}`;
     const { partition } = addressOf({ prefix: bucketPrefix(bucket) }, utf8(key), bits);
-    if (partitionOfKey(bucket, key, bits) !== partition)
+    if (partitionOfKey(bucket, groupOf(bucket, key) ?? key, bits) !== partition)
       throw new Error(`${bucket}/${key} at ${bits} bits`);
   }
   expect(partitionOfKey("demo", "hello", 8)).toBe(

@@ -38,6 +38,12 @@ import {
 } from "../support/models/arbitrary-record.ts";
 import { PUT } from "../harness/parts/one-node.ts";
 import { type Decoder, decoder } from "./decoder.ts";
+import { RecordHead } from "../../src/causality/record-head.ts";
+import {
+  readSummary,
+  summaryOf,
+  summaryOfSingle,
+} from "../../src/cluster/whole-buckets/listing/key-summary.ts";
 
 const CLUSTER = new Uint8Array(16).fill(7);
 const SECRET = new Uint8Array(16).fill(9);
@@ -290,6 +296,35 @@ const tokens: readonly Decoder[] = [
     encode: (value: RememberedWrite | undefined) =>
       value === undefined ? new Uint8Array(9) : encodeRemembered(PUT, value),
     refusals: ["decode", "idempotency-mismatch"],
+  }),
+  decoder({
+    name: "head of a record",
+    covers: ["causality/record-head.ts"],
+    valid: arbitraryRecord.map(bytesOf),
+    decode: (input) => new RecordHead().read(input, 0, input.length),
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "summary of a key",
+    covers: ["cluster/whole-buckets/listing/key-summary.ts readSummary"],
+    valid: fc.tuple(fc.nat(), fc.nat(), fc.nat(3)).map(([sizeBytes, expiresAtMs, siblingCount]) => {
+      const record = new Uint8Array(32).fill(1, 0, 14);
+      return siblingCount === 0
+        ? summaryOfSingle(record, 0, sizeBytes, expiresAtMs).slice()
+        : summaryOf(
+            {
+              key: record,
+              state: undefined,
+              etag: "ab".repeat(8),
+              sizeBytes,
+              expiresAtMs,
+              siblingCount,
+            },
+            record,
+          ).slice();
+    }),
+    decode: (input) => readSummary(Uint8Array.of(1), input),
+    refusals: ["decode"],
   }),
 ];
 

@@ -5,6 +5,7 @@ import {
   SIZES_QUESTION,
 } from "../../src/cluster/whole-buckets/sizes/size-messages.ts";
 import { type Decoder, decoder } from "./decoder.ts";
+import { LARGE_PARTITIONS } from "../../src/cluster/local/node/large-partitions.ts";
 
 const bucket = fc.constantFrom("a", "orders");
 const share = fc.record({ bucket, keys: fc.nat(), bytes: fc.nat(), partitions: fc.nat(65_536) });
@@ -24,6 +25,18 @@ export const SIZE_DECODERS: readonly Decoder[] = [
     valid: fc.array(share, { maxLength: 3 }).map(SIZES_ANSWER.encode),
     decode: SIZES_ANSWER.decode,
     encode: SIZES_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "large partitions",
+    covers: ["cluster/local/node/large-partitions.ts"],
+    valid: fc
+      .array(
+        fc.record({ partition: fc.nat(), excessBytes: fc.nat(), bucket, group: fc.uint8Array() }),
+        { maxLength: 3 },
+      )
+      .map(LARGE_PARTITIONS.encode),
+    ...LARGE_PARTITIONS,
     refusals: ["decode"],
   }),
 ];

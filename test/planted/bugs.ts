@@ -118,6 +118,7 @@ export const OWN_RUN_NAMES = [
   "prefix deletions",
   "pages",
   "scans",
+  "crowds",
   "full disks",
   "full manifest",
   "short lives",

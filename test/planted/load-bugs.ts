@@ -1,7 +1,57 @@
 /** Mistakes under overload and beside slow nodes, as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
 
+const ofCrowds = (
+  name: string,
+  what: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({ name, what, foundBy: "crowds", edits: [{ file, find, replace }] });
+
 export const LOAD: readonly PlantedBug[] = [
+  ofCrowds(
+    "heavy-calls-pass",
+    "Expensive requests do not wait for their cost.",
+    "http/exchange/heavy-request.ts",
+    "lane?.isCheap === false ? lane : undefined",
+    "undefined",
+  ),
+  ofCrowds(
+    "budget-stays-small",
+    "Calls that wait for disks keep an idle node from taking more.",
+    "http/gate/heavy-calls.ts",
+    "busyMs < IDLE_SHARE * spanMs",
+    "busyMs < 0",
+  ),
+  ofCrowds(
+    "no-room-beside-heavy-calls",
+    "Long turns leave the cheap requests four slots.",
+    "http/gate/concurrency-limit.ts",
+    "const LIMIT_MIN = 32",
+    "const LIMIT_MIN = 4",
+  ),
+  ofCrowds(
+    "slices-by-task",
+    "A bucket gets as many slices as it has scans.",
+    "base/concurrency/turns.ts",
+    "add(token, bucket, waiter)",
+    'add(token, "", waiter)',
+  ),
+  ofCrowds(
+    "imports-add-up",
+    "Each import has its own writes in flight.",
+    "http/gate/shared-slots.ts",
+    "new Semaphore(WRITES_MAX)",
+    "new Semaphore(Infinity)",
+  ),
+  ofCrowds(
+    "stalled-export-keeps-its-turn",
+    "An export that nobody reads holds up the others.",
+    "cluster/whole-buckets/listing/export-turn.ts",
+    "leftCount > 1 && (this.#hasMoved || this.#isReading)",
+    "true",
+  ),
   {
     name: "no-admission",
     what: "A node never measures how much it can take.",
@@ -69,8 +119,8 @@ export const LOAD: readonly PlantedBug[] = [
     edits: [
       {
         file: "http/exchange/admitted-request.ts",
-        find: `const bucket = bucketOffset === 0 ? "" :`,
-        replace: `const bucket = bucketOffset >= 0 ? "" :`,
+        find: "rawBucketOf(exchange, bucketOffset)",
+        replace: "rawBucketOf(exchange, 0)",
       },
     ],
   },

@@ -86,6 +86,7 @@ import { runWentBackScenarios } from "../support/scenarios/went-back-scenarios.t
 import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
 import type { OwnRun } from "./bugs.ts";
 import { runScans } from "../support/scenarios/scans-run.ts";
+import { runCrowds } from "../support/scenarios/crowd-scenes.ts";
 
 /** A store that loses its power at any of its calls. */
 async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
@@ -182,6 +183,7 @@ export const OWN_RUNS = {
   "recovery points": (seed) => runPoints(seed),
   restores: (seed) => runRestores(seed),
   "prefix deletions": (seed) => runPrefixDeletions(seed),
+  crowds: () => runCrowds(),
   scans: (seed) => runScans(seed),
   pages: (seed) => runPages(seed),
   "full manifest": (seed) => runFullManifest(seed),

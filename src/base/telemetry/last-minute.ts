@@ -8,10 +8,10 @@ export class LastMinute {
   readonly #counts = new Float64Array(SECONDS);
 
   /** @param nowMs monotonic, and not negative */
-  add(nowMs: number): void {
+  add(nowMs: number, count = 1): void {
     const second = Math.floor(nowMs / 1000);
     const place = second % SECONDS;
-    this.#counts[place] = this.#seconds[place] === second ? this.#counts[place]! + 1 : 1;
+    this.#counts[place] = this.#seconds[place] === second ? this.#counts[place]! + count : count;
     this.#seconds[place] = second;
   }
 

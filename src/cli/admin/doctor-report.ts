@@ -72,7 +72,10 @@ export async function writeReport(
   const present = known.filter(({ state }) => state !== "left");
   const nodes = await Promise.all(present.map((node) => turns.run(() => reportOf(node))));
   const head = { format: 1, created: rfc3339(Date.now()), createdBy: `hutch ${VERSION}` };
-  writeSecretFile(path, `${JSON.stringify({ ...head, ...findings, ...shared, nodes }, null, 2)}\n`);
+  writeSecretFile(
+    path,
+    `${JSON.stringify({ ...head, ...withoutKeys(findings), ...shared, nodes }, null, 2)}\n`,
+  );
   const hasGaps = ({ missing }: Collected): boolean => Object.keys(missing).length > 0;
   const incomplete = hasGaps(shared) ? nodes : nodes.filter(hasGaps);
   return { nodeCount: nodes.length, incompleteCount: incomplete.length };
@@ -112,4 +115,14 @@ async function metricLines(client: Client, query: string): Promise<string[]> {
 
 async function readText(response: Response): Promise<string> {
   return new Response(await readStream(response)).text();
+}
+
+/** The name of a group is a part of keys. */
+export function withoutKeys(report: FindingsReport): FindingsReport {
+  const findings = report.findings.map((finding) =>
+    finding.code === "large-group"
+      ? { ...finding, message: finding.message.replace(/^The group ".*"/s, "A group") }
+      : finding,
+  );
+  return { ...report, findings };
 }

@@ -45,7 +45,18 @@ export function briefFindingLines({ findings, versions }: FindingsReport, width:
   ];
 }
 
-export function doctorLines({ findings, versions }: FindingsReport, width: number): string[] {
+export function doctorLines(report: FindingsReport, width: number): string[] {
+  const [bucket, ...others] = report.readOnlyBuckets ?? [];
+  if (bucket === undefined) return findingLines(report, width);
+  const which = others.length === 0 ? `${bucket} is` : `${bucket} and ${others.length} more are`;
+  return [
+    ...findingLines(report, width),
+    visible(`Note: bucket ${which} read-only. This command admits writers:`),
+    visible(`  hutch buckets set ${bucket} --read-only false`),
+  ];
+}
+
+function findingLines({ findings, versions }: FindingsReport, width: number): string[] {
   const checked = versions.length === 0 ? "" : ` Checked ${versionsText(versions)}.`;
   if (findings.length === 0) return [styled("green", "No findings.") + visible(checked)];
   const problems = findings.filter(({ severity }) => severity === "problem").length;

@@ -10,6 +10,7 @@ import { ANSWER_TIMEOUT_MS, connect, urlsFrom } from "../console/connect.ts";
 import type { Options } from "../console/option-values.ts";
 import { note, visible } from "../console/terminal.ts";
 import { linksChange } from "./implied-links.ts";
+import { BUCKET_NAME } from "../../base/bucket-name.ts";
 
 const POLL_MS = 100;
 const WAIT_MS_MAX = 60_000;
@@ -36,7 +37,16 @@ export async function sideOf(bucket: string, options: Options): Promise<Side> {
     );
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const { name: cluster, id: clusterId } = await ask(client, "/v1/cluster");
-  const properties = (await client.json(`/v1/buckets/${bucket}`)) as Side["properties"];
+  const properties = (await client.json(`/v1/buckets/${bucket}`).catch((cause: unknown) => {
+    const isUnknownKind =
+      cause instanceof HutchError && cause.code === "bad-bucket" && BUCKET_NAME.test(bucket);
+    if (!isUnknownKind) throw cause;
+    throw new HutchError(
+      "not-implemented",
+      `Cannot link the grouped bucket "${bucket}": ${addresses[0]} runs an older version; upgrade it first`,
+      { cause },
+    );
+  })) as Side["properties"];
   return {
     client,
     bucket,

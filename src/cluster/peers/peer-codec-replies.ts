@@ -73,6 +73,7 @@ export const REPLY_CODES = {
   missed: 160,
   revoke: 161,
   page: 162,
+  partitions: 166,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -76,6 +76,7 @@ export const REQUEST_CODES = {
   page: 37,
   resume: 38,
   range: 41,
+  partitions: 42,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

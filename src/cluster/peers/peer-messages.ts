@@ -169,6 +169,8 @@ export const TOPIC_KINDS = {
   missed: BODY,
   /** The lookup of a retry may no longer skip the sender (`replicated/revoke-sparing.ts`). */
   revoke: BODY,
+  /** Which partitions of the receiver are much larger than its others (`node/large-partitions.ts`)? */
+  partitions: BODY,
 };
 
 const SCAN_FIELDS = {

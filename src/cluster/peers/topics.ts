@@ -90,7 +90,7 @@ export async function survey<Answer>(
 function requestOf({ topic, body }: Question): PeerRequest {
   if (isOneOf(EXCHANGE_TOPICS, topic)) return { kind: "exchange", topic, body };
   if (isOneOf(REPAIR_TOPICS, topic)) return { kind: "repair", topic, body };
-  return { kind: topic, body };
+  return { kind: topic, body } as PeerRequest; // the compiler compares only 25 kinds one by one
 }
 
 function isOneOf<One extends Topic>(topics: readonly One[], topic: Topic): topic is One {

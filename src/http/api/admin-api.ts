@@ -29,6 +29,7 @@ import type {
   SelfFacts,
   SurveyedNode,
   UncallableNode,
+  LargeGroup,
 } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administration/transfers.ts";
@@ -112,6 +113,7 @@ export interface ReportApi {
   nodes(): Promise<readonly NodeSummary[]>;
   ring(): RingSummary;
   compactRing(): CompactRing;
+  largeGroups?(): Promise<readonly LargeGroup[]>;
   route(bucket: string, key: Uint8Array): KeyRoute;
   /** The hints held by all responding nodes. */
   hints(): Promise<readonly HeldForNode[]>;

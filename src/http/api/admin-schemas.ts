@@ -221,6 +221,7 @@ export const ADMIN_SCHEMAS = {
   }),
   Findings: objectOf<FindingsReport>({
     findings: list(named("Finding")),
+    readOnlyBuckets: optional(TEXTS),
     versions: list(object({ version: TEXT, nodes: TEXTS })),
     pointAgeMs: optional(about("The age of the newest recovery point.", NUMBER)),
   }),

@@ -6,12 +6,14 @@ import { baseHeaders, bytesAnswer, comesFirst } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { timeoutOf } from "./headers.ts";
+import { addCost, rawBucketOf } from "./request-cost.ts";
+import { OPERATION_COST_MS } from "../../quorum/call-cost.ts";
 
 /** The routes of keys. Those of buckets, of the cluster and of its health are always admitted. */
 const LIMITED =
   /^\/(?:v1\/(?:kv|kv64|touch|touch64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
 /** The runtime holds the body of a waiting request in memory. Longer bodies have limits of their own. */
-const WAITING_BODY_BYTES_MAX = 1024 * 1024;
+export const WAITING_BODY_BYTES_MAX = 1024 * 1024;
 
 const DETAIL =
   "Cannot take the request: the node is overloaded; nothing was done; retry after a pause";
@@ -36,7 +38,7 @@ export function whenAdmitted(
 ): Response | Promise<Response> {
   const { admission } = exchange.services;
   const token = exchange.grant?.id ?? "";
-  const bucket = bucketOffset === 0 ? "" : rawBucketOf(exchange, bucketOffset);
+  const bucket = rawBucketOf(exchange, bucketOffset);
   const patienceMs = timeoutOf(exchange) * PATIENCE_SHARE;
   if (admission.refuses(token, bucket, patienceMs)) return refusal(exchange);
   const { contentLength, isChunked } = exchange.head;
@@ -44,7 +46,7 @@ export function whenAdmitted(
     return admission.overtake(run) ?? refusal(exchange);
   return new Promise((resolve) => {
     const begin = (waitedMs: number): void => {
-      exchange.queuedMs = waitedMs;
+      exchange.queuedMs += waitedMs;
       exchange.waited("admission", waitedMs, "");
       resolve(run());
     };
@@ -53,28 +55,25 @@ export function whenAdmitted(
   });
 }
 
-/** A request with many operations counts as all of them until `work` has ended. */
+/** A request with many operations counts as all of them until `work` has ended, unless it has waited for their time. */
 export async function asOperations<Result>(
   exchange: Exchange,
   count: number,
   work: () => Promise<Result>,
 ): Promise<Result> {
   const { load } = exchange.services.admission;
-  const generation = load.begin(count);
+  const slots = exchange.isHeavy ? 1 : count;
+  const generation = load.begin(slots);
+  addCost(exchange, count * OPERATION_COST_MS);
   try {
     return await work();
   } finally {
-    load.end(count, generation);
+    load.end(slots, generation);
   }
 }
 
-function rawBucketOf({ url, pathStart, pathEnd }: Exchange, offset: number): string {
-  const slash = url.indexOf("/", pathStart + offset);
-  return url.slice(pathStart + offset, slash < 0 ? pathEnd : Math.min(slash, pathEnd));
-}
-
 /** There may be several for each request that is served, so it makes no `Error` and no line in the log. */
-function refusal(exchange: Exchange): Response | Promise<Response> {
+export function refusal(exchange: Exchange): Response | Promise<Response> {
   const { path, id, services } = exchange;
   exchange.problem = "overloaded";
   services.counters.problem("overloaded");

@@ -10,9 +10,22 @@ import type { Preconditions } from "../request/preconditions.ts";
 import { type HttpServer, RequestContext, Waits } from "../request/request-context.ts";
 import { Query } from "../text/query.ts";
 import type { HttpServices } from "./services.ts";
+import type { CallKind } from "../gate/call-times.ts";
 
 /** A token is not revalidated within this time. */
 const ALLOWED_MS = 250;
+
+/** How admission control tells the calls of a route apart. */
+export interface CallRule {
+  /** Replaces this rule for the paths of the route that list keys. */
+  readonly listing?: CallRule;
+  readonly name: string;
+  readonly kind: CallKind;
+  /** The result of `admissionOffsetOf`. */
+  readonly bucketOffset: number;
+  /** A lane of this route is not taken for cheap before a call has shown it. */
+  readonly mayBeHeavy: boolean;
+}
 
 export class Exchange extends RequestContext implements WaitObserver {
   readonly services: HttpServices;
@@ -24,6 +37,11 @@ export class Exchange extends RequestContext implements WaitObserver {
   startMs = -1;
   /** How long it has waited for admission. That counts against its timeout. */
   queuedMs = 0;
+  /** The lane of its route, for a request that passes admission control. */
+  callRule: CallRule | undefined = undefined;
+  /** Its estimated cost so far, and whether it has passed `heavy-calls.ts`, which is told at its end. */
+  costMs = 0;
+  isHeavy = false;
   span: Span | undefined = undefined;
   /** The problem code of the response; "" for none. */
   problem = "";

@@ -37,6 +37,8 @@ import { jsonLinePieces } from "../text/json-pieces.ts";
 import { multipartOf } from "../text/multipart.ts";
 import { HeldValues, longAnswer, piecesOf, valueBytesOf } from "./streams.ts";
 import { preconditionFailed } from "../../quorum/failed-condition.ts";
+import { costOfState } from "../../quorum/call-cost.ts";
+import { addCost } from "./request-cost.ts";
 
 export const SIBLINGS_TYPE = "application/vnd.hutch.siblings+json";
 const MULTIPART_TYPE = "multipart/mixed";
@@ -63,6 +65,7 @@ export function answerRead(
   consistency: Consistency,
   bounded?: BoundedResult,
 ): Response | Promise<Response> {
+  addCost(exchange, costOfState(result));
   const headers = readHeaders(exchange, bucketN, result);
   if (bounded !== undefined) Object.assign(headers, ageHeaders(bounded));
   exchange.readHeaders = headers;

@@ -14,6 +14,8 @@ import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
 import { addStateHeaders } from "./read-answer.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
+import { costOfState } from "../../quorum/call-cost.ts";
+import { addCost } from "./request-cost.ts";
 
 const WRITE_HEADERS = new HeaderScratch();
 
@@ -30,6 +32,7 @@ export function writeHeaders(
   request: WriteRequest,
 ): HeaderBlock {
   const { acks, state } = result;
+  addCost(exchange, costOfState(state));
   const headers: HeaderBlock = {
     ETag: `"${state.etag}"`,
     "X-Causal-Context": result.context,

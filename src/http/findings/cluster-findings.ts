@@ -1,12 +1,13 @@
 /** Collects the facts of all nodes, and applies the rules of `findings.ts` to them. */
-import { utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
 import { attempt } from "../../base/errors.ts";
-import type { FindingsReport } from "../../administration/findings.ts";
+import type { FindingsReport, LargeGroup } from "../../administration/findings.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { type CheckedNode, type UncheckedNode, findingsOf } from "./findings.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
 import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
+import { largeGroupFindings, listingFindings } from "./group-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
 
@@ -14,9 +15,10 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const { services, grant } = exchange;
   const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
   const unchecked: UncheckedNode[] = [];
-  const [surveyed = [], uses] = await Promise.all([
+  const [surveyed = [], uses, groups] = await Promise.all([
     services.others?.survey(FACTS_PATH),
     quotaUses(exchange),
+    visibleGroups(exchange),
   ]);
   for (const node of surveyed) {
     const { name, outcome } = node;
@@ -36,6 +38,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     nearlyFullCollections: node.nearlyFullCollections?.filter(
       ({ bucket }) => grant?.allowsBucket(bucket) !== false,
     ),
+    groupableBuckets: node.groupableBuckets?.filter(
+      (bucket) => grant?.allowsBucket(bucket) !== false,
+    ),
     fullCaches: node.fullCaches?.filter((bucket) => grant?.allowsBucket(bucket) !== false),
     missingLinks: node.missingLinks?.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
     failingLinks: node.failingLinks.filter(({ bucket }) => grant?.allowsBucket(bucket) !== false),
@@ -44,8 +49,36 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const nowMs = services.clock.wallMs();
   const { transfers, report } = services.admin;
   const missing = replicaFindings(transfers.recovering(), report.cluster(), checked);
-  const further = [...missing, ...quotaFindings(uses)];
-  return findingsOf(visible.sort(byName), unchecked, nowMs, nodes, further);
+  const further = [
+    ...missing,
+    ...quotaFindings(uses),
+    ...largeGroupFindings(groups),
+    ...listingFindings(visible),
+  ];
+  const readOnlyBuckets = readOnlyBucketsOf(exchange);
+  return {
+    ...findingsOf(visible.sort(byName), unchecked, nowMs, nodes, further),
+    ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
+  };
+}
+
+/** The name of a group is a part of keys, so only their readers see it. */
+async function visibleGroups({ services, grant }: Exchange): Promise<readonly LargeGroup[]> {
+  const groups = (await services.admin.report.largeGroups?.()) ?? [];
+  const mayRead = ({ bucket, group }: LargeGroup): boolean =>
+    services.access === undefined ||
+    (grant?.has("read") === true && grant.allowsPrefix(bucket, group));
+  return groups
+    .filter(({ bucket }) => grant?.allowsBucket(bucket) !== false)
+    .map((each) => (mayRead(each) ? each : { ...each, group: EMPTY_BYTES }));
+}
+
+/** A bucket that follows another cluster is always read-only. */
+function readOnlyBucketsOf({ services: { kv }, grant }: Exchange): readonly string[] {
+  return kv.buckets.names().filter((name) => {
+    const { readOnly, links } = kv.buckets.properties(name);
+    return readOnly && links.length === 0 && grant?.allowsBucket(name) !== false;
+  });
 }
 
 /** Only the buckets that have a quota are counted. */

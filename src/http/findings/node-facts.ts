@@ -37,6 +37,10 @@ export const NODE_FACTS = z.object({
     .optional()
     .describe("present if the memory keeps rising by more than the node's data explains"),
   fullCaches: z.array(z.string()).optional().describe("caches that refuse writes on this node"),
+  groupableBuckets: z
+    .array(z.string())
+    .optional()
+    .describe("buckets whose small listings take much of the time"),
   nearlyFullCollections: z
     .array(z.object({ bucket: z.string(), share: z.number(), isMemos: z.boolean().optional() }))
     .optional()
@@ -120,8 +124,10 @@ export function ownFacts(services: HttpServices): NodeFacts {
   const memoryShortage = services.memory?.shortage;
   const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
   const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
+  const groupableBuckets = services.admission.heavy.times.groupable();
   return {
     ...selfOf(services).facts(),
+    ...(groupableBuckets.length > 0 && { groupableBuckets }),
     ...(memoryShortage && { memoryShortage }),
     ...(fullCaches.length > 0 && { fullCaches }),
     ...(nearlyFullCollections.length > 0 && { nearlyFullCollections }),

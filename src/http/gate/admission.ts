@@ -6,6 +6,8 @@
  *   above it                                   it waits for its turn (`fair-queue.ts`), which absorbs a burst
  *   its lane has `WAIT_MS` of work waiting     it is refused at once, unless it has a long timeout
  *
+ * Expensive calls first wait in `heavy-calls.ts`, where they hold no slot.
+ *
  * Invariant: a request that is refused has had no effect.
  */
 import { LastMinute } from "../../base/telemetry/last-minute.ts";
@@ -13,6 +15,9 @@ import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Lane } from "../../base/concurrency/fair-queue.ts";
+import { CallTimes } from "./call-times.ts";
+import { HeavyCalls } from "./heavy-calls.ts";
+import { SharedSlots } from "./shared-slots.ts";
 
 const WAIT_MS = 500;
 /** The share of its timeout for which a request may wait. The rest of the default timeout is one `replica-timeout`. */
@@ -65,6 +70,8 @@ interface Waiter {
 
 export class Admission {
   readonly load: ConcurrencyLimit;
+  readonly heavy: HeavyCalls;
+  readonly imports = new SharedSlots();
   readonly #clock: Clock;
   readonly #queue = new FairQueue<Waiter>();
   readonly #refusals: LastMinute;
@@ -78,6 +85,7 @@ export class Admission {
     this.#refusals = refusals;
     this.#clock = clock;
     this.load = new ConcurrencyLimit(clock, () => this.#serve());
+    this.heavy = new HeavyCalls(clock, new CallTimes(clock, metrics));
     metrics?.count(
       "hutch_admission_refused",
       "Requests refused because the node is overloaded",
@@ -86,7 +94,7 @@ export class Admission {
     metrics?.gauge(
       "hutch_admission_waiting",
       "Requests and Redis connections that wait for admission",
-      () => this.#queue.size,
+      () => this.#queue.size + this.heavy.waitingCount,
     );
     metrics?.gauge(
       "hutch_admission_in_flight",
@@ -110,7 +118,7 @@ export class Admission {
     );
     const room = patienceMs > USUAL_PATIENCE_MS ? Infinity : (lane?.room ?? Infinity);
     const isRefused = waiting >= room || fullness >= (waiting < QUIET_LANE ? 2 : 1);
-    if (isRefused) this.#countRefusal();
+    if (isRefused) this.countRefusal();
     return isRefused;
   }
 
@@ -121,7 +129,7 @@ export class Admission {
   overtake<Result>(run: () => Result | Promise<Result>): Promise<Result> | undefined {
     const isStanding =
       this.#queue.size > 0 && this.#clock.monoMs() - this.#standingSinceMs >= STANDING_MS;
-    if (isStanding && this.#overtaking > 0) return void this.#countRefusal();
+    if (isStanding && this.#overtaking > 0) return void this.countRefusal();
     this.#overtaking++;
     return Promise.try(run).finally(() => this.#overtaking--);
   }
@@ -143,12 +151,12 @@ export class Admission {
     if (applicant.patienceMs === Infinity) return;
     waiter.timer = this.#clock.after(applicant.patienceMs, () => {
       this.#remove(waiter);
-      this.#countRefusal();
+      this.countRefusal();
       applicant.refuse();
     });
   }
 
-  #countRefusal(): void {
+  countRefusal(): void {
     this.#refused++;
     this.#refusals.add(this.#clock.monoMs());
   }

@@ -17,6 +17,7 @@ import type { Grant } from "../tokens/grant.ts";
 import type { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import type { Requester } from "./audit.ts";
+import { HeavyCommands } from "./heavy-commands.ts";
 
 /** The part of `HttpServices` that it uses. */
 interface Guards {
@@ -35,6 +36,7 @@ export class CommandGate implements ClientGate, Requester {
   /** The last one that the client had, for the audit log. */
   grant: Grant | undefined = undefined;
   readonly #guards: Guards;
+  readonly #heavy: HeavyCommands;
   #authorization = "";
   /** The bytes of commands for which `room` has reserved `#takenBytes`. */
   #heldBytes = 0;
@@ -43,6 +45,7 @@ export class CommandGate implements ClientGate, Requester {
 
   constructor(guards: Guards, clientAddress: string) {
     this.#guards = guards;
+    this.#heavy = new HeavyCommands(guards.admission.heavy);
     this.id = guards.requestIds.next();
     this.clientAddress = clientAddress;
     guards.commands.clientCount++;
@@ -76,15 +79,28 @@ export class CommandGate implements ClientGate, Requester {
     this.#guards.admission.wait({ token, bucket, bytes: 0, ...turn });
   }
 
+  mayBegin(bucket: string, name: string, onTurn: () => void): boolean {
+    return this.#heavy.mayBegin(this.grant?.id ?? "", bucket, name, onTurn);
+  }
+
   begin(): () => void {
     const { load } = this.#guards.admission;
     const generation = load.begin(1);
-    return () => load.end(1, generation);
+    this.#heavy.begun();
+    return () => {
+      load.end(1, generation);
+      this.#heavy.ended();
+    };
   }
 
   callerOf(bucket: string): CommandCaller {
     const audit = this.#guards.commands.auditOf(this, bucket);
-    return new TokenCaller(() => this.#currentGrant(), bucket, audit);
+    return new TokenCaller(
+      () => this.#currentGrant(),
+      bucket,
+      audit,
+      (costMs) => this.#heavy.addCost(bucket, costMs),
+    );
   }
 
   requireBucket(bucket: string): void {

@@ -16,7 +16,8 @@ const MEASURED_FROM = 16;
 const OPEN_LIMIT = 1024;
 /** The limit before the first measurement. A new process is several times slower until its code is compiled. */
 const FIRST_LIMIT = 128;
-const LIMIT_MIN = 4;
+/** Expensive calls have their own bound (`heavy-calls.ts`), and cheap ones need room beside them. */
+const LIMIT_MIN = 32;
 /** Slow disks and long links need many operations in flight. */
 const WAITING_LIMIT_MIN = 256;
 /** A fifth of the default `replica-timeout`: admitted work must not run into that. */

@@ -160,7 +160,7 @@ class Restore {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
     await using reader = new LineReader(bodies.chunks(exchange), LINE_BYTES_MAX);
-    const lanes = new KeyLanes(limits.concurrentWritesMax);
+    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange.services.admission.imports);
     const takesPages = this.#backups.takesPages(this.#bucket);
     const slice = turns.begin();
     try {

@@ -55,6 +55,8 @@ import { schemaError } from "../text/schema-error.ts";
 import { expectWhole } from "../../quorum/whole-value.ts";
 import { mayRead } from "../exchange/write-answer.ts";
 import { asOperations } from "../exchange/admitted-request.ts";
+import { costOfState } from "../../quorum/call-cost.ts";
+import { addCost } from "../exchange/request-cost.ts";
 
 const OPERATION = z.strictObject({
   op: z.enum(["get", "put", "patch", "delete"]),
@@ -293,6 +295,7 @@ async function runRead(
   if (room.leftBytes < 0) throw noRoom(exchange);
   const { kv } = exchange.services;
   const result = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
+  addCost(exchange, costOfState(result), bucket);
   result.siblings.forEach(expectWhole);
   const valueBytes = valueBytesOf(result);
   room.leftBytes -= valueBytes;
@@ -330,6 +333,7 @@ async function runWrite(
   const { kv } = exchange.services;
   expectStorable(write.value, kv.buckets.properties(bucket), bucket);
   const { context, state } = await kv.keys.write(bucket, key, write);
+  addCost(exchange, costOfState(state), bucket);
   const done = { status: 204, context, etag: `"${state.etag}"` };
   const [only, second] = state.siblings;
   const valueBytes = only?.value.length ?? 0;

@@ -7,6 +7,7 @@
  */
 import { Semaphore } from "../../base/concurrency/semaphore.ts";
 import { SlotMap } from "../../base/collections/slots.ts";
+import type { SharedSlots } from "../gate/shared-slots.ts";
 
 /** Short exported keys share their messages, so this many of them run at once. It fills two pages. */
 const PAGED_TASKS_MAX = 256;
@@ -14,12 +15,14 @@ const PAGED_TASKS_MAX = 256;
 export const PAGED_LINE_LENGTH_MAX = 16 * 1024;
 
 export class KeyLanes {
+  readonly #shared: SharedSlots | undefined;
   readonly #running: Semaphore;
   readonly #paged = new Semaphore(PAGED_TASKS_MAX);
   /** The last task of each key that has one under way. */
   readonly #lanes = new SlotMap<string, Promise<void>>();
 
-  constructor(runningMax: number) {
+  constructor(runningMax: number, shared?: SharedSlots) {
+    this.#shared = shared;
     this.#running = new Semaphore(runningMax);
   }
 
@@ -30,11 +33,14 @@ export class KeyLanes {
    */
   async add(key: string, task: () => Promise<void>, isPaged = false): Promise<void> {
     const slots = isPaged ? this.#paged : this.#running;
+    const shared = isPaged ? this.#shared?.paged : this.#shared?.running;
     await slots.take();
+    if (shared?.tryTake() === false) await shared.take();
     const before = this.#lanes.get(key);
     const lane = (before === undefined ? task() : before.then(task)).then(() => {
       if (this.#lanes.get(key) === lane) this.#lanes.delete(key);
       slots.giveBack();
+      shared?.giveBack();
     });
     this.#lanes.set(key, lane);
   }

@@ -30,9 +30,14 @@ import {
 } from "../exchange/streams.ts";
 import { listPieces } from "../text/json-pieces.ts";
 import { keyMember } from "../text/problem.ts";
+import { costOfPage } from "../../quorum/call-cost.ts";
+import { addCost } from "../exchange/request-cost.ts";
+import { isGroupedName } from "../../base/bucket-name.ts";
 
 /** A page waits this long behind others. The server closes a connection that is silent for ten seconds. */
 export const PAGE_PATIENCE_MS = 6000;
+/** In a page of up to this many keys, the seeks take most of the time. */
+const OWNED_KEYS_MAX = 200;
 /** The largest `limit`; the pattern in `LIST_QUERY` accepts the numbers up to it. */
 export const LIST_LIMIT_MAX = 10_000;
 
@@ -93,6 +98,16 @@ function expectSlots(exchange: Exchange, valueBytes: number): void {
   held.release();
 }
 
+function noteWork(exchange: Exchange, ...work: Parameters<typeof costOfPage>): void {
+  const [partitions, keys] = work;
+  const { bucket, query, services } = exchange;
+  addCost(exchange, costOfPage(...work));
+  const isOfOneOwner =
+    partitions > 1 && keys <= OWNED_KEYS_MAX && (query.bytes("prefix")?.length ?? 0) > 0;
+  if (isOfOneOwner && !isGroupedName(bucket))
+    services.admission.heavy.times.addGroupable(bucket, costOfPage(partitions, 0, 0, 0));
+}
+
 function listRequestOf(exchange: Exchange): ListRequest {
   const { query } = exchange;
   return {
@@ -104,6 +119,7 @@ function listRequestOf(exchange: Exchange): ListRequest {
     delimiter: query.bytes("delimiter") ?? EMPTY_BYTES,
     isReverse: query.flag("reverse"),
     withValues: query.flag("values"),
+    onScanned: (...work) => noteWork(exchange, ...work),
     patienceMs: PAGE_PATIENCE_MS,
     expectRoomFor: (valueBytes) => expectSlots(exchange, valueBytes),
   };

@@ -34,6 +34,7 @@ import type { SubscriptionKind } from "../../redis/pubsub/channels.ts";
 import { type Settled, answerOf } from "./redis-answer.ts";
 import { subscribeAnswer } from "./redis-subscribe.ts";
 import { asOperations } from "../exchange/admitted-request.ts";
+import { addCost } from "../exchange/request-cost.ts";
 
 const PREFIX = "/redis/";
 const TRANSACTION = "multi-exec";
@@ -230,7 +231,12 @@ function queueOf(exchange: Exchange): CommandQueue {
   };
   const mayBePage = request.method !== "POST" && head.authorization === null;
   const audit = services.commands.auditOf(exchange, bucket);
-  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(() => grant, bucket, audit);
+  const caller = new (mayBePage ? ReadingCaller : TokenCaller)(
+    () => grant,
+    bucket,
+    audit,
+    (costMs) => addCost(exchange, costMs),
+  );
   return new CommandQueue(new BucketCommands(world, bucket, caller));
 }
 

@@ -14,6 +14,8 @@ import type { Route } from "../exchange/route.ts";
 import { prefers } from "../exchange/write-answer.ts";
 import { TOUCH_HEADERS } from "../request/header-schema.ts";
 import { parseTtl } from "../request/header-values.ts";
+import { costOfState } from "../../quorum/call-cost.ts";
+import { addCost } from "../exchange/request-cost.ts";
 
 const TOUCH = {
   method: "POST",
@@ -56,6 +58,7 @@ async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promi
   endOperation(exchange);
   if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))
     return answerRead(exchange, n, state, request.consistency);
+  addCost(exchange, costOfState(state));
   const expiresAtMs = expiryOfLive(state);
   return emptyAnswer(exchange, 204, {
     ...(expiresAtMs !== 0 && { "X-Expires-At": rfc3339(expiresAtMs) }),

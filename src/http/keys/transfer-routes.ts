@@ -58,6 +58,8 @@ import { NDJSON_TYPE, ndjsonAnswer } from "../exchange/streams.ts";
 import { spelledSwitch, spelledWord } from "../text/spelled.ts";
 import { causeFields, keyMember, restCodeOf } from "../text/problem.ts";
 import { ImportWarnings } from "../../records/import-warnings.ts";
+import { OPERATION_COST_MS } from "../../quorum/call-cost.ts";
+import { addCost } from "../exchange/request-cost.ts";
 
 export const EXPORT_QUERY = z.object({
   after: z.string().optional().describe("resumes after this key"),
@@ -166,6 +168,7 @@ export async function importBucket(exchange: Exchange): Promise<Response> {
     exchange.allowSilence(PATIENCE_SECONDS);
   }
   const { imported, failed, dropped } = task;
+  addCost(exchange, imported * OPERATION_COST_MS);
   const errors = task.errors.toSorted((a, b) => a.line - b.line);
   const headers: HeaderBlock = dropped > 0 ? { "X-Conflict-Dropped": String(dropped) } : {};
   const unchecked = task.seenKeys.uncheckedCount;
@@ -226,7 +229,7 @@ class Import {
   async run(): Promise<void> {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
-    const lanes = new KeyLanes(limits.concurrentWritesMax);
+    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange.services.admission.imports);
     const options = {
       ...rowOptionsOf(exchange),
       seenKeys: this.seenKeys,

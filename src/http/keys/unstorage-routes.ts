@@ -21,6 +21,8 @@ import { PATIENCE_SECONDS } from "../request/large-answers.ts";
 import { httpDate } from "../../base/text/dates.ts";
 import { removeKey, writeKey } from "./kv-routes.ts";
 import { largeAnswer } from "../exchange/large-answer.ts";
+import { costOfPage, costOfState } from "../../quorum/call-cost.ts";
+import { addCost } from "../exchange/request-cost.ts";
 
 const PREFIX = "/unstorage/";
 /** The suffix that the driver appends to a base. */
@@ -66,8 +68,9 @@ async function getItem(exchange: Exchange): Promise<Response> {
   const base = baseOf(key);
   if (base !== undefined) return jsonAnswer(exchange, await keysBelow(exchange, base));
   const { kv } = exchange.services;
-  const { siblings } = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
-  const newest = siblings.find(({ isDeleted }) => !isDeleted);
+  const state = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
+  addCost(exchange, costOfState(state));
+  const newest = state.siblings.find(({ isDeleted }) => !isDeleted);
   if (newest === undefined) throw new HutchError("key-not-found", "The key is not there");
   const headers = itemHeaders(exchange, newest);
   if (newest.large !== undefined) return largeAnswer(exchange, newest.large, headers);
@@ -154,7 +157,12 @@ async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<str
   grant?.requirePrefix(bucket, prefix);
   let cursor = "";
   do {
-    const page = await wholePage(services.kv.listings, bucket, { ...FIRST_PAGE, prefix, cursor });
+    const page = await wholePage(services.kv.listings, bucket, {
+      ...FIRST_PAGE,
+      prefix,
+      cursor,
+      onScanned: (...work) => addCost(exchange, costOfPage(...work)),
+    });
     // A key that is not text cannot have come from here.
     yield page.keys.flatMap(({ key }) => utf8Text(key) ?? []);
     cursor = page.cursor;

@@ -7,11 +7,18 @@ export type CommandAudit = CommandCaller["audited"];
 
 export class TokenCaller implements CommandCaller {
   readonly audited: CommandAudit;
+  readonly addCost: (costMs: number) => void;
   readonly #grantOf: () => Grant | undefined;
   readonly #bucket: string;
 
   /** @param grantOf returns `undefined` if access is unrestricted */
-  constructor(grantOf: () => Grant | undefined, bucket: string, audited: CommandAudit) {
+  constructor(
+    grantOf: () => Grant | undefined,
+    bucket: string,
+    audited: CommandAudit,
+    addCost: (costMs: number) => void,
+  ) {
+    this.addCost = addCost;
     this.audited = audited;
     this.#grantOf = grantOf;
     this.#bucket = bucket;

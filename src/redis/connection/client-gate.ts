@@ -24,6 +24,11 @@ export interface ClientGate {
   readonly isOpen: boolean;
   /** Calls `onTurn` once, when some commands may begin although the node is overloaded. */
   waitForTurn(bucket: string, onTurn: () => void): void;
+  /**
+   * Returns false if commands of this name are expensive, and it is not their turn. `onTurn` is then called once, and
+   * the commands that it begins count as one call.
+   */
+  mayBegin(bucket: string, name: string, onTurn: () => void): boolean;
   /** A command is in flight until the result is called. */
   begin(): () => void;
   /** It follows the token, also where that is replaced or revoked while a command runs. */

@@ -91,6 +91,9 @@ let scratch = new ByteWriter(PIECE_BYTES);
 
 type OwnCommand = (client: RespConnection, words: Words) => Reply;
 
+const LISTING_COMMANDS: ReadonlySet<string> = new Set(["SCAN", "KEYS", "DBSIZE", "RANDOMKEY"]);
+const HELD_BACK_BYTES_MAX = 256 * 1024;
+
 export class RespConnection implements SocketClient {
   /** The commands that concern the connection itself. */
   static readonly #ownCommands: Readonly<Record<string, OwnCommand>> = {
@@ -134,6 +137,9 @@ export class RespConnection implements SocketClient {
   #isAdvancing = false;
   /** Whether it waits for its turn at an overloaded node. */
   #isWaiting = false;
+  /** An expensive command that waits for its turn. */
+  #heldBack: readonly string[] | undefined = undefined;
+  readonly #onTurn = (): void => this.#advance(TURN_COMMANDS);
   /** The slots that `#answers` occupy. */
   #places = 0;
   #commandBytes = 0;
@@ -256,9 +262,12 @@ export class RespConnection implements SocketClient {
         count++
       ) {
         if (count >= admitted && !this.#gate.isOpen) return this.#waitForTurn();
-        const words = this.#reader.next();
+        const words = this.#heldBack ?? this.#reader.next();
         if (words === undefined) return false;
-        this.#take(words);
+        this.#heldBack = undefined;
+        if (this.#take(words)) continue;
+        this.#heldBack = words;
+        return true;
       }
     } catch (thrown) {
       if (!(thrown instanceof ProtocolError)) throw thrown;
@@ -273,7 +282,7 @@ export class RespConnection implements SocketClient {
 
   /** Returns whether any command is waiting. The socket is not read meanwhile, beyond `PIECE_BYTES`. */
   #waitForTurn(): boolean {
-    if (this.#reader.heldBytes === 0) return false;
+    if (this.#reader.heldBytes === 0 && this.#heldBack === undefined) return false;
     if (this.#isWaiting) return true;
     this.#isWaiting = true;
     this.#gate.waitForTurn(this.#databases.selected.bucket, () => {
@@ -283,8 +292,8 @@ export class RespConnection implements SocketClient {
     return true;
   }
 
-  /** @param words none for a command that was dropped */
-  #take(words: readonly string[]): void {
+  /** Returns false if the command has to wait. @param words none for a command that was dropped */
+  #take(words: readonly string[]): boolean {
     const command = commandNamed(words[0] ?? "");
     const name = command?.name ?? words[0]?.toUpperCase() ?? "";
     if (command === undefined && HTTP_WORDS.includes(name))
@@ -292,8 +301,14 @@ export class RespConnection implements SocketClient {
     const textBytes = lengthOf(words);
     const bytes = textBytes + words.length * WORD_BYTES;
     const isQueued = this.#transaction.isOpen && name !== "EXEC";
+    const operation = isQueued ? undefined : operationOf(name);
+    // A long command does not wait, because the memory guard counts it only once it has begun.
+    const mayWait =
+      (operation !== undefined || LISTING_COMMANDS.has(name)) && bytes < HELD_BACK_BYTES_MAX;
+    if (mayWait && !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn))
+      return false;
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
-    const observed = this.#gate.observe(name, isQueued ? undefined : operationOf(name));
+    const observed = this.#gate.observe(name, operation);
     const gathered = name === "EXEC" ? new GatheredReplies(this.#node.world.clock) : undefined;
     let reply: RespReply | Promise<RespReply>;
     try {
@@ -324,6 +339,7 @@ export class RespConnection implements SocketClient {
       };
       reply.then(settle, (thrown: unknown) => settle(this.#failureOf(thrown, observed)));
     }
+    return true;
   }
 
   /**

@@ -16,7 +16,15 @@ export interface ColdRange {
   readonly end: number;
 }
 
+/** The decompressed block of a table that a scan has loaded last. */
+export interface RecentBlock {
+  readonly index: number;
+  readonly bytes: Uint8Array;
+}
+
 export class CacheProbe {
+  /** By table, for all iterators of a snapshot. The seeks of neighbouring partitions often end in one block. */
+  recentBlocks: Map<object, RecentBlock> | undefined = undefined;
   /** While it is off, all bytes count as cached, and the reader blocks on those that are not. */
   isOn = false;
   /** The scan is stepping from entry to entry rather than seeking, so each check grows its read-ahead. */

@@ -27,6 +27,9 @@ import { valueEndIn, valueStartIn } from "./block-stub.ts";
 import { LoadedBlock, type Table } from "./table.ts";
 import type { CacheProbe } from "../cold/cache-probe.ts";
 
+/** More than a seek meets in all levels. */
+const RECENT_TABLES_MAX = 32;
+
 export class TableIterator extends EntryIterator {
   private readonly table: Table;
   private readonly isForMerge: boolean;
@@ -122,8 +125,7 @@ export class TableIterator extends EntryIterator {
     if (index < 0) return this.firstOfBlock(0);
     const selected = this.selector?.from(index) ?? index;
     if (selected !== index) return this.enter(selected);
-    if (this.isDataCold(index)) return this.end();
-    this.load(index);
+    if (!this.loadForSeek(index)) return this.end();
     if (this.search(key)) this.takeFromCursor();
     else this.firstOfBlock(index + 1);
   }
@@ -132,8 +134,7 @@ export class TableIterator extends EntryIterator {
     assert(this.selector === undefined, "a scan with a selection moves forwards");
     if (this.isIndexCold(key, "findBefore")) return this.end();
     const index = this.table.index.findBefore(key);
-    if (index < 0 || this.isDataCold(index)) return this.end();
-    this.load(index);
+    if (index < 0 || !this.loadForSeek(index)) return this.end();
     this.decode();
     this.takeDecoded(this.decoded.countBefore(key) - 1);
   }
@@ -190,6 +191,26 @@ export class TableIterator extends EntryIterator {
     if (this.isForMerge) table.loadBlock(index, this.block);
     else this.isStub = table.loadKeys(index, this.block);
     this.blockIndex = index;
+  }
+
+  /** Returns false if the block is cold. */
+  private loadForSeek(index: number): boolean {
+    const { table, block } = this;
+    const recentBlocks = this.probe?.recentBlocks;
+    const recent = recentBlocks?.get(table);
+    if (recent?.index === index) {
+      block.set(recent.bytes);
+      [this.blockIndex, this.decodedAt, this.isValid, this.isStub] = [index, -1, false, false];
+      return true;
+    }
+    if (this.isDataCold(index)) return false;
+    this.load(index);
+    // A range of the map is checked anew for each use.
+    if (recentBlocks === undefined || this.isStub || block.end - block.start < block.bytes.length)
+      return true;
+    if (recentBlocks.size >= RECENT_TABLES_MAX) recentBlocks.clear();
+    recentBlocks.set(table, { index, bytes: block.bytes });
+    return true;
   }
 
   private search(key: Uint8Array): boolean {

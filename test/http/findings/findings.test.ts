@@ -15,6 +15,7 @@ import { SimCluster, type SimClusterOptions } from "../../../src/simulator/clust
 import { bearer, entry, tokenOf } from "../../attacks/closed-node.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 import { replicaFindings } from "../../../src/http/findings/replica-findings.ts";
+import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1e12;
@@ -120,6 +121,7 @@ describe("rules", () => {
       node(`n${at}`, {
         ...FAULTS[at % FAULTS.length]![1],
         tokens: `t${at}`,
+        groupableBuckets: [`b${at}`],
         ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,
         pointService: { everyMs: 1000, reportedMs: NOW - HOUR, isFullFailing: true },
@@ -141,7 +143,18 @@ describe("rules", () => {
       ring,
       checked,
     );
-    const report = findingsOf(checked, unchecked, NOW, thin, [...missing, ...quotaFindings(uses)]);
+    const groups = uses.map((use) => ({
+      ...use,
+      node: "n1",
+      group: Buffer.from("a/"),
+      bytes: 1e9,
+    }));
+    const report = findingsOf(checked, unchecked, NOW, thin, [
+      ...missing,
+      ...quotaFindings(uses),
+      ...largeGroupFindings(groups),
+      ...listingFindings(checked),
+    ]);
     expect(report.findings.map(({ code }) => code).sort()).toEqual(
       FINDING_CODES.filter((code) => code !== "backup-stale").sort(),
     );
@@ -155,6 +168,7 @@ describe("rules", () => {
     ];
     const facts = ownFacts({
       kv: { buckets: {} },
+      admission: { heavy: { times: { groupable: () => [] } } },
       self: { facts: () => node("a") },
       links: { summaries },
     } as never);

@@ -30,6 +30,8 @@ import { PacedSurvey } from "./paced-survey.ts";
 import type { Strain } from "./strain.ts";
 import type { StatusReply } from "../../peers/peer-messages.ts";
 import { survey } from "../../peers/topics.ts";
+import { Imbalance } from "../../local/node/large-partitions.ts";
+import type { LargeGroup } from "../../../administration/findings.ts";
 
 /** Short, because an operator waits for the slowest node. */
 const STATUS_TIMEOUT_MS = 300;
@@ -152,14 +154,31 @@ export class ClusterReport {
 
   /** The average size of a partition replica on each node. A node that has never responded gets the cluster's mean. */
   async copyBytes(): Promise<CopyBytes> {
-    await this.#ask();
+    const [imbalance] = await Promise.all([Imbalance.of(this.#node), this.#ask()]);
     const copies = ownedCounts(this.#node.view.layout);
-    const known = [...this.#lastReplies].filter(([id]) => (copies.get(id) ?? 0) > 0);
-    const bytes = known.reduce((sum, [, reply]) => sum + reply.bytes, 0);
+    const known = [...this.#lastReplies]
+      .filter(([id]) => (copies.get(id) ?? 0) > 0)
+      .map(([id, reply]) => [id, imbalance.evenBytesOf(id, reply.bytes)] as const);
+    const bytes = known.reduce((sum, [, even]) => sum + even, 0);
     const count = known.reduce((sum, [id]) => sum + copies.get(id)!, 0);
     const mean = count === 0 ? 0 : bytes / count;
-    const own = new Map(known.map(([id, reply]) => [id, reply.bytes / copies.get(id)!]));
-    return (node) => own.get(node) ?? mean;
+    const own = new Map(known.map(([id, even]) => [id, even / copies.get(id)!]));
+    return (node, partition) => (own.get(node) ?? mean) + imbalance.excessIn(partition);
+  }
+
+  /** The main group of each node's largest partition. Where every node has all keys, no group unbalances them. */
+  async largeGroups(): Promise<readonly LargeGroup[]> {
+    const { view } = this.#node;
+    if (view.layout.members.length <= view.layout.n) return [];
+    const { byNode } = await Imbalance.of(this.#node);
+    const found = [...byNode].flatMap(([id, [largest]]) =>
+      largest?.bucket ? { id, ...largest } : [],
+    );
+    if (found.length > 0) await this.#ask();
+    return found.map(({ id, bucket, group, excessBytes: bytes }) => {
+      const share = bytes / Math.max(bytes, this.#lastReplies.get(id)?.bytes ?? Infinity);
+      return { node: view.nameOf(id), bucket, group, bytes, share };
+    });
   }
 
   /** The hints that the responding nodes hold, by target. */

@@ -19,7 +19,7 @@ import { ownedCounts, planTransfers } from "../../../ring/transfer-plan.ts";
 import { type Grouping, zoneLevels } from "../../../ring/zones.ts";
 
 /** The estimated size of one partition replica on a node. */
-export type CopyBytes = (node: NodeId) => number;
+export type CopyBytes = (node: NodeId, partition: number) => number;
 
 export function previewOf(
   current: Layout,
@@ -36,12 +36,12 @@ export function previewOf(
     }),
   );
   let bytes = 0;
-  for (const { source, target } of transfers) {
+  for (const { source, target, partition } of transfers) {
     const [giver, taker] = [nodes.get(source)!, nodes.get(target)!]; // both are members
     giver.outgoing++;
     taker.incoming++;
-    taker.bytesIn += copyBytes(source);
-    bytes += copyBytes(source);
+    taker.bytesIn += copyBytes(source, partition);
+    bytes += copyBytes(source, partition);
   }
   const warnings = thinNodeFindings(
     next.members.map(({ id, name }) => ({ id: name, partitions: after.get(id) ?? 0 })),

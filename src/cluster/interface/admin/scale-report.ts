@@ -15,8 +15,9 @@ import {
 import { weightsFor } from "../../membership/scale/weights.ts";
 import type { OwnLoad } from "../../membership/scale/own-load.ts";
 import { byName } from "./cluster-report.ts";
+import { Imbalance } from "../../local/node/large-partitions.ts";
 
-type NodeParts = NodeWith<"peers" | "cluster" | "view">;
+type NodeParts = NodeWith<"peers" | "cluster" | "view" | "store" | "clock">;
 
 /** Generous, because the response of a busy node matters most. */
 const ANSWER_TIMEOUT_MS = 2000;
@@ -53,10 +54,13 @@ export class ScaleReport {
 
   async summary(question: ScaleQuestion): Promise<ScaleSummary> {
     const spanSeconds = Math.max(1, Math.round(question.windowMs / SPAN_COUNT / SLOT_MS));
-    const answers = await this.ask(spanSeconds);
+    const [answers, imbalance] = await Promise.all([
+      this.ask(spanSeconds),
+      Imbalance.of(this.node),
+    ]);
     const { view } = this.node;
     const members = view.layout.members.map(({ id }) => ({ id, load: answers.get(id) ?? UNKNOWN }));
-    const advice = advise(this.clusterOf(members, spanSeconds), question);
+    const advice = advise(this.clusterOf(members, spanSeconds, imbalance), question);
     const known = members.filter(({ load }) => load !== UNKNOWN);
     const weights = weightsFor(known.map(({ load }) => load));
     const of = known.map(({ id, load }, at) => ({
@@ -67,10 +71,17 @@ export class ScaleReport {
     return { ...advice, of: of.sort((a, b) => byName(a.node, b.node)) };
   }
 
-  private clusterOf(members: readonly Measured[], spanSeconds: number): ClusterLoad {
+  private clusterOf(
+    members: readonly Measured[],
+    spanSeconds: number,
+    imbalance: Imbalance,
+  ): ClusterLoad {
     const { view } = this.node;
     const { copies } = this.node.cluster;
-    const nodes = members.map(({ load }) => load);
+    const nodes = members.map(({ id, load }) => ({
+      ...load,
+      partitionBytes: imbalance.byNode.get(id)?.[0]?.excessBytes ?? 0,
+    }));
     // A node that has just started has not seen the last change, and the others have.
     const settledSeconds = Math.max(...nodes.map((load) => load.settledSeconds));
     const machines = new Set(view.layout.members.map(({ peerAddress }) => machineOf(peerAddress)));

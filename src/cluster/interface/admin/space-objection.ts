@@ -15,13 +15,15 @@ import {
   incomingBytes,
 } from "../../membership/layout/removal-conditions.ts";
 import { hear, survey } from "../../peers/topics.ts";
+import { Imbalance } from "../../local/node/large-partitions.ts";
 
 const REPORT_TIMEOUT_MS = 1000;
 
 export async function spaceObjections(
-  { view, store, peers }: NodeWith<"view" | "store" | "peers">,
+  node: NodeWith<"view" | "store" | "peers" | "clock">,
   next: Layout,
 ): Promise<Objection[]> {
+  const { view, store, peers } = node;
   const members = new Set([...view.layout.members, ...next.members].map(({ id }) => id));
   const question = { topic: "outage", body: EMPTY_BYTES } as const;
   const disks = await survey<DiskUse>(
@@ -31,7 +33,7 @@ export async function spaceObjections(
         ? diskUseOf(store)
         : hear(peers, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client"),
   );
-  for (const [id, bytes] of incomingBytes(view.layout, next, disks)) {
+  for (const [id, bytes] of incomingBytes(view.layout, next, disks, await Imbalance.of(node))) {
     const spareBytes = disks.get(id)?.spareBytes ?? Infinity;
     if (spareBytes < bytes) {
       const detail =

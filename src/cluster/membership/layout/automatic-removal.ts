@@ -40,6 +40,7 @@ import {
   spaceObstacle,
 } from "./removal-conditions.ts";
 import { PAST_REMOVALS, PAST_REMOVALS_MAX, RemovalLog } from "./removal-log.ts";
+import { Imbalance } from "../../local/node/large-partitions.ts";
 
 const CHECKS_PER_DELAY = 20;
 const CHECK_EVERY_MS_MIN = 500;
@@ -181,6 +182,7 @@ export class AutomaticRemoval implements Mechanism {
       this.#calling = undefined;
       return this.#note(outage, known);
     }
+    const imbalance = await Imbalance.of(this.#node);
     const sign = await this.#signOfLife(view);
     if (sign !== "") return this.#note(outage, sign);
     const silenceLeftMs = this.#silenceLeftMs(outage);
@@ -188,7 +190,8 @@ export class AutomaticRemoval implements Mechanism {
     const reports = await this.#survey(view, own);
     const proposal = this.#removalOf(view);
     const obstacle =
-      reportObstacle(view, own, reports) || spaceObstacle(view, proposal.layout, reports);
+      reportObstacle(view, own, reports) ||
+      spaceObstacle(view, proposal.layout, reports, imbalance);
     if (obstacle !== "") return this.#note(outage, obstacle);
     const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view, reports));
     if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");

@@ -21,6 +21,7 @@ import { zoneLevels } from "../../../ring/zones.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
+import { Imbalance } from "../../local/node/large-partitions.ts";
 
 /** The label of a node without the setting `host`. */
 const DEFAULT_HOST = "host1";
@@ -125,8 +126,13 @@ export function reportObstacle(
   return "";
 }
 
-export function spaceObstacle(view: ClusterView, next: Layout, reports: OutageReports): string {
-  for (const [id, bytes] of incomingBytes(view.layout, next, reports))
+export function spaceObstacle(
+  view: ClusterView,
+  next: Layout,
+  reports: OutageReports,
+  imbalance = new Imbalance(),
+): string {
+  for (const [id, bytes] of incomingBytes(view.layout, next, reports, imbalance))
     if ((reports.get(id)?.spareBytes ?? 0) <= SPACE_FACTOR * bytes)
       return `${view.nameOf(id)} lacks the disk space for its new replicas`;
   return "";
@@ -142,22 +148,24 @@ export function diskUseOf(store: NodeWith<"store">["store"]): DiskUse {
   };
 }
 
-/** The bytes that each node would get. A new replica counts as the mean of the reported ones. */
+/** The bytes that each node would get. A new replica counts as the mean of the reported ones, and its excess. */
 export function incomingBytes(
   current: Layout,
   next: Layout,
   disks: ReadonlyMap<NodeId, DiskUse>,
+  imbalance: Imbalance,
 ): ReadonlyMap<NodeId, number> {
   const owned = ownedCounts(current);
   let [bytes, replicas] = [0, 0];
   for (const [id, { storedBytes }] of disks) {
-    bytes += storedBytes;
+    bytes += imbalance.evenBytesOf(id, storedBytes);
     replicas += owned.get(id) ?? 0;
   }
-  const incoming = Map.groupBy(planTransfers(current, next), ({ target }) => target);
-  return new Map(
-    [...incoming].map(([id, { length }]) => [id, (length * bytes) / Math.max(1, replicas)]),
-  );
+  const meanBytes = bytes / Math.max(1, replicas);
+  const incoming = new Map<NodeId, number>();
+  for (const { target, partition } of planTransfers(current, next))
+    incoming.set(target, (incoming.get(target) ?? 0) + meanBytes + imbalance.excessIn(partition));
+  return incoming;
 }
 
 /** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */

@@ -53,6 +53,8 @@ export interface NodeLoad {
   readonly bytes: number;
   /** That size plus the free disk space. */
   readonly diskBytes: number;
+  /** The size of its largest partition, if a large group is in it. */
+  readonly partitionBytes?: number;
 }
 
 export interface ClusterLoad {
@@ -221,6 +223,8 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   if (!isMore && target < copies) return `${copies} replicas of a key need ${copies} nodes`;
   if (!isMore && (disk * nodes.length) / target > 1) return "the other nodes lack disk space";
   if (isOutside) return "";
+  if (isMore && isOnePartitionTheCause(nodes, limits))
+    return "one partition fills a disk, and further nodes cannot share it; split its largest group";
   const wantedSpans = isMore ? SPANS_UP : SPAN_COUNT;
   const told = isMore ? [] : nodes.map(({ spans }) => spans.length);
   const knownSpans = Math.min(settledSpans, ...told);
@@ -236,6 +240,13 @@ function holdOf(cluster: ClusterLoad, limits: ScaleLimits, plan: Plan): string {
   if (isMore) return durationHold("it", movesBetween(nodes.length, target, nodes), limits);
   // The way back is never the faster one.
   return durationHold("adding the node again", movesBetween(target, nodes.length, nodes), limits);
+}
+
+/** No load is high but on the disks whose data is mostly one partition. */
+function isOnePartitionTheCause(nodes: readonly NodeLoad[], limits: ScaleLimits): boolean {
+  const isOne = ({ bytes, partitionBytes = 0 }: NodeLoad): boolean => 2 * partitionBytes > bytes;
+  const rest = nodes.map((node) => (isOne(node) ? { ...node, bytes: 0 } : node));
+  return nodes.some(isOne) && highest(newestSignals(rest, limits))[0] <= LOAD_HIGH;
 }
 
 function isTooLong({ seconds }: ScaleAdvice["moves"], { changeMsMax }: ScaleLimits): boolean {

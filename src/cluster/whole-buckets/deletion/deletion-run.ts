@@ -40,6 +40,7 @@ import type { KeyOperations } from "./key-operations.ts";
 import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { PagedDeletes } from "./paged-deletes.ts";
 import { expectHintsDelivered } from "./undelivered-hints.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 /** Each page costs a seek in every partition and a sync. */
 const PAGE_KEYS = 10_000;
@@ -165,7 +166,7 @@ export class DeletionRun {
     const groups = new Map<number, Uint8Array[]>();
     for (const [index, key] of keys.entries()) {
       groups.getOrInsertComputed(buckets.placeOf(bucket, key).partition, () => []).push(key);
-      if ((index + 1) % TURN_KEYS === 0) await clock.sleep(0);
+      if ((index + 1) % TURN_KEYS === 0) await Turns.of(clock).next();
     }
     return [...groups.values()].flat();
   }

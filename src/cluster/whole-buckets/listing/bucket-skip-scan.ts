@@ -16,6 +16,7 @@ import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 
 type NodeParts = NodeWith<"identity" | "clock" | "store" | "data">;
 
@@ -63,7 +64,7 @@ export async function scanBuckets(
       });
       const start = internalKeyOf(partitionIn(scan.key), bucketPrefix(name), EMPTY_BYTES);
       scan.skipTo(prefixSuccessor(start)!); // The prefix ends with 0x00, so it has a successor.
-      if (seeks % TURN_SEEKS_MAX === 0) await clock.sleep(0);
+      if (seeks % TURN_SEEKS_MAX === 0) await Turns.of(clock).next();
     }
     return { found: [...found.values()], next: scan.isValid ? scan.key.slice() : EMPTY_BYTES };
   } catch (thrown) {

@@ -30,7 +30,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
-import { joinRecords, readDisputed } from "./disputed-key.ts";
+import { joinRecords, fetchDisputed } from "./disputed-key.ts";
 import { isSummary, readSummary } from "./key-summary.ts";
 import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
 import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
@@ -290,7 +290,7 @@ export class ClusterScan implements KeyScan {
     const place = local.buckets.placeOf(bucket, merged.key);
     const rankOf = (node: NodeId): number => (this.isSource(node, place.partition) ? 0 : 1);
     const replicas = this.replicasOf(place.partition).sort((a, b) => rankOf(a) - rankOf(b));
-    const { record, hasQuorum } = await readDisputed(
+    const { record, hasQuorum } = await fetchDisputed(
       local,
       place,
       replicas,

@@ -21,7 +21,7 @@ export interface Settlement {
  * @param replicas in the order in which they are asked, until a quorum has responded
  * @param silent gets those that do not respond
  */
-export async function readDisputed(
+export async function fetchDisputed(
   node: LocalNode,
   place: KeyPlace,
   replicas: NodeId[],

@@ -32,6 +32,8 @@ import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isWithinGroup } from "../../../ring/partition.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
+import { ExportTurn, READING_EXPORTS_MAX } from "./export-turn.ts";
 
 /** A page begins with this much memory. Beyond these bytes of values it needs that of the largest page. */
 const SMALL_PAGE = { heldBytes: 1024 * 1024, valueBytesMax: 512 * 1024 };
@@ -46,6 +48,7 @@ export class Listing {
   /** The simulator lowers it, so that a scan of a few keys has many pages. */
   pageKeysMax = PAGE_KEYS_MAX;
   private readonly node: LocalNode;
+  private readonly exportTurns = new Semaphore(READING_EXPORTS_MAX);
 
   constructor(node: LocalNode) {
     this.answers = new ScanAnswers(node);
@@ -99,7 +102,9 @@ export class Listing {
       }
       const durable = this.untilDurable(scan, page.sequenceMax);
       if (durable !== undefined) await durable;
-      return page.finish();
+      return page.finish(
+        isWithinGroup(bucket.prefix, range.lower, range.upper) ? 1 : node.identity.q,
+      );
     } catch (thrown) {
       node.store.reportDamage(thrown);
       throw thrown;
@@ -118,8 +123,11 @@ export class Listing {
     const lower = after.length === 0 ? after : concatBytes(after, ZERO);
     const expiredByMs = trimmedByMs(this.node);
     using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
+    using turn = new ExportTurn(this.node.clock, this.exportTurns);
     try {
-      for (const slice = Turns.of(this.node.clock).begin(); ; scan.next()) {
+      for (const slice = Turns.of(this.node.clock).begin(bucket.name); ; scan.next()) {
+        const waiting = turn.beginKey();
+        if (waiting !== undefined) await waiting;
         const settling = scan.settle();
         if (settling !== undefined) await settling;
         if (!scan.isValid || (isWhole && scan.gap !== undefined)) break;
@@ -128,6 +136,7 @@ export class Listing {
         const exported = { key: scan.key.slice(), record };
         const durable = this.untilDurable(scan, scan.sequence);
         if (durable !== undefined) await durable;
+        turn.endKey();
         yield exported;
       }
       if (scan.gap !== undefined) throw scan.gap;

@@ -14,6 +14,8 @@ type NodeParts = NodeWith<"buckets" | "data">;
 
 /** The same as the limit of a batch. A page has at least one key. */
 export const PAGE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
+/** An estimate: the sources start over after each large group, and less often among small ones. */
+const PREFIXES_PER_SEEK = 8;
 const ZERO = new Uint8Array([0]);
 
 export class PageBuilder {
@@ -52,8 +54,14 @@ export class PageBuilder {
     return value.length;
   }
 
-  finish(): ListPage {
+  finish(partitionCount: number): ListPage {
     const isPartial = this.#scan.gap !== undefined;
+    this.#request.onScanned?.(
+      partitionCount * (1 + this.#prefixes.length / PREFIXES_PER_SEEK),
+      this.#scannedCount,
+      this.#scan.skippedCount,
+      this.valueBytes,
+    );
     return { keys: this.#keys, prefixes: this.#prefixes, cursor: this.cursor, isPartial };
   }
 

@@ -81,7 +81,7 @@ export class ScanAnswers {
       await page.fill(scan);
       if (
         reader !== "" &&
-        page.hasMore &&
+        page.isLikelyContinued &&
         scan instanceof BucketScan &&
         this.kept.keep(reader, page.end, scan)
       )
@@ -135,6 +135,13 @@ class ScannedPage {
     this.#isForNames = message.kind === "range" && message.content === "names";
     this.#digested = new PartitionSet("digested" in message ? message.digested : EMPTY_BYTES);
     this.bytesMax = Math.min(message.bytesMax, PAGE_BYTES_MAX);
+  }
+
+  /** A page of values that has all its keys is usually all that its reader wanted. */
+  get isLikelyContinued(): boolean {
+    const message = this.#message;
+    const isForValues = message.kind === "range" && message.content === "values";
+    return this.hasMore && !(isForValues && this.#entries.length >= message.keysMax);
   }
 
   /** The bound of the next page. Requires `hasMore`. */

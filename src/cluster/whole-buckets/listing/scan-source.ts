@@ -29,6 +29,8 @@ import { PAGE_KEYS_MAX, SCAN_TIMEOUT_MS, type ScanAnswers } from "./scan-answer.
 const FIRST_PAGE_BYTES = 256 * 1024;
 /** The page size after a seek: enough to find small groups in one page, and little to discard if they are large. */
 const SEEK_PAGE_KEYS = 256;
+/** After a page with this many groups, pages go on growing: reading their keys costs less than starting over. */
+const SMALL_GROUPS_MIN = 4;
 /** A replica that is too busy is asked again after this pause. */
 const BUSY_PAUSE_MS = 20;
 /** Each ask has waited at the replica, so these take about a minute. The scan then fails with `overloaded`. */
@@ -89,6 +91,8 @@ export class ScanSource {
   private pageKeys: number;
   private pageBytes: number;
   private keysTaken = 0;
+  /** The seeks within the current page. */
+  private seekCount = 0;
   /** The name under which the node keeps its position. */
   private reader = "";
   private inFlight: Promise<Outcome> | undefined;
@@ -146,6 +150,7 @@ export class ScanSource {
     if (reply.isIncomplete) this.unanswered ??= this.range;
     this.entries = reply.entries;
     this.at = 0;
+    this.seekCount = 0;
     this.skippedCount += reply.skippedCount ?? 0;
     this.keysTaken += reply.entries.length;
     // If the reader has seeked while the page was in flight, the page starts before the bound.
@@ -157,10 +162,11 @@ export class ScanSource {
     if (isAhead && this.keysTaken < this.plan.wantedKeys) this.inFlight = this.ask();
   }
 
-  /** The node keeps its scan open from the second page on. */
+  /** The node keeps its scan open from the second page on, and from the first if large values may cut that short. */
   private ask(): Promise<Outcome> {
     const { local, bucket, isReverse, content, expiredByMs, pageKeysMax } = this.plan;
-    if (this.keysTaken > 0) this.reader ||= hex(local.ports.random.bytes(READER_BYTES));
+    if (this.keysTaken > 0 || (content === "values" && this.plan.partition === undefined))
+      this.reader ||= hex(local.ports.random.bytes(READER_BYTES));
     const message = {
       kind: this.kindOfPage(),
       bucket: bucket.name,
@@ -215,8 +221,10 @@ export class ScanSource {
   /** Skips all entries before `bound`. Forward, it is the smallest next key; in reverse, it lies above the next key. */
   seek(bound: Uint8Array): void {
     this.dropBefore(bound);
+    this.seekCount++;
     if (!this.isDry) return;
-    this.pageKeys = Math.min(SEEK_PAGE_KEYS, this.sizes.firstKeys);
+    if (this.seekCount < SMALL_GROUPS_MIN)
+      this.pageKeys = Math.min(SEEK_PAGE_KEYS, this.sizes.firstKeys);
     this.pass(bound);
     if (isEmptyRange(this.range)) this.hasMore = false;
   }

@@ -15,6 +15,7 @@ import type { Mechanism } from "../../local/node/mechanism.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
 import { SIZED_BUCKETS_MAX, SIZES_ANSWER, SIZES_QUESTION, type Share } from "./size-messages.ts";
+import { LARGE_PARTITIONS, ownLargePartitions } from "../../local/node/large-partitions.ts";
 
 const ANSWER_TIMEOUT_MS = COUNT_WAIT_MS + 250;
 
@@ -29,6 +30,7 @@ export class BucketSizes implements Mechanism {
   readonly topics: Topics = {
     sizes: async (body) =>
       SIZES_ANSWER.encode(await this.#local.sharesOf(SIZES_QUESTION.decode(body))),
+    partitions: async () => LARGE_PARTITIONS.encode(await ownLargePartitions(this.#node)),
   };
   readonly #node: LocalNode;
   readonly #local: LocalSizes;

@@ -249,3 +249,17 @@ describe("a day of a cluster that follows advise():", () => {
     expect(counts.at(-1)).toBe("3");
   });
 });
+
+test("a disk that one partition fills gets no further node, unless the cluster is busy too", () => {
+  const adviceWith = (partitionBytes: number, busy: number) =>
+    advise(
+      clusterOf([...many(4, { busy }), nodeWith({ busy }, { bytes: 8 * GIB, partitionBytes })]),
+      LIMITS,
+    );
+  expect(adviceWith(7 * GIB, 0.5)).toMatchObject({
+    wanted: 5,
+    hold: expect.stringContaining("one partition"),
+  });
+  expect(adviceWith(GIB, 0.5)).toMatchObject({ wanted: 7, hold: "" });
+  expect(adviceWith(7 * GIB, 0.9)).toMatchObject({ wanted: 7, hold: "" });
+});

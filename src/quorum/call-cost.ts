@@ -1,0 +1,38 @@
+/**
+ * Estimates the CPU time of a call on one of the nodes that serve it, in milliseconds. Admission control needs only the
+ * order of magnitude (`bench shapes` shows the true figures), and an estimate is the same in a simulation.
+ */
+import type { KeyState } from "./operation.ts";
+
+/** One small operation of a batch. */
+export const OPERATION_COST_MS = 0.03;
+const COPIED_BYTES_PER_MS = 100_000;
+/** The members of a collection are decoded one by one. */
+const DECODED_BYTES_PER_MS = 20_000;
+const SEEK_MS = 0.02;
+const KEY_MS = 0.005;
+const DEAD_KEY_MS = 0.0005;
+
+export function costOfBytes(bytes: number): number {
+  return bytes / COPIED_BYTES_PER_MS;
+}
+
+/** @param isDecoded the call works on the members of the value */
+export function costOfState({ siblings }: KeyState, isDecoded = false): number {
+  let costMs = 0;
+  for (let at = 0; at < siblings.length; at++) {
+    const { value, isMerged } = siblings[at]!;
+    costMs +=
+      value.length / (isDecoded || isMerged === true ? DECODED_BYTES_PER_MS : COPIED_BYTES_PER_MS);
+  }
+  return costMs;
+}
+
+export function costOfPage(
+  partitions: number,
+  keys: number,
+  deadKeys: number,
+  valueBytes: number,
+): number {
+  return partitions * SEEK_MS + keys * KEY_MS + deadKeys * DEAD_KEY_MS + costOfBytes(valueBytes);
+}

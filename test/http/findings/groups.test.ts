@@ -1,0 +1,45 @@
+/** What `hutch doctor` says about large groups and read-only buckets. */
+import { expect, test } from "bun:test";
+import { Prng } from "../../../src/base/prng.ts";
+import { withoutKeys } from "../../../src/cli/admin/doctor-report.ts";
+import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
+import { largeGroupFindings } from "../../../src/http/findings/group-findings.ts";
+import { ScriptedCluster } from "../../support/scripted-cluster.ts";
+import { ClusterReport } from "../../../src/cluster/interface/admin/cluster-report.ts";
+
+test("the replicas of a large group name it, but not in a bug report", () => {
+  const cluster = new ScriptedCluster(4, {
+    flags: { memtableBytes: "32MiB", walSegmentBytes: "64MiB" },
+  });
+  const [bucket, prng] = ["rooms:grouped", new Prng("groups")];
+  for (let at = 0; at < 600; at++)
+    cluster.nodes[0].put(`room${at % 10 === 0 ? at : 7}/${at}`, prng.bytes(6000).toBase64(), {
+      bucket,
+      level: "ALL",
+    });
+  cluster.run(Promise.all(cluster.nodes.map(({ store }) => store.flush())));
+  const groups = cluster.run(new ClusterReport(cluster.nodes[0].local).largeGroups());
+  expect(largeGroupFindings(groups)).toEqual([]);
+  const findings = largeGroupFindings(
+    groups.map((group) => ({ ...group, bytes: 100 * group.bytes })),
+  );
+  expect(findings).toMatchObject([
+    {
+      nodes: [1, 2, 3].map(() => expect.any(String)),
+      message: expect.stringContaining('The group "room7/" of bucket rooms:grouped'),
+    },
+  ]);
+  expect(
+    withoutKeys({ findings: largeGroupFindings([{ ...groups[0], bytes: 1e9 }]), versions: [] })
+      .findings[0].message,
+  ).toStartWith("A group of bucket");
+}, 60_000);
+
+test("a read-only bucket gets a note, and no finding", () => {
+  const { sim, nodes } = new ScriptedCluster(3);
+  const before = sim.json(0, "/v1/cluster/findings");
+  nodes[0].setBucket("users", { readOnly: true });
+  const report = sim.json(0, "/v1/cluster/findings");
+  expect(report).toEqual({ ...before, readOnlyBuckets: ["users"] });
+  expect(doctorLines(report, 80).at(-1)).toContain("hutch buckets set users --read-only false");
+});

@@ -1,0 +1,132 @@
+/** Many callers of expensive requests have only a little work in flight (docs/decisions/load.md#heavy-calls). */
+import { deepStrictEqual as same, match, ok } from "node:assert";
+import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
+import { Turns } from "../../../src/base/concurrency/turns.ts";
+import { READING_EXPORTS_MAX } from "../../../src/cluster/whole-buckets/listing/export-turn.ts";
+import { Admission } from "../../../src/http/gate/admission.ts";
+import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { ScriptedCluster } from "../scripted-cluster.ts";
+
+const times = (count: number, make) => Array.from({ length: count }, (_, at) => make(at));
+
+function heavyCalls() {
+  const clock = new ManualClock();
+  const { heavy } = new Admission(clock);
+  const [running, refused] = [[], []];
+  const enter = (bucket: string, count: number, costMs: number, patienceMs = Infinity) =>
+    times(count, (at) =>
+      heavy.enter(heavy.laneOf("list", "", bucket), {
+        ...{ costMs, patienceMs, bytes: 0 },
+        begin: (end) => running.push({ bucket, at, end: () => end(costMs) }),
+        refuse: () => refused.push(at),
+      }),
+    );
+  return { clock, running, refused, enter };
+}
+
+/** Counts the calls of a method that are in flight. */
+function gauge(object, method: string) {
+  const [inner, calls] = [object[method].bind(object), { now: 0, most: 0 }];
+  object[method] = (...args) => {
+    calls.most = Math.max(calls.most, ++calls.now);
+    return inner(...args).finally(() => calls.now--);
+  };
+  return calls;
+}
+
+export const CROWD_SCENES = {
+  "a dearer lane gets no more calls, and each keeps its order"() {
+    const { running, enter } = heavyCalls();
+    enter("dear", 100, 8);
+    enter("cheap", 1000, 1);
+    enter("rival", 1000, 2);
+    const ended = { dear: [], cheap: [], rival: [] };
+    for (let count = 0; count < 200; count++) {
+      ok(running.length <= 10);
+      const { bucket, at, end } = running.shift();
+      ended[bucket].push(at);
+      end();
+    }
+    for (const order of Object.values(ended)) same(order, times(order.length, Number));
+    ok(ended.cheap.length >= ended.rival.length && ended.rival.length >= ended.dear.length);
+    ok(ended.dear.length >= 10);
+  },
+  "an idle node takes more calls, and a full or late queue refuses"() {
+    const { clock, running, refused, enter } = heavyCalls();
+    enter("slow", HEAVY_WAITING_MAX.calls + 2, 8, 900);
+    same([running.length, refused.length], [1, 1]);
+    clock.advance(900);
+    same([running.length, refused.length], [16, HEAVY_WAITING_MAX.calls + 2 - 16]);
+  },
+  "cheap requests keep their slots while the turns are long"() {
+    const clock = new ManualClock();
+    const admission = new Admission(clock);
+    admission.load.begin(20);
+    times(5, () => clock.leap(100));
+    ok(admission.load.limit < 128 && admission.isOpen);
+  },
+  async "long tasks share one slice of a turn, by bucket"() {
+    let [nowMs, turnCount] = [0, 0];
+    const sleep = () =>
+      new Promise<void>((resolve) => setImmediate(() => resolve(void turnCount++)));
+    const turns = Turns.of({ monoMs: () => nowMs, sleep });
+    const task = async (bucket: string) => {
+      const slice = turns.begin(bucket);
+      await slice.next();
+      for (let step = 0; step < 20; step++) {
+        nowMs += 0.25;
+        if (slice.add(100_000)) await slice.next();
+      }
+      return nowMs;
+    };
+    const endsMs = await Promise.all([...times(20, () => task("loud")), task("quiet")]);
+    ok(nowMs / turnCount <= 1, `${nowMs} ms in ${turnCount} turns`);
+    ok(endsMs.at(-1) <= 12, `the quiet task ended after ${endsMs.at(-1)} ms`);
+  },
+  "a crowd of listings waits, shows in the metric, and gets the advice to group"() {
+    const cluster = new ScriptedCluster(3, { flags: { partitions: "256" } });
+    const { sim, nodes } = cluster;
+    nodes[0].put("ann/1", "v");
+    const pages = gauge(nodes[0].clients.listings, "list");
+    const crowd = () => Promise.all(times(100, () => sim.send(0, "/v1/kv/demo?prefix=ann/")));
+    for (let round = 0; round < 13; round++)
+      ok(cluster.run(crowd()).every(({ text }) => JSON.parse(text).keys.length === 1));
+    ok(pages.most > 0 && pages.most <= 26, `${pages.most} pages at once`);
+    match(
+      sim.request(0, "/metrics").text,
+      /hutch_heavy_call_seconds_total\{bucket="demo",kind="list"\} 6/,
+    );
+    match(sim.request(1, "/v1/cluster/findings").text, /listings-want-group.*demo:grouped/);
+  },
+  "imports share their writes"() {
+    const cluster = new ScriptedCluster(3);
+    const writes = gauge(cluster.nodes[0].clients.keys, "write");
+    const body = times(200, (at) => `{"key":"k${at}","value":"v"}`).join("\n");
+    const sent = times(5, (at) =>
+      cluster.sim.send(0, `/v1/import/b${at}`, { method: "POST", body }),
+    );
+    ok(cluster.run(Promise.all(sent)).every(({ text }) => JSON.parse(text).imported === 200));
+    same(writes.most, 96);
+  },
+  "exports take turns, and one that is not read gives way"() {
+    const cluster = new ScriptedCluster(3);
+    const [node] = cluster.nodes;
+    node.put("a", "v");
+    let begun = 0;
+    const exports = times(6, () =>
+      node.clients.listings.export("demo", EMPTY_BYTES)[Symbol.asyncIterator](),
+    );
+    for (const keys of exports) void keys.next().then(() => begun++);
+    cluster.pass(45);
+    same(begun, READING_EXPORTS_MAX);
+    cluster.pass(300);
+    same(begun, 6);
+    ok(cluster.run(Promise.all(exports.map((keys) => keys.next()))).every(({ done }) => done));
+  },
+};
+
+export async function runCrowds(): Promise<string> {
+  for (const scene of Object.values(CROWD_SCENES)) await scene();
+  return "";
+}
