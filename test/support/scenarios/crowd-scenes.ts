@@ -62,8 +62,9 @@ export const CROWD_SCENES = {
   "cheap requests keep their slots while the turns are long"() {
     const clock = new ManualClock();
     const admission = new Admission(clock);
-    admission.load.begin(20);
+    const generation = admission.load.begin(40);
     times(5, () => clock.leap(100));
+    admission.load.end(20, generation);
     ok(admission.load.limit < 128 && admission.isOpen);
   },
   async "long tasks share one slice of a turn, by bucket"() {
