@@ -43,9 +43,21 @@ const FILES = {
   import: "import",
 } as const;
 
+/** `bun run bench headline` runs those that the README cites, with these options. */
+const HEADLINE: Readonly<Record<string, string>> = {
+  reference: "--hold 5 --seconds 2",
+  strong: "--only PUT,GET --seconds 2",
+  shapes: "--rows user-ten,group-ten,get-100kb --on this,etcd --seconds 1",
+  soak: "--workload cluster --minutes 5 --pairs 3",
+  availability: "",
+  recovery: "--rows lost --against none",
+};
+
 const words = process.argv.slice(2);
 const firstOption = words.findIndex((word) => word.startsWith("--"));
-const wanted = firstOption < 0 ? words : words.slice(0, firstOption);
+const named = firstOption < 0 ? words : words.slice(0, firstOption);
+const isHeadline = named.join() === "headline";
+const wanted = isHeadline ? Object.keys(HEADLINE) : named;
 const options = firstOption < 0 ? [] : words.slice(firstOption);
 const unknown = wanted.filter((name) => !(name in FILES));
 if (unknown.length > 0) {
@@ -64,7 +76,8 @@ for (const signal of ["SIGINT", "SIGTERM"] as const)
 for (const [name, file] of Object.entries(FILES)) {
   if (isEnding || (wanted.length > 0 && !wanted.includes(name))) continue;
   console.log(`\n=== ${name}`);
-  current = Bun.spawn([process.execPath, `${import.meta.dir}/${file}.ts`, ...options], {
+  const preset = (isHeadline && HEADLINE[name]?.match(/\S+/g)) || [];
+  current = Bun.spawn([process.execPath, `${import.meta.dir}/${file}.ts`, ...preset, ...options], {
     stdout: "inherit",
     stderr: "inherit",
   });

@@ -29,6 +29,9 @@ interface Site {
 }
 
 const world = globalThis as unknown as Holder;
+// These are accessors until they are first read, so they would be trapped only in some processes.
+for (const name of ["ReadStream", "WriteStream", "FileReadStream", "FileWriteStream", "Utf8Stream"])
+  holderAt(`node:fs.${name}`);
 /** Computed once, because the runtime's globals do not change. */
 const SITES: readonly Site[] = [...TRAPPED.flatMap(sitesAt), dateSite()];
 

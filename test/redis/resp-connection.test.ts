@@ -62,6 +62,7 @@ class TestClient {
       wantsToken: false,
       gateOf: () => ({
         isOpen: true,
+        mayBegin: () => true,
         begin: () => () => undefined,
         logIn: () => void (this.isKnown = true),
         logOut: () => void (this.isKnown = false),

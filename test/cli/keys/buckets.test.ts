@@ -65,7 +65,7 @@ describe("hutch buckets", () => {
     for (const line of lines) expect(Bun.stringWidth(line)).toBeLessThanOrEqual(80);
     expect(lines[1]).toContain("1m");
     expect(bucketsLines({ buckets: [] }, 80)).toHaveLength(1);
-    expect(bucketsLines({ buckets: [{ ...bucket, strong: true }] }, 120)[1]).toMatch(
+    expect(bucketsLines({ buckets: [{ ...bucket, strong: true }] }, 200)[1]).toMatch(
       / strong +- +STRONG/,
     );
     const problem = "Cannot serve bucket b";
