@@ -125,7 +125,8 @@ export class SyncFaults {
     const path = join(this.#directory, "board");
     writeFileSync(path, new Uint8Array(WORDS * Int32Array.BYTES_PER_ELEMENT));
     this.#board = new Int32Array(Bun.mmap(path, { shared: true }).buffer, 0, WORDS);
-    this.set(NO_FAULTS);
+    this.#store(NO_FAULTS, "triggers");
+    this.#store(NO_FAULTS, "errors");
     this.environment = {
       // A node that lacks them begins anew, and would come out without the handler.
       ...RUNTIME_SETTINGS,
@@ -149,9 +150,16 @@ export class SyncFaults {
 
   /** From the next call on; what is not named stays, and what of it is used up already stays so. */
   set(faults: Partial<Faults>): void {
+    // The node runs meanwhile, so a fault must not begin before its error is set.
+    this.#store(faults, "errors");
+    this.#store(faults, "triggers");
+  }
+
+  #store(faults: Partial<Faults>, part: "errors" | "triggers"): void {
     for (const [name, at] of FAULT_FIELDS) {
       const value = faults[name];
-      if (value !== undefined) Atomics.store(this.#board, at, wordOf(value));
+      if (value !== undefined && /error$/i.test(name) === (part === "errors"))
+        Atomics.store(this.#board, at, wordOf(value));
     }
   }
 
