@@ -26,7 +26,7 @@ const OPEN_FILES_EXHAUSTED_SHARE = 0.8;
 /** A message lists this many names or groups, and counts the rest. */
 const NAMES_SHOWN = 4;
 const LOST_NODE_REMEDY =
-  "If a node is lost for good, replace it with the command of the finding node-down, or remove it.";
+  "If a node is lost for good, replace it with the command of the finding node-down, or run `hutch remove`.";
 
 export type CheckedNode = NodeFacts & { readonly name: string };
 
