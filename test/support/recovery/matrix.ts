@@ -4,8 +4,9 @@
  *
  * No cell loses an acknowledged write that another replica holds, repeats a strong version, or repeats cancelled work.
  */
-import { messageOf } from "../../../src/base/errors.ts";
+import { HutchError, messageOf } from "../../../src/base/errors.ts";
 import { type LossCause, ReplicaState } from "../../../src/cluster/local/node/replica-state.ts";
+import { PagedDeletes } from "../../../src/cluster/whole-buckets/deletion/paged-deletes.ts";
 import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { NOTICE_MS } from "../outage-cluster.ts";
 import { CAUSES } from "./causes.ts";
@@ -71,12 +72,18 @@ export function runRow(row: Row): string[] {
     run.detected.add(cause);
     lost.call(this, cause, partitions);
   };
+  const { read } = PagedDeletes.prototype;
+  PagedDeletes.prototype.read = function (bucket, key) {
+    if (!run.isStalled(bucket)) return read.call(this, bucket, key);
+    return Promise.reject(new HutchError("unavailable", "The deletion is stalled"));
+  };
   try {
     run.run();
   } catch (thrown) {
     run.failures.push(`all features: ${messageOf(thrown)}`);
   } finally {
     ReplicaState.prototype.lost = lost;
+    PagedDeletes.prototype.read = read;
   }
   return run.failures;
 }
@@ -91,6 +98,10 @@ class RowRun {
 
   constructor(row: Row) {
     this.#stage = new Stage(row, CAUSES[row.cause].nodes);
+  }
+
+  isStalled(bucket: string): boolean {
+    return this.#stage.stalledDeletions.has(bucket);
   }
 
   run(): void {

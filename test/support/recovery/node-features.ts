@@ -20,7 +20,7 @@ import {
 
 const DOOMED_KEYS = 40;
 
-/** A deletion by prefix on the victim, which keeps retrying because its bucket has become read-only. */
+/** A deletion by prefix on the victim, which keeps retrying because its reads fail. */
 class StalledDeletion {
   readonly #stage: Stage;
   readonly #bucket: string;
@@ -33,7 +33,6 @@ class StalledDeletion {
 
   begin(): void {
     const { cluster } = this.#stage;
-    // Counters are deleted one by one, which leaves the time to stall the job.
     const headers = { ...ALL, "Content-Type": "application/json" };
     for (let i = 0; i < DOOMED_KEYS; i++) {
       const path = `${this.#bucket}/k${i}`;
@@ -43,15 +42,15 @@ class StalledDeletion {
         "",
       );
     }
+    this.#stage.stalledDeletions.add(this.#bucket);
     const begun = cluster.request(VICTIM, `/v1/deletions/${this.#bucket}?all=1`, {
       method: "POST",
     });
     this.path = begun.headers.get("Location")!;
-    this.#stage.setBucket(this.#bucket, { readOnly: true }, VICTIM);
   }
 
   unblock(): void {
-    this.#stage.setBucket(this.#bucket, { readOnly: false });
+    this.#stage.stalledDeletions.delete(this.#bucket);
   }
 
   /** Damage may destroy the entry of the job. */

@@ -51,6 +51,8 @@ export interface Row {
 
 export class Stage extends OutageCluster {
   readonly row: Row;
+  /** The buckets whose keys a deletion by prefix cannot read, also after a restart. */
+  readonly stalledDeletions = new Set<string>();
 
   constructor(row: Row, nodes: number) {
     // Periodic anti-entropy would hide a repair that the recovery has left out.
