@@ -103,6 +103,15 @@ const COMPONENT_PAGES = {
   "dynamic-plain": page({}),
   "dynamic-bounded": page({ options: "maxStalenessMs: 60000" }),
 };
+/** A wrapper hides the render from the client. This one follows the advice of docs/client-connections.md. */
+const WRAPPED_PAGES = {
+  "dynamic-wrapped": page({
+    head: 'export const fetchCache = "default-cache";',
+    first: `await cookies();
+      const inner = (globalThis.unwrapped ??= fetch);
+      globalThis.fetch = (url, init) => inner(url, { ...init, cache: "no-store" });`,
+  }),
+};
 
 function withPages(version: 14 | 16, pages: Record<string, string>, settings = {}) {
   const files = Object.entries(pages).map(([name, text]) => [`app/${name}/page.js`, text]);
@@ -120,6 +129,7 @@ const ALL = {
   ...FAST,
   "Next.js 14": withPages(14, PAGES),
   "Next.js 16": withPages(16, PAGES),
+  "Next.js 16 with a wrapper around fetch": { ...withPages(16, WRAPPED_PAGES), paths: [] },
   "Next.js 16 with cacheComponents": {
     ...withPages(16, COMPONENT_PAGES, { cacheComponents: true }),
     paths: ["/route"],
