@@ -2,7 +2,7 @@
  * Estimates the CPU time of a call on one of the nodes that serve it, in milliseconds. Admission control needs only the
  * order of magnitude (`bench shapes` shows the true figures), and an estimate is the same in a simulation.
  */
-import type { KeyState } from "./operation.ts";
+import type { KeyState, WriteResult } from "./operation.ts";
 
 /** One small operation of a batch. */
 export const OPERATION_COST_MS = 0.03;
@@ -26,6 +26,10 @@ export function costOfState({ siblings }: KeyState, isDecoded = false): number {
       value.length / (isDecoded || isMerged === true ? DECODED_BYTES_PER_MS : COPIED_BYTES_PER_MS);
   }
   return costMs;
+}
+
+export function costOfCommand({ state, unsentBytes = 0 }: WriteResult): number {
+  return costOfState(state, true) + unsentBytes / DECODED_BYTES_PER_MS;
 }
 
 export function costOfPage(

@@ -225,6 +225,8 @@ export interface WriteResult {
   readonly isReplay: boolean;
   /** The result of a Redis command, whether or not it wrote; empty for every other write. */
   readonly result: Uint8Array;
+  /** The size of the value that a forwarded command has worked on, which `state` lacks. */
+  readonly unsentBytes?: number | undefined;
 }
 
 export interface ListRequest {

@@ -48,7 +48,7 @@ import type { BucketSize } from "../administration/reports.ts";
 import { kindOf } from "../quorum/bucket-kind.ts";
 import type { ChannelScope } from "./pubsub/channel-commands.ts";
 import type { Channels } from "./pubsub/channels.ts";
-import { costOfBytes, costOfState } from "../quorum/call-cost.ts";
+import { costOfBytes, costOfCommand, costOfState } from "../quorum/call-cost.ts";
 
 /** The interface that the commands need from a node. */
 export interface CommandStore {
@@ -466,7 +466,7 @@ export class BucketCommands {
       return written;
     }
     return written.then((result) => {
-      this.caller.addCost?.(costOfState(result.state, true));
+      this.caller.addCost?.(costOfCommand(result));
       return result;
     });
   }

@@ -18,6 +18,20 @@ export const LOAD: readonly PlantedBug[] = [
     "undefined",
   ),
   ofCrowds(
+    "burst-is-refused",
+    "The default timeout ends the wait of a burst.",
+    "http/exchange/heavy-request.ts",
+    "&& hasOwnTimeout(exchange)",
+    "",
+  ),
+  ofCrowds(
+    "forwarded-command-is-free",
+    "Only the coordinator of a large collection makes its callers wait.",
+    "quorum/call-cost.ts",
+    "+ unsentBytes / DECODED_BYTES_PER_MS",
+    "",
+  ),
+  ofCrowds(
     "budget-stays-small",
     "Calls that wait for disks keep an idle node from taking more.",
     "http/gate/heavy-calls.ts",

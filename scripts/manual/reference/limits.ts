@@ -43,7 +43,7 @@ import * as deletion from "../../../src/administration/prefix-deletion.ts";
 import { PLACE_BYTES } from "../../../src/http/exchange/streams.ts";
 import { FAILING_LINKS_MAX } from "../../../src/http/findings/node-facts.ts";
 import * as admission from "../../../src/http/gate/admission.ts";
-import { LIST_LIMIT_MAX, PAGE_PATIENCE_MS } from "../../../src/http/keys/list-routes.ts";
+import { LIST_LIMIT_MAX } from "../../../src/http/keys/list-routes.ts";
 import * as unstorage from "../../../src/http/keys/unstorage-routes.ts";
 import { LISTENERS_MAX } from "../../../src/http/observe/live-feed.ts";
 import { STREAMS_MAX } from "../../../src/http/request/answer-places.ts";
@@ -76,6 +76,8 @@ import { PARTITION_COUNT_MAX, PARTITION_COUNT_MIN } from "../../../src/ring/part
 import * as storage from "../../../src/storage/options.ts";
 import { SNAPSHOTS_MAX } from "../../../src/storage/snapshot-files.ts";
 import { code, count, duration, page, problem, size, table } from "./markdown.ts";
+import { HEAVY_PATIENCE_MS } from "../../../src/http/exchange/heavy-request.ts";
+import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
 
 type Limit = readonly [subject: string, limit: string, beyond: string];
 
@@ -106,7 +108,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`), reduced to [a share of \`memory-limit\`](caches.md#memory)`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
   ],
   "HTTP requests": [
-    ["duration of a request without `X-Timeout`", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["duration of a request without `X-Timeout`, besides the [wait of an expensive one](#load-on-one-node)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
     ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
@@ -130,7 +132,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
     ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
     ["one page of a listing", `${size(PAGE_VALUE_BYTES_MAX)} of values, or ${count(SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
-    ["memory of the pages that a node is reading", `an eighth of its memory limit, at most ${size(SCAN_BYTES_MAX)}`, `further pages wait; over REST for ${duration(PAGE_PATIENCE_MS)}, then ${OVERLOADED}`],
+    ["memory of the pages that a node is reading", `an eighth of its memory limit, at most ${size(SCAN_BYTES_MAX)}`, `further pages wait; over REST for ${duration(HEAVY_PATIENCE_MS)}, then ${OVERLOADED}`],
     ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
     ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
     ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],
@@ -139,6 +141,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   "Load on one node": [
     ["requests that wait for [admission](runbooks.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
+    ["expensive calls over HTTP that wait for their turn", `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}; ${duration(HEAVY_PATIENCE_MS)}, or three quarters of \`X-Timeout\``, OVERLOADED],
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],

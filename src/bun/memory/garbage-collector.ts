@@ -52,6 +52,8 @@ export class GarbageCollector {
     const startMs = performance.now();
     edenGC();
     this.youngPauses.record(performance.now() - startMs);
+    // Large values can make 100 MiB of old garbage between two periodic checks.
+    this.old.collectIfGrown();
     this.#youngWorkMs = msOf(process.threadCpuUsage());
   }
 

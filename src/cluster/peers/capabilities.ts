@@ -48,6 +48,8 @@ export const CAPABILITIES = {
   keyPages: { version: 10 },
   /** A node's scans leave out dead keys and values. */
   leanScans: { version: 11 },
+  /** A node's reply to a forwarded command has the size of the value. */
+  commandCosts: { version: 11 },
   groups: { version: 11, refused: "use a grouped bucket" },
 } as const;
 

@@ -4,8 +4,9 @@
  *
  *   record        flags u8: bit 0 serving, bits 1-2 absent, same, present | record, only where present
  *   stored        flags u8: bit 0 durable
- *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted | context text | record | nowMs, dropped
- *                 varints | acks: n ok primary hinted durable varints | session text | result, where the flag says so
+ *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted, bit 3 unsent bytes | context text |
+ *                 record | nowMs, dropped varints | acks: n ok primary hinted durable varints | session text |
+ *                 result, and unsent bytes varint, where the flags say so
  *   scan          flags u8: bit 0 more, bit 1 incomplete | count varint | key, record ...
  *   failed        retry u8 | code text | message text | data text (JSON)
  *
@@ -88,7 +89,8 @@ const IS_PRESENT = 2; // the place of "present" in STATES
 const IS_REPLAY = 1;
 const HAS_RESULT = 1 << 1;
 const IS_VALUE_OMITTED = 1 << 2;
-const COORDINATED_FLAGS = 0b111;
+const HAS_UNSENT = 1 << 3;
+const COORDINATED_FLAGS = 0b1111;
 
 const HAS_MORE = 1;
 const IS_INCOMPLETE = 1 << 1;
@@ -122,12 +124,13 @@ function encodeRecord(writer: ByteWriter, reply: RecordReply): void {
 }
 
 function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
-  const { acks } = reply;
+  const { acks, unsentBytes } = reply;
   const hasResult = reply.result.length > 0;
   writer.u8(
     (reply.isReplay ? IS_REPLAY : 0) |
       (hasResult ? HAS_RESULT : 0) |
-      (reply.isValueOmitted ? IS_VALUE_OMITTED : 0),
+      (reply.isValueOmitted ? IS_VALUE_OMITTED : 0) |
+      (unsentBytes === undefined ? 0 : HAS_UNSENT),
   );
   writeText(writer, reply.context);
   writer.bytes(reply.record);
@@ -140,6 +143,7 @@ function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
   writer.varint(acks.durable);
   writeText(writer, reply.session);
   if (hasResult) writer.bytes(reply.result);
+  if (unsentBytes !== undefined) writer.varint(unsentBytes);
 }
 
 function encodeScanReply(writer: ByteWriter, reply: ScanReply): void {
@@ -199,6 +203,7 @@ function decodeCoordinated(reader: ByteReader): CoordinatedReply {
     acks: decodeAcks(reader),
     session: readText(reader),
     result: (flags & HAS_RESULT) === 0 ? EMPTY_BYTES : reader.view(),
+    unsentBytes: (flags & HAS_UNSENT) === 0 ? undefined : reader.varint(),
   };
 }
 

@@ -141,6 +141,10 @@ export function timeoutOf(exchange: Exchange, defaultMsMin = 0): number {
   return leftOf(exchange, Math.min(timeoutMs, requestTimeoutMsMax));
 }
 
+export function hasOwnTimeout(exchange: Exchange): boolean {
+  return (exchange.head.timeout ?? exchange.twin("timeout", "bad-timeout")) !== undefined;
+}
+
 /**
  * The timeout that remains after waiting for admission. The server must not close the connection
  * meanwhile.

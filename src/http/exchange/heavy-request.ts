@@ -4,12 +4,14 @@ import { PATIENCE_SHARE } from "../gate/admission.ts";
 import { type CallLane, HEAVY_MS, UNKNOWN_COST } from "../gate/heavy-calls.ts";
 import { WAITING_BODY_BYTES_MAX, admissionOffsetOf, refusal } from "./admitted-request.ts";
 import type { CallRule, Exchange } from "./exchange.ts";
-import { timeoutOf } from "./headers.ts";
+import { hasOwnTimeout, timeoutOf } from "./headers.ts";
 import { rawBucketOf } from "./request-cost.ts";
 
-/** A listing and a batch have no deadline as a whole, so they wait this long, and that costs them no timeout. */
-export const LONG_PATIENCE_MS = 8000;
-const SILENCE_SECONDS = 30;
+/**
+ * A burst waits this long, which costs it no timeout, and is less than a proxy usually waits. Only a call with a
+ * deadline of its own is refused sooner.
+ */
+export const HEAVY_PATIENCE_MS = 50_000;
 /** Streams are bounded by their slots, and yield by themselves. */
 const STREAMED = /^\/v1\/(?:export|backup|watch)|subscribe/;
 const IMPORT = "POST /v1/import/{bucket}";
@@ -73,11 +75,9 @@ export function inLane(
   run: () => Response | Promise<Response>,
 ): Promise<Response> {
   const { admission } = exchange.services;
-  const hasDeadline = rule.kind !== "list" && rule.kind !== "batch";
-  const patienceMs = Math.max(
-    timeoutOf(exchange) * PATIENCE_SHARE,
-    hasDeadline ? 0 : LONG_PATIENCE_MS,
-  );
+  // The timeout of a listing or a batch applies to its parts.
+  const hasDeadline = rule.kind !== "list" && rule.kind !== "batch" && hasOwnTimeout(exchange);
+  const patienceMs = hasDeadline ? timeoutOf(exchange) * PATIENCE_SHARE : HEAVY_PATIENCE_MS;
   return new Promise((resolve) => {
     const refuse = (): void => {
       admission.countRefusal();
@@ -110,6 +110,5 @@ export function inLane(
 function noteWait(exchange: Exchange, waitedMs: number, hasDeadline: boolean): boolean {
   exchange.waited("admission", waitedMs, "");
   if (hasDeadline) exchange.queuedMs = waitedMs;
-  else exchange.allowSilence(SILENCE_SECONDS);
   return !exchange.request.signal.aborted;
 }

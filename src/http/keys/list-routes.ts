@@ -33,9 +33,8 @@ import { keyMember } from "../text/problem.ts";
 import { costOfPage } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 import { isGroupedName } from "../../base/bucket-name.ts";
+import { HEAVY_PATIENCE_MS } from "../exchange/heavy-request.ts";
 
-/** A page waits this long behind others. The server closes a connection that is silent for ten seconds. */
-export const PAGE_PATIENCE_MS = 6000;
 /** In a page of up to this many keys, the seeks take most of the time. */
 const OWNED_KEYS_MAX = 200;
 /** The largest `limit`; the pattern in `LIST_QUERY` accepts the numbers up to it. */
@@ -120,7 +119,7 @@ function listRequestOf(exchange: Exchange): ListRequest {
     isReverse: query.flag("reverse"),
     withValues: query.flag("values"),
     onScanned: (...work) => noteWork(exchange, ...work),
-    patienceMs: PAGE_PATIENCE_MS,
+    patienceMs: HEAVY_PATIENCE_MS,
     expectRoomFor: (valueBytes) => expectSlots(exchange, valueBytes),
   };
 }
@@ -135,7 +134,7 @@ async function* listLines(
   do {
     exchange.grant?.requirePrefix(exchange.bucket, request.prefix);
     // A stream that has begun could report a refusal only by breaking off.
-    const patienceMs = cursor === request.cursor ? PAGE_PATIENCE_MS : Infinity;
+    const patienceMs = cursor === request.cursor ? HEAVY_PATIENCE_MS : Infinity;
     const page: ListPage = await pageOf(exchange, { ...request, cursor, patienceMs });
     if (page.cursor !== "" && page.cursor === cursor) {
       throw new HutchError("internal", "Cannot list: a page ends where it began");

@@ -232,6 +232,7 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
     acks: fc.record({ n: whole, ok: whole, primary: whole, hinted: whole, durable: whole }),
     session: text,
     isValueOmitted: fc.boolean(),
+    unsentBytes: fc.option(whole, { nil: undefined }),
     isReplay: fc.boolean(),
     result: bytes,
   }),

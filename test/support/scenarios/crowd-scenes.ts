@@ -100,6 +100,47 @@ export const CROWD_SCENES = {
     );
     match(sim.request(1, "/v1/cluster/findings").text, /listings-want-group.*demo:grouped/);
   },
+  "a burst waits beyond the default timeout, but not beyond its own"() {
+    const cluster = new ScriptedCluster(3, { flags: { partitions: "256" } });
+    cluster.intercept = () => 400;
+    const statusesOf = (headers) => {
+      const init = { method: "POST", body: '["KEYS","*"]', headers };
+      const answers = cluster.run(
+        Promise.all(times(150, () => cluster.sim.send(0, "/redis/demo", init))),
+      );
+      return [...new Set(answers.map(({ status }) => status))].sort();
+    };
+    same(statusesOf({}), [200]);
+    same(statusesOf({ "X-Timeout": "2s" }), [200, 503]);
+  },
+  "a command on a large value has its cost on a node that forwards it"() {
+    const { sim, nodes } = new ScriptedCluster(3);
+    const body = (value: string) => JSON.stringify(["RPUSH", "list", value]);
+    for (const [bucket, properties] of Object.entries({
+      plain: {},
+      strong: { strong: true },
+      cached: { cache: { bytesMax: 1 << 24 } },
+    })) {
+      same(
+        sim.request(0, `/v1/buckets/${bucket}`, {
+          method: "PATCH",
+          body: JSON.stringify(properties),
+        }).status,
+        200,
+      );
+      sim.world.run(2000);
+      for (const { index } of nodes) {
+        sim.request(index, `/redis/${bucket}`, {
+          method: "POST",
+          body: body(index === 0 ? "x".repeat(40_000) : "x"),
+        });
+        match(
+          sim.request(index, "/metrics").text,
+          new RegExp(`heavy_call_seconds_total.bucket="${bucket}"`),
+        );
+      }
+    }
+  },
   "imports share their writes"() {
     const cluster = new ScriptedCluster(3);
     const writes = gauge(cluster.nodes[0].clients.keys, "write");

@@ -1,7 +1,7 @@
 /**
  * The reply to a forwarded write, at both ends. It has the coordinator's record, from which the forwarding node builds
  * the response. If the record's only value is the one that was just written, the forwarding node has that value
- * already, and the reply omits it.
+ * already, and the reply omits it. The reply to a Redis command has only the value's size, for admission control.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
@@ -11,7 +11,7 @@ import { type Record, decodeRecord } from "../../../causality/record.ts";
 import { valueCount } from "../../../causality/siblings.ts";
 import { errorOfReply } from "../../peers/peer-failure.ts";
 import type { CoordinatedReply, PeerReply, Sender } from "../../peers/peer-messages.ts";
-import { lacks } from "../../peers/capabilities.ts";
+import { has, lacks } from "../../peers/capabilities.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { KeyAnswers } from "../../local/replica/key-state.ts";
 import { type CoordinatedWrite, type PendingWrite, coordinatedReply } from "./pending-write.ts";
@@ -34,6 +34,11 @@ export class ForwardedReply implements Waiter<CoordinatedWrite> {
 
   resolve(written: CoordinatedWrite): void {
     const reply = coordinatedReply(written);
+    if (reply.record.length === 0 && has(this.#sender.version, "commandCosts"))
+      return this.#waiter.resolve({
+        ...reply,
+        unsentBytes: written.state.siblings[0]?.value.length,
+      });
     this.#waiter.resolve(this.#mayOmit(written) ? withoutValue(reply) : reply);
   }
 
@@ -63,7 +68,7 @@ export function writtenOf(
 ): CoordinatedWrite {
   if (reply.kind === "failed") throw errorOfReply(reply);
   if (reply.kind !== "coordinated") throw new HutchError("internal", "Cannot use the peer's reply");
-  const { context, acks, session, isReplay, result, nowMs } = reply;
+  const { context, acks, session, isReplay, result, nowMs, unsentBytes } = reply;
   let { record } = reply;
   let minted = record.length === 0 ? [] : decodeAbridged(record);
   if (reply.isValueOmitted) {
@@ -72,7 +77,7 @@ export function writtenOf(
     record = place.bucket.properties.links.length > 0 ? encodeState(minted) : EMPTY_BYTES;
   }
   const state = answers.record(place, minted, nowMs, reply.conflictDropped);
-  return { context, state, acks, session, isReplay, result, record, nowMs };
+  return { context, state, acks, session, isReplay, result, record, nowMs, unsentBytes };
 }
 
 /** Replaces the bytes of a record's only value. */
