@@ -18,6 +18,8 @@ import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.
 const LANES_MIN = 2;
 /** The lanes divide one range of ports, and each needs enough of them for a cluster. */
 const LANES_MAX = 8;
+/** For each batch. */
+const ERROR_LINES_MAX = 6;
 
 /** Scripts of `package.json`, with their arguments. */
 const CHECKS: readonly (readonly string[])[] = [["types"], ["format", "--check"], ["lint"]];
@@ -113,6 +115,12 @@ function judged(results: Results, policy: SkipPolicy): Results {
   return { ...results, skipped, failed: [...results.failed, ...refused] };
 }
 
+/** The summary repeats them, because the log of a CI service may show only its end. */
+function errorsOf({ failed, output }: Results): string[] {
+  const lines = failed.length === 0 ? [] : output.match(/^(?:\w*[eE]rror|Received):.{0,300}/gm);
+  return [...new Set(lines)].slice(0, ERROR_LINES_MAX);
+}
+
 function nameOf({ files }: Batch): string {
   const short = (file: string): string => file.replace(/^test\/|\.test\.tsx?$/g, "");
   if (files.length === 1) return short(files[0]!);
@@ -145,7 +153,12 @@ class Progress {
     const skipped = this.#results.flatMap((results) => results.skipped).sort();
     const failed = this.#results.flatMap((results) => results.failed).sort();
     if (passed === 0 && failed.length === 0) failed.push("every test was skipped");
-    for (const [heading, names] of Object.entries({ Skipped: skipped, Failed: failed }))
+    const errors = this.#results.flatMap(errorsOf);
+    for (const [heading, names] of Object.entries({
+      Errors: errors,
+      Skipped: skipped,
+      Failed: failed,
+    }))
       if (names.length > 0)
         console.log(`\n${heading}:\n${names.map((name) => `  ${name}`).join("\n")}`);
     console.log(`\nThe run took ${this.#elapsed()}.`);
