@@ -13,7 +13,7 @@ import { compareLww, newestFirst } from "./lww.ts";
 import { addMembers } from "./member-runs.ts";
 import { SettledTotals } from "./memos.ts";
 import { WHOLE_KEY, inByteOrder } from "./parts.ts";
-import { NO_METADATA, type Payload, tombstone } from "./payload.ts";
+import { NO_METADATA, tombstone } from "./payload.ts";
 import { type PlacedMemo, type PlacedPart, hasPieces, piecesOf } from "./pieces.ts";
 import type { Dotted, Record } from "./record.ts";
 
@@ -30,13 +30,18 @@ export function shownValues(record: Record): readonly Dotted[] {
   const newest = newestOf(parts);
   if (newest === undefined) return plain.length > 0 ? sorted(plain) : [deletionOf(memos)];
   const { actor, counter, payload } = newest;
-  const isDeferred = parts.some((placed) => placed.payload.run !== undefined);
+  const deferredBytes = parts.reduce(
+    (sum, placed) => sum + (placed.payload.run?.valueBytes ?? 0),
+    0,
+  );
+  const isDeferred = deferredBytes > 0;
   const merged: Dotted = {
     actor,
     counter,
     payload: {
       isTombstone: false,
       isMerged: true,
+      deferredBytes,
       hlc: payload.hlc,
       expiresAtMs: expiryOf(parts, memos),
       contentType: JSON_TYPE,
@@ -58,13 +63,6 @@ export function deferValue(
 ): void {
   let value: Uint8Array | undefined;
   Object.defineProperty(holder, "value", { get: () => (value ??= compute()) });
-}
-
-export function isValueDeferred(payload: Payload): boolean {
-  return (
-    payload.isMerged === true &&
-    Object.getOwnPropertyDescriptor(payload, "value")?.get !== undefined
-  );
 }
 
 function sorted(values: readonly Dotted[]): readonly Dotted[] {

@@ -40,6 +40,8 @@ export interface Payload {
   readonly run?: MemberRun;
   /** Marks a value that was folded from CRDT parts for a client. It is never stored. */
   readonly isMerged?: true;
+  /** The approximate size of a folded value that is computed only at its first use. */
+  readonly deferredBytes?: number;
   readonly hlc: number;
   /** Unix milliseconds; 0 for never. */
   readonly expiresAtMs: number;

@@ -21,9 +21,10 @@ export function costOfBytes(bytes: number): number {
 export function costOfState({ siblings }: KeyState, isDecoded = false): number {
   let costMs = 0;
   for (let at = 0; at < siblings.length; at++) {
-    const { value, isMerged } = siblings[at]!;
+    const sibling = siblings[at]!;
+    const bytes = sibling.deferredBytes || sibling.value.length;
     costMs +=
-      value.length / (isDecoded || isMerged === true ? DECODED_BYTES_PER_MS : COPIED_BYTES_PER_MS);
+      bytes / (isDecoded || sibling.isMerged === true ? DECODED_BYTES_PER_MS : COPIED_BYTES_PER_MS);
   }
   return costMs;
 }

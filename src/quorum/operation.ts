@@ -25,6 +25,8 @@ export interface Sibling {
   readonly isDeleted: boolean;
   /** True for a CRDT, which `PATCH` changes. */
   readonly isMerged?: boolean;
+  /** The approximate size of `value` if its first use computes it, or else 0. */
+  readonly deferredBytes?: number;
   /** Empty for a tombstone and for a `large` value. */
   readonly value: Uint8Array;
   /** The location of a value that is stored in chunks (`KeyApi.readLarge`). */

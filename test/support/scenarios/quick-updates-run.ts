@@ -120,7 +120,11 @@ function expectSameDecoding(bytes: Uint8Array): void {
 }
 
 function viewOf(record: Record): unknown {
-  const shown = shownValues(record).map((value) => ({ ...value, payload: { ...value.payload } }));
+  // Only an abridged record defers its value.
+  const shown = shownValues(record).map((value) => ({
+    ...value,
+    payload: { ...value.payload, deferredBytes: 0 },
+  }));
   return [shown, etagOf(record), maxHlc(record), partBytes(record)];
 }
 

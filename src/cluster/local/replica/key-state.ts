@@ -10,7 +10,7 @@ import { type Actor, dotText } from "../../../causality/actor.ts";
 import { EMPTY_CONTEXT } from "../../../causality/causal-context.ts";
 import type { ContextTokens } from "../../../causality/context-token.ts";
 import { distinctValues, isDead } from "../../../causality/distinct.ts";
-import { deferValue, isValueDeferred, shownValues } from "../../../causality/fold.ts";
+import { deferValue, shownValues } from "../../../causality/fold.ts";
 import { type LargeValue, largeValueIn, shownMetadata } from "../../../causality/large-value.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import { NO_METADATA, type Payload, type PayloadMetadata } from "../../../causality/payload.ts";
@@ -38,6 +38,7 @@ export class SiblingView implements Sibling {
   readonly hlc: number;
   readonly isDeleted: boolean;
   readonly isMerged: boolean;
+  readonly deferredBytes: number;
   readonly value: Uint8Array;
   readonly large: LargeValue | undefined;
   readonly contentType: string;
@@ -52,7 +53,8 @@ export class SiblingView implements Sibling {
     this.isDeleted = isDeleted;
     this.isMerged = payload.isMerged === true;
     this.large = !isDeleted && payload.meta.length > 0 ? largeValueIn(payload) : undefined;
-    const isDeferred = !isDeleted && isValueDeferred(payload);
+    this.deferredBytes = isDeleted ? 0 : (payload.deferredBytes ?? 0);
+    const isDeferred = this.deferredBytes > 0;
     this.value = isDeleted || isDeferred || this.large !== undefined ? EMPTY_BYTES : payload.value;
     this.contentType = isDeleted ? "" : payload.contentType;
     this.contentEncoding = isDeleted ? "" : payload.contentEncoding;
