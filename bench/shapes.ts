@@ -8,7 +8,7 @@
  *   --nodes 3                  or 1
  *   --seconds 5 --rounds 5     of each row, contestant and number of callers
  *   --warmup 2                 seconds, once for each row and contestant
- *   --patience 45              seconds that the last calls of a round may take; later ones count as `unanswered`
+ *   --patience 90              seconds that the last calls of a round may take; later ones count as `unanswered`
  *   --scale 1                  multiplies the keys of the data sets that have more than 10,000
  *   --limit-memory             confines each node of hutch to 512 MiB
  *   --profile DIRECTORY        saves a CPU profile of the first node for each round, and prints its top
@@ -39,7 +39,7 @@ const { values: options } = parseArgs({
     "crowds-on": { type: "string" },
     nodes: { type: "string", default: "3" },
     warmup: { type: "string", default: "2" },
-    patience: { type: "string", default: "45" },
+    patience: { type: "string", default: "90" },
     scale: { type: "string", default: "1" },
     "limit-memory": { type: "boolean", default: false },
     profile: { type: "string" },

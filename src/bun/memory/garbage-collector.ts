@@ -22,8 +22,8 @@ const TICK_MS = 100;
 const YOUNG_WORK_MS = 150;
 const YOUNG_CARRIED_BYTES = 12 * 1024 * 1024;
 const OLD_CHECK_MS = 1000;
-/** Two memtables, whose first filling is no garbage. */
-const GROWTH_BYTES_MIN = 128 * 1024 * 1024;
+/** One memtable. With twice as much, a crowd of large writes grows a new node by 250 MiB. */
+const GROWTH_BYTES_MIN = 64 * 1024 * 1024;
 
 export class GarbageCollector {
   static #ofProcess: GarbageCollector | undefined;
