@@ -39,6 +39,15 @@ export const RESTORES: readonly PlantedBug[] = [
     find: 'this.interrupt("maybe-read-only")',
     replace: "return",
   }),
+  ofHarm(
+    "cut-off-deletion-goes-on",
+    "A node that was cut off for a rollback continues its deletion.",
+    {
+      file: "cluster/whole-buckets/deletion/deletion-run.ts",
+      find: "this.#wasAway = true;",
+      replace: "",
+    },
+  ),
   ofRollback("exact-merges-old-tombstone", "An exact restore deletes without a new version.", {
     file: "causality/restore-plan.ts",
     find: 'write: "rewrite", wanted: []',

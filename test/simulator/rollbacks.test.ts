@@ -12,9 +12,9 @@ test.each([freshSeed()])(
   120_000,
 );
 
-const EVEN = 2 * (freshSeed() >>> 2);
+const FIRST = freshSeed() >>> 1;
 
-test.each([EVEN, EVEN + 1])(
+test.each([FIRST, FIRST + 1, FIRST + 2])(
   "rollback: renewed sessions stay, and a running deletion ends (seed %d)",
   async (seed) => expect(await runHarmlessRollbacks(seed)).toBe(""),
   120_000,

@@ -1,6 +1,6 @@
 /**
  * Two rollbacks that must lose no key: one of sessions that clients have renewed beyond their saved expiry, and one of
- * a deletion by prefix that is still running. For odd seeds the node of the deletion is down meanwhile.
+ * a deletion by prefix that is still running. By the seed, its node is up, down or cut off meanwhile.
  */
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { rollBack, sendInto } from "./rollback-run.ts";
@@ -12,11 +12,14 @@ const KINDS = {
   strong: { strong: true },
 };
 const DELETED_KEYS = 60;
+const ABSENCES = ["none", "down", "cut off"];
 
 /** Returns what is wrong, or "". */
 export async function runHarmlessRollbacks(seed: number): Promise<string> {
   const cluster = new SimCluster(`harmless-rollbacks/${seed}`, { nodes: 3 }).form();
-  return (await renewedSessions(cluster)) || runningDeletion(cluster, seed % 2 === 1);
+  return (
+    (await renewedSessions(cluster)) || runningDeletion(cluster, ABSENCES[seed % ABSENCES.length]!)
+  );
 }
 
 function ask(cluster: SimCluster, request: string, json?: unknown, ttl?: string): string {
@@ -66,14 +69,15 @@ async function renewedSessions(cluster: SimCluster): Promise<string> {
   return "";
 }
 
-async function runningDeletion(cluster: SimCluster, isNodeDown: boolean): Promise<string> {
+async function runningDeletion(cluster: SimCluster, absence: string): Promise<string> {
   for (let at = 0; at < DELETED_KEYS; at++)
     ask(cluster, `PATCH /v1/kv/users/${at}`, { increment: 1 });
   const saved = ask(cluster, "GET /v1/export/users");
   const job = cluster
     .request(2, "/v1/deletions/users?all=1", { method: "POST" })
     .headers.get("Location")!;
-  if (isNodeDown) cluster.crash(2);
+  if (absence === "down") cluster.crash(2);
+  if (absence === "cut off") cluster.cutOff([2]);
   ask(cluster, "PATCH /v1/buckets/users", { readOnly: true });
   cluster.world.run(15_000);
   await rollBack(
@@ -82,7 +86,8 @@ async function runningDeletion(cluster: SimCluster, isNodeDown: boolean): Promis
     saved,
   );
   ask(cluster, "PATCH /v1/buckets/users", { readOnly: false });
-  if (isNodeDown) cluster.restart(2);
+  if (absence === "down") cluster.restart(2);
+  cluster.heal();
   cluster.world.run(40_000);
   const lostCount = DELETED_KEYS - keysIn(cluster, "users").length;
   if (lostCount > 0) return `the deletion went on, and took ${lostCount} keys`;

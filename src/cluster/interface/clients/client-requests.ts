@@ -112,7 +112,7 @@ export class ClientRequests implements Mechanism {
       this.backups,
     );
     const paged = new PagedDeletes({ shared, gate, bounded });
-    this.deletions = new PrefixDeletions(node, this, paged);
+    this.deletions = new PrefixDeletions(node, this, paged, exchange);
     this.topics = {
       ...sizes.topics,
       ...this.#kinds.topics,

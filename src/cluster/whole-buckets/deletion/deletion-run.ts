@@ -41,6 +41,7 @@ import { type DeletionTable, LOST_STATE, PROBLEM_CHARACTERS_MAX } from "./deleti
 import type { PagedDeletes } from "./paged-deletes.ts";
 import { expectHintsDelivered } from "./undelivered-hints.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
+import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 
 /** Each page costs a seek in every partition and a sync. */
 const PAGE_KEYS = 10_000;
@@ -60,6 +61,7 @@ export interface RunParts {
   readonly paged: PagedDeletes;
   readonly table: DeletionTable;
   readonly pace: Pace;
+  readonly exchange: BucketExchange;
 }
 
 const BEGIN_AGAIN = "begin it again if the keys should go";
@@ -75,7 +77,7 @@ const ENDINGS = {
   },
   "maybe-read-only": {
     state: "failed",
-    problem: `The bucket may have been read-only while the node of this deletion was down; ${BEGIN_AGAIN}`,
+    problem: `The bucket may have been read-only while the node of this deletion was away; ${BEGIN_AGAIN}`,
   },
 } as const satisfies Record<string, Partial<PrefixDeletion>>;
 
@@ -86,12 +88,16 @@ export class DeletionRun {
   readonly #job: { -readonly [Member in keyof PrefixDeletion]: PrefixDeletion[Member] };
   readonly #singles = new Semaphore(SINGLE_KEYS_IN_FLIGHT_MAX);
   readonly #isResumed: boolean;
+  /** The node was down, or has had a failure that a network partition could explain. */
+  #wasAway: boolean;
+  /** Settles when the bucket's properties have been fetched since the last failure. */
+  #caughtUp: Promise<void> | undefined;
   #interruption: Interruption | undefined;
   #wake: (() => void) | undefined;
   #lastProblem = "";
 
   constructor(parts: RunParts, job: PrefixDeletion, isResumed: boolean) {
-    this.#isResumed = isResumed;
+    this.#isResumed = this.#wasAway = isResumed;
     this.#parts = parts;
     this.#job = { ...job };
   }
@@ -101,12 +107,12 @@ export class DeletionRun {
     this.#wake?.();
   }
 
-  /** A node that was down sees only the last change of the properties, which may have admitted the writers again. */
+  /** A node that was away sees only the last change of the properties, which may have admitted the writers again. */
   endIfReadOnly(): void {
     const entry = this.#parts.node.buckets.entryOf(this.#job.bucket);
     if (entry?.explicit.readOnly === undefined) return;
     if (entry.explicit.readOnly) this.interrupt("read-only");
-    else if (this.#isResumed && entry.hlc > this.#job.startHlc) this.interrupt("maybe-read-only");
+    else if (this.#wasAway && entry.hlc > this.#job.startHlc) this.interrupt("maybe-read-only");
   }
 
   /** Rejects if the job's state cannot be saved. */
@@ -199,6 +205,8 @@ export class DeletionRun {
         } catch (thrown) {
           if (!isExpected(thrown)) throw thrown;
           this.#lastProblem = messageOf(thrown);
+          this.#wasAway = true;
+          this.#caughtUp = undefined;
           failed.push(key);
         }
       });
@@ -216,10 +224,17 @@ export class DeletionRun {
     timer.cancel();
   }
 
+  /** Follows a read that has succeeded, so the other nodes can be reached again. */
+  async #catchUp(): Promise<void> {
+    await (this.#caughtUp ??= this.#parts.exchange.learnFromAll());
+    this.endIfReadOnly();
+  }
+
   async #deleteKey(key: Uint8Array): Promise<void> {
     const { node, paged } = this.#parts;
     const job = this.#job;
     const held = await paged.read(job.bucket, key);
+    if (held !== undefined && this.#wasAway) await this.#catchUp();
     if (this.#interruption !== undefined) return;
     if (held !== undefined && !isLive(held, node.nowMs())) return;
     const isOld = held !== undefined && newestTick(held) <= job.startHlc;
@@ -236,6 +251,7 @@ export class DeletionRun {
     const consistency = this.#consistency();
     const read = { consistency, timeoutMs: KEY_TIMEOUT_MS, session: "" };
     const found = await requests.keys.read(job.bucket, key, read);
+    if (this.#wasAway) await this.#catchUp();
     // The job may have been cancelled in a state that its node has lost since the key's turn began.
     if (this.#interruption !== undefined) return;
     const live = found.siblings.filter(({ isDeleted }) => !isDeleted);

@@ -22,6 +22,7 @@ import { DeletionRun, type RunParts } from "./deletion-run.ts";
 import { DELETIONS, DeletionTable, PROBLEM_CHARACTERS_MAX } from "./deletion-table.ts";
 import type { KeyOperations } from "./key-operations.ts";
 import type { PagedDeletes } from "./paged-deletes.ts";
+import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 
 /** A page ends early after a long run of dead keys. After this many, the count of a preview is a lower bound. */
 const PREVIEW_PAGES_MAX = 5;
@@ -37,9 +38,14 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   #beginningCount = 0;
   #isStopped = false;
 
-  constructor(node: LocalNode, requests: KeyOperations, paged: PagedDeletes) {
+  constructor(
+    node: LocalNode,
+    requests: KeyOperations,
+    paged: PagedDeletes,
+    exchange: BucketExchange,
+  ) {
     const table = new DeletionTable(node);
-    this.#parts = { node, requests, paged, table, pace: new Pace(BURST_MS) };
+    this.#parts = { node, requests, paged, exchange, table, pace: new Pace(BURST_MS) };
     node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
     node.events.bucketsChanged.on(() => {
       for (const { run } of this.#runs.values()) run.endIfReadOnly();
