@@ -4,7 +4,7 @@ import { clientCommand } from "../../../src/cli/commands/command-parts.ts";
 import { HutchCommand } from "../../../src/cli/console/hutch-command.ts";
 import { buildProgram } from "../../../src/cli/program.ts";
 import { SETTINGS, SETTING_KEYS, settingName } from "../../../src/config.ts";
-import { code, codes, page, table } from "./markdown.ts";
+import { code, codes, page } from "./markdown.ts";
 
 const INTRO = `\`hutch\` without a command runs one node. \`hutch help COMMAND\` prints a short help with examples, and \`--help-all\` the whole one where there is more. Every command ends with one of the [exit codes](exit-codes.md).`;
 
@@ -33,10 +33,10 @@ export function commandsPage(): string {
     overview.join("\n"),
     "## Connection options",
     `Every command takes these options, except ${codes(offline)}.`,
-    optionTable(CONNECTION_OPTIONS),
+    optionList(CONNECTION_OPTIONS),
     "## Shared options",
     "A command takes those that its synopsis shows.",
-    optionTable(shared),
+    optionList(shared),
     ...[...groups].flatMap(([title, group]) => [
       `## ${title}`,
       ...group.flatMap(familyOf).flatMap((command) => sectionOf(command, shared)),
@@ -55,7 +55,7 @@ function sectionOf(command: Command, shared: readonly Option[]): string[] {
     `### ${path}`,
     synopsis === path ? "" : code(synopsis),
     command.description(),
-    own.length > 0 ? optionTable(own) : "",
+    own.length > 0 ? optionList(own) : "",
     optionsOf(command).some(isSetting) ? "The [settings](settings.md) are options too." : "",
     examples.length > 0 ? `Example: ${examples.map(code).join(" or ")}` : "",
   ].filter((paragraph) => paragraph !== "");
@@ -67,7 +67,7 @@ function synopsisOf(command: Command, own: readonly Option[]): string {
     .usage()
     .replaceAll(/\[(options|command)\]/g, "")
     .trim();
-  // A table of options follows, so the synopsis need not repeat it.
+  // A list of options follows, so the synopsis need not repeat it.
   const omitted = own.length > 1 ? own.filter(({ mandatory }) => !mandatory) : [];
   const shown = listedOptionsOf(command).filter((option) => !omitted.includes(option));
   return [
@@ -105,9 +105,11 @@ function connects(command: Command): boolean {
   return optionsOf(command).some(({ long }) => long === "--url");
 }
 
-function optionTable(options: readonly Option[]): string {
+function optionList(options: readonly Option[]): string {
   const rows = options.map(optionRow);
-  return rows.length === 1 ? rows[0]!.join(": ") : table(["option", "meaning"], rows);
+  return rows.length === 1
+    ? rows[0]!.join(": ")
+    : rows.map((row) => `- ${row.join(": ")}`).join("\n");
 }
 
 function optionRow(option: Option): string[] {
