@@ -32,6 +32,13 @@ export const LOAD: readonly PlantedBug[] = [
     "",
   ),
   ofCrowds(
+    "crowd-in-one-turn",
+    "Calls that end at once take none of the budget.",
+    "http/exchange/heavy-request.ts",
+    "clock.sleep(0)",
+    "Promise.resolve()",
+  ),
+  ofCrowds(
     "budget-stays-small",
     "Calls that wait for disks keep an idle node from taking more.",
     "http/gate/heavy-calls.ts",

@@ -7,6 +7,7 @@ import { Admission } from "../../../src/http/gate/admission.ts";
 import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { ScriptedCluster } from "../scripted-cluster.ts";
+import { NODE_URL, startLocalNode } from "../../client/local-node.ts";
 
 const times = (count: number, make) => Array.from({ length: count }, (_, at) => make(at));
 
@@ -139,6 +140,20 @@ export const CROWD_SCENES = {
           new RegExp(`heavy_call_seconds_total.bucket="${bucket}"`),
         );
       }
+    }
+  },
+  async "expensive reads that wait for nothing are spread over turns"() {
+    const node = await startLocalNode();
+    const send = (init = {}) => node.send(`${NODE_URL}/v1/kv/demo/k`, init);
+    try {
+      await send({ method: "PUT", body: "x".repeat(400_000) });
+      await send();
+      let endedCount = 0;
+      const inOneTurn = new Promise<number>((resolve) => setImmediate(() => resolve(endedCount)));
+      await Promise.all(times(50, () => send().then(({ ok }) => (endedCount += Number(ok)))));
+      same([(await inOneTurn) <= 2, endedCount], [true, 50]);
+    } finally {
+      await node.close();
     }
   },
   "imports share their writes"() {
