@@ -231,6 +231,8 @@ function answerBy(
     return inLane(exchange, call, lane, () => admitted(rule, exchange, context));
   } catch (thrown) {
     return problemOf(exchange, thrown);
+  } finally {
+    exchange.isAsynchronous = true;
   }
 }
 

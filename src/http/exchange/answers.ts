@@ -16,6 +16,7 @@ import {
 } from "../text/problem.ts";
 import { endOperation } from "./request-times.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
+import { lateBody } from "./late-body.ts";
 
 /** A header block in the making; names in their own case, each once. */
 export type HeaderBlock = Record<string, string>;
@@ -51,8 +52,11 @@ export function bytesAnswer(
     return new Response(null, { status, headers });
   }
   exchange.services.largeAnswers.watch(exchange, body.length);
+  const isLate =
+    exchange.isAsynchronous && exchange.isFromSocket && exchange.server?.isBatch !== true;
   // A view is copied here, before anything can change the bytes under it.
-  return new Response(body as Uint8Array<ArrayBuffer> | string, {
+  const sent = isLate ? lateBody(body) : body;
+  return new Response(sent as Uint8Array<ArrayBuffer> | string | ReadableStream, {
     status,
     headers: scratch?.of(headers) ?? headers,
   });

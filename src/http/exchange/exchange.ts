@@ -42,6 +42,8 @@ export class Exchange extends RequestContext implements WaitObserver {
   /** Its estimated cost so far, and whether it has passed `heavy-calls.ts`, which is told at its end. */
   costMs = 0;
   isHeavy = false;
+  /** The server's call has returned, so a response from now on is asynchronous. */
+  isAsynchronous = false;
   span: Span | undefined = undefined;
   /** The problem code of the response; "" for none. */
   problem = "";
