@@ -34,9 +34,9 @@ export const LOAD: readonly PlantedBug[] = [
   ofCrowds(
     "crowd-in-one-turn",
     "Calls that end at once take none of the budget.",
-    "http/exchange/heavy-request.ts",
-    "clock.sleep(0)",
-    "Promise.resolve()",
+    "http/gate/heavy-calls.ts",
+    "turn.spentMs <= TURN_MS_MAX",
+    "true",
   ),
   ofCrowds(
     "budget-stays-small",

@@ -74,7 +74,7 @@ export function inLane(
   lane: CallLane,
   run: () => Response | Promise<Response>,
 ): Promise<Response> {
-  const { admission, clock } = exchange.services;
+  const { admission } = exchange.services;
   // The timeout of a listing or a batch applies to its parts.
   const hasDeadline = rule.kind !== "list" && rule.kind !== "batch" && hasOwnTimeout(exchange);
   const patienceMs = hasDeadline ? timeoutOf(exchange) * PATIENCE_SHARE : HEAVY_PATIENCE_MS;
@@ -89,10 +89,8 @@ export function inLane(
         return refuse();
       }
       exchange.isHeavy = true;
-      // A call that waits for nothing counts until the next turn, or one turn would run a whole crowd of them.
-      const nextTurn = clock.sleep(0);
       const ended = (response: Response): Response => {
-        void nextTurn.then(() => end(response.status < 500 ? exchange.costMs : UNKNOWN_COST));
+        admission.heavy.endInTurn(end, response.status < 500 ? exchange.costMs : UNKNOWN_COST);
         return response;
       };
       resolve(Promise.resolve(run()).then(ended));

@@ -19,6 +19,8 @@ export const HEAVY_MS = 0.5;
 export const UNKNOWN_COST = -1;
 /** The estimated work in flight, on a busy node and on an idle one. */
 export const BUDGET_MS = { min: 8, max: 128 };
+/** Once the calls of one turn of the event loop have cost this much, further ones count until the next turn. */
+const TURN_MS_MAX = 16;
 const ADAPT_EVERY_MS = 20;
 /** It is low, because a node that shares its cores with others cannot use much more. */
 const IDLE_SHARE = 0.3;
@@ -85,6 +87,7 @@ export class HeavyCalls {
   #runningMs = 0;
   #runningLanes = 0;
   #servedMs = 0;
+  #turn: { spentMs: number; readonly over: Promise<void> } | undefined;
   #isServing = false;
   #isAdapting = false;
 
@@ -127,6 +130,17 @@ export class HeavyCalls {
         call.refuse();
       });
     if (!this.#isAdapting) this.#adaptLater();
+  }
+
+  /** Calls that wait for nothing are never in flight together, so one turn would run a whole crowd of them. */
+  endInTurn(end: (costMs: number) => void, costMs: number): void {
+    const turn = (this.#turn ??= {
+      spentMs: 0,
+      over: this.#clock.sleep(0).then(() => (this.#turn = undefined)),
+    });
+    turn.spentMs += Math.max(0, costMs);
+    if (turn.spentMs <= TURN_MS_MAX) end(costMs);
+    else void turn.over.then(() => end(costMs));
   }
 
   get #hasRoom(): boolean {

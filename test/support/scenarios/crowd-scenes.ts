@@ -148,10 +148,11 @@ export const CROWD_SCENES = {
     try {
       await send({ method: "PUT", body: "x".repeat(400_000) });
       await send();
+      await new Promise(setImmediate);
       let endedCount = 0;
       const inOneTurn = new Promise<number>((resolve) => setImmediate(() => resolve(endedCount)));
       await Promise.all(times(50, () => send().then(({ ok }) => (endedCount += Number(ok)))));
-      same([(await inOneTurn) <= 2, endedCount], [true, 50]);
+      same([(await inOneTurn) <= 6, endedCount], [true, 50]);
     } finally {
       await node.close();
     }
