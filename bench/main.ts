@@ -47,7 +47,7 @@ const FILES = {
 const HEADLINE: Readonly<Record<string, string>> = {
   reference: "--hold 5 --seconds 2",
   strong: "--only PUT,GET --seconds 2",
-  shapes: "--rows user-ten,group-ten,get-100kb --on this,etcd --seconds 1",
+  shapes: "--rows user-ten,group-ten,get-100kb,put-100kb --on this,etcd --seconds 2 --warmup 3",
   soak: "--workload cluster --minutes 5 --pairs 3",
   availability: "",
   recovery: "--rows lost --against none",
