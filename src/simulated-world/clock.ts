@@ -12,6 +12,7 @@
 import { assert } from "../base/assert.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { SimProcess, SimScheduler } from "./scheduler.ts";
+import { endWithProcess } from "./crash.ts";
 
 /** 2026-01-01T00:00:00Z, the wall time at which all simulations start. */
 export const WALL_START_MS = 1_767_225_600_000;
@@ -131,7 +132,7 @@ export class SimClock implements Clock {
     const timer = this.scheduler.at(timeUs, this.owner, "timer", () => {
       const restMs = dueMs - this.monoMs();
       if (restMs > 0) rest = this.after(restMs, callback);
-      else callback();
+      else endWithProcess(callback());
     });
     return {
       cancel: () => {

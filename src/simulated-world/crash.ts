@@ -7,3 +7,11 @@
 export class SimCrash extends Error {
   override readonly name = "SimCrash";
 }
+
+/** The death of a process ends the work that one of its timers has returned. Any other rejection stays unhandled. */
+export function endWithProcess(work: unknown): void {
+  if (!(work instanceof Promise)) return;
+  void work.catch((thrown: unknown) => {
+    if (!(thrown instanceof SimCrash)) throw thrown;
+  });
+}

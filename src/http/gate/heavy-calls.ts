@@ -26,7 +26,7 @@ const ADAPT_EVERY_MS = 20;
 const IDLE_SHARE = 0.3;
 /** The first call of an unknown cost is presumed to be cheap, and each further one to take this long. */
 const PRESUMED_MS = BUDGET_MS.min;
-/** The weight of the last call in the cost of its lane. It falls slowly, because a lane may mix small and large keys. */
+/** The weight of the last call in the cost of its lane. It falls slowly, because a lane may also have small keys. */
 const SMOOTHING = { rise: 1 / 4, fall: 1 / 16 };
 /** Beyond this many lanes with calls in flight, a further lane waits too. */
 const RUNNING_LANES_MAX = 8;

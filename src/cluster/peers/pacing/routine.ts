@@ -24,7 +24,7 @@ export class Routine {
 
   /** The first time comes after a pause. */
   start(): void {
-    this.timer = this.clock.after(this.nextPauseMs, () => void this.run());
+    this.timer = this.clock.after(this.nextPauseMs, () => this.run());
     this.nextPauseMs = Math.min(this.pauseMs, 2 * this.nextPauseMs);
   }
 
@@ -37,8 +37,8 @@ export class Routine {
   /** The first pause ends as soon as `isReady`, because the process may not live as long as a whole one. */
   startWhen(isReady: () => boolean, leftMs = this.pauseMs): void {
     this.timer = this.clock.after(Math.min(READY_CHECK_MS, leftMs), () => {
-      if (leftMs <= READY_CHECK_MS || isReady()) void this.run();
-      else this.startWhen(isReady, leftMs - READY_CHECK_MS);
+      if (leftMs <= READY_CHECK_MS || isReady()) return this.run();
+      return this.startWhen(isReady, leftMs - READY_CHECK_MS);
     });
   }
 
