@@ -84,11 +84,17 @@ describe("the test command", () => {
   });
 
   test.each([
-    ["the build fails", '{ prepare: () => Promise.reject(new Error("no")) }', "the build of"],
-    ["no file is selected", "{ batches: [] }", "no test file"],
-  ])("fails when %s", async (_, options, words) => {
+    [
+      "the build fails",
+      '{ prepare: () => Promise.reject(new Error("no")) }',
+      "the build of",
+      ["Errors:", "  error: no"],
+    ],
+    ["no file is selected", "{ batches: [] }", "no test file", []],
+  ])("fails when %s", async (_, options, words, errors) => {
     const end = await endOfRun({}, options);
     expect(end).toEqual([
+      ...errors,
       "Failed:",
       expect.stringContaining(words),
       "0 passed, 1 failed, 0 skipped",
@@ -118,13 +124,23 @@ describe("the test command", () => {
   });
 
   test.each([
-    ["has a failing test", 'test("is wrong", () => expect(1).toBe(2));', "is wrong"],
-    ["throws while it is loaded", 'throw new Error("broken");', "(unhandled error)"],
-    ["has no test", "", "the file ran no test"],
-    ["ends its process", "process.exit(0);", "the process ended with 0 before its report"],
-  ])("names a file that %s", async (_, source, failure) => {
+    [
+      "has a failing test",
+      'test("is wrong", () => expect(1).toBe(2));',
+      "is wrong",
+      ["Errors:", "  error: expect(received).toBe(expected)", "  Received: 1"],
+    ],
+    [
+      "throws while it is loaded",
+      'throw new Error("broken");',
+      "(unhandled error)",
+      ["Errors:", "  error: broken"],
+    ],
+    ["has no test", "", "the file ran no test", []],
+    ["ends its process", "process.exit(0);", "the process ended with 0 before its report", []],
+  ])("names a file that %s", async (_, source, failure, errors) => {
     const end = await endOfRun({ "test/waits.test.ts": source });
-    expect(end).toEqual(failing(`test/waits.test.ts: ${failure}`));
+    expect(end).toEqual([...errors, ...failing(`test/waits.test.ts: ${failure}`)]);
   });
 
   test("runs a waiting batch beside the others, each with ports of its own", async () => {
