@@ -40,3 +40,7 @@ for (const scenario of OWN_CLUSTERS)
 test("a read at ONE shows no deleted value of a reverted node while all replicas seem to be syncing (seed 20)", () => {
   expect(runRecovery(20)).toBe("");
 }, 120_000);
+
+test("a snapshot has a stalled deletion as running (seed 478674184)", () => {
+  for (const scenario of OWN_CLUSTERS.slice(0, 2)) expect(() => scenario(478674184)).not.toThrow();
+}, 60_000);

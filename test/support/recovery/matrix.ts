@@ -4,15 +4,15 @@
  *
  * No cell loses an acknowledged write that another replica holds, repeats a strong version, or repeats cancelled work.
  */
-import { HutchError, messageOf } from "../../../src/base/errors.ts";
+import { messageOf } from "../../../src/base/errors.ts";
 import { type LossCause, ReplicaState } from "../../../src/cluster/local/node/replica-state.ts";
-import { PagedDeletes } from "../../../src/cluster/whole-buckets/deletion/paged-deletes.ts";
 import { hasAnythingDead } from "../../../src/simulator/contents.ts";
 import { NOTICE_MS } from "../outage-cluster.ts";
 import { CAUSES } from "./causes.ts";
 import * as keys from "./key-features.ts";
 import * as node from "./node-features.ts";
 import { type Feature, LAGGARD, LIMIT_MS, type Row, Stage, type Steps, demand } from "./stage.ts";
+import { stallDeletions } from "./stalled-deletions.ts";
 
 /** In the order of their turns. The checks that have to come soon after the recovery are first. */
 export const FEATURES: Record<string, Feature> = {
@@ -72,18 +72,12 @@ export function runRow(row: Row): string[] {
     run.detected.add(cause);
     lost.call(this, cause, partitions);
   };
-  const { read } = PagedDeletes.prototype;
-  PagedDeletes.prototype.read = function (bucket, key) {
-    if (!run.isStalled(bucket)) return read.call(this, bucket, key);
-    return Promise.reject(new HutchError("unavailable", "The deletion is stalled"));
-  };
   try {
     run.run();
   } catch (thrown) {
     run.failures.push(`all features: ${messageOf(thrown)}`);
   } finally {
     ReplicaState.prototype.lost = lost;
-    PagedDeletes.prototype.read = read;
   }
   return run.failures;
 }
@@ -100,13 +94,10 @@ class RowRun {
     this.#stage = new Stage(row, CAUSES[row.cause].nodes);
   }
 
-  isStalled(bucket: string): boolean {
-    return this.#stage.stalledDeletions.has(bucket);
-  }
-
   run(): void {
     const stage = this.#stage;
     const { cluster, row } = stage;
+    using _stall = stallDeletions(stage.stalledDeletions);
     const loss = CAUSES[row.cause].loss(stage);
     loss.prepare?.();
     for (const [name, feature] of Object.entries(FEATURES))

@@ -10,8 +10,8 @@ import { NodeOnSim } from "../sim-node.ts";
 import { copyOfSnapshot } from "../snapshot-copy.ts";
 import { UNFLUSHED, startFrom, takeSnapshot } from "./causes.ts";
 import { ALL, LIMIT_MS, ONE, demand } from "./stage.ts";
+import { stallDeletions } from "./stalled-deletions.ts";
 
-/** Counters are deleted one by one, which leaves the time to stop a job. */
 const COUNTER = `{"increment":1}`;
 const KEYS = Array.from({ length: 40 }, (_, i) => `/v1/kv/b/k${i}`);
 const DEAD = 2;
@@ -34,8 +34,9 @@ function restoreSingle({ request, run, restore }: SingleNode): void {
   send("PUT", "/v1/buckets/s", `{"strong":true}`);
   expectStatus(send("PUT", "/v1/kv/s/k", "1"), 204, "a strong write");
   for (const path of KEYS) send("PATCH", path, COUNTER);
+  const stalled = new Set(["b"]);
+  using _stall = stallDeletions(stalled);
   const job = send("POST", "/v1/deletions/b?all=1").headers.get("Location")!;
-  send("PATCH", "/v1/buckets/b", `{"readOnly":true}`);
   expectStatus(send("POST", "/v1/admin/snapshot", `{"name":"then"}`), 202, "the snapshot");
   run(1000);
   send("DELETE", job);
@@ -43,7 +44,7 @@ function restoreSingle({ request, run, restore }: SingleNode): void {
   demand(spared > 0, "the deletion was over before its cancellation");
   restore();
   expectStatus(send("PUT", "/v1/kv/s/k", "2"), 204, "a strong write after the restore");
-  send("PATCH", "/v1/buckets/b", `{"readOnly":false}`);
+  stalled.clear();
   run(5000);
   demand(count() === spared, `${count()} of ${spared} keys outlive a cancelled deletion`);
   demand(request(job).text.includes(LOST_STATE), `the deletion is ${request(job).text}`);
@@ -218,12 +219,13 @@ function damagedCancellation(seed: number): void {
   const flush = () => cluster.world.runUntil(cluster.node(0).inside.store.flush());
   const count = () => KEYS.filter((path) => cluster.request(1, path).status === 200).length;
   for (const path of KEYS) send("PATCH", path, COUNTER);
+  const stalled = new Set(["b"]);
+  using _stall = stallDeletions(stalled);
   const job = send("POST", "/v1/deletions/b?all=1").headers.get("Location")!;
-  send("PATCH", "/v1/buckets/b", `{"readOnly":true}`);
   flush();
   const older = tablesOf(cluster, 0);
   send("DELETE", job);
-  send("PATCH", "/v1/buckets/b", `{"readOnly":false}`);
+  stalled.clear();
   flush();
   const spared = count();
   demand(spared > 0, "the deletion was over before its cancellation");
