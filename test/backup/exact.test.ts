@@ -107,6 +107,21 @@ test("--exact refreshes staging without siblings or its own keys, also for a lar
   expect(await contentsOf(staging)).toEqual([...saved]);
 });
 
+test("--exact keeps an equal large value that was written again beyond its saved expiry", async () => {
+  const node = await site.node();
+  await node.setBucket("large", LARGE);
+  const [keys, ttlMs] = [["changed", "equal", "idle"], 15_000];
+  for (const key of keys) await node.put(`large/${key}`, large(key), { "X-TTL": `${ttlMs}ms` });
+  const expired = Bun.sleep(ttlMs + 100);
+  await node.save(site.path("renewed"));
+  for (const key of ["changed", "equal"])
+    await node.put(`large/${key}`, large("equal"), { "X-TTL": "1h" });
+  await expired;
+  await node.restore(site.path("renewed"), ["--exact"]);
+  const left = await node.bodies("large");
+  expect(Object.keys(left)).toEqual(["equal"]);
+}, 120_000);
+
 test("--changed-since undoes a deploy with the nightly backup, and loses only the morning's writes to its keys", async () => {
   await each(0, 50, (at) => store.put(user(at), "morning"));
   await each(190, 10, (at) => store.delete(user(at)));

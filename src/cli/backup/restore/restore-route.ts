@@ -49,8 +49,8 @@ export class RestoreRoute {
   /** A dry run comes first: it spares the upload of values that the cluster has or would not take. */
   async #sendLarge(key: SavedKey): Promise<RestoreAnswer> {
     let planned = await this.#post(key.line, DRY_RUN);
-    // An earlier rollback has given the same bytes another time.
-    if (this.#request.mode === "exact" && planned.counts.overwritten > 0) {
+    // A client or an earlier rollback has given the same bytes another time.
+    if (this.#request.mode === "exact" && planned.counts.overwritten + planned.counts.removed > 0) {
       const { withDigests } = await import("./large-digests.ts");
       planned = await this.#post(await withDigests(key), DRY_RUN);
     }

@@ -123,7 +123,8 @@ export class KeyRestore {
     request: RestoreRequest,
     source: LargeSource,
   ): Promise<RestoreOutcome> {
-    const saved = new SavedState(record, this.#node.nowMs());
+    // A rollback writes no expired value, but needs it to recognise one that was renewed.
+    const saved = new SavedState(record, request.mode === "exact" ? 0 : this.#node.nowMs());
     const { kind } = this.#node.buckets.served(bucket);
     refuseUnfit(this.#node.buckets.served(bucket), saved.record);
     const span = this.#clamped(request);
