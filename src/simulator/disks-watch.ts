@@ -73,6 +73,9 @@ export class DisksWatch {
     const layout = states[0]!.newest;
     this.settled = layout;
     if (!started.every((index) => cluster.isServing(index)) || hasLosses(cluster)) return {};
+    // A repair onto a stuck disk is visible in the memtable, but has not restored a copy.
+    if (started.some((index) => cluster.machines[index]!.disk.faults.syncDelayMs === "never"))
+      return {};
     return { replicasOf: (write) => replicasIn(layout, write) };
   }
 }

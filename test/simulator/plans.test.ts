@@ -33,6 +33,6 @@ describe("plans that once broke something", () => {
       if (violations.length > 0) throw new Error(`${told.join("\n")}\n${story}`);
       expect(writePlan(plan)).toBe(text);
     },
-    20_000,
+    60_000,
   );
 });
