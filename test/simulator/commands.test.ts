@@ -6,7 +6,9 @@
  *   - of those that create a key with NX one is told that it did, and the key keeps its value
  */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { rejectLater } from "../../src/base/concurrency/waiter.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { PeerError } from "../../src/cluster/peers/peer-messages.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { formed } from "../support/sim-requests.ts";
 
@@ -173,3 +175,43 @@ for (const strong of [false, true])
         expect(new Set(counts).size).toBe(counts.length);
       },
     );
+
+test.each([{}, { strong: true }, { cache: { bytesMax: "1MiB" } }])(
+  "a command waits for a link that is reopened soon: %j",
+  (properties) => {
+    const { cluster, count, refuseFor } = besideRefusingLinks(properties);
+    for (const node of cluster.present) {
+      refuseFor(node, 300);
+      expect(count(node)).toEqual({ result: node + 1 });
+    }
+  },
+);
+
+test("a command whose link stays broken fails in time for a retry on another node", () => {
+  const { cluster, count, refuseFor } = besideRefusingLinks({});
+  const [, second, third] = cluster.ownersOf("app", "k");
+  refuseFor(second, 60_000);
+  const startMs = cluster.nowMs;
+  expect(count(second).error).toContain("has the key and is up, but this node cannot reach it");
+  expect(cluster.nowMs - startMs).toBeLessThan(1100);
+  expect(count(third)).toEqual({ result: 1 });
+});
+
+/** The link to the key's first replica refuses calls, as it does in a backoff or with an open circuit breaker. */
+function besideRefusingLinks(properties: object) {
+  const cluster = formed("refusing links", { flags: { gcDelayMs: "1h" } });
+  cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+  cluster.world.run(1000);
+  const first = cluster.clusterOf(cluster.ownersOf("app", "k")[0]).local.id;
+  const refuseFor = (node: number, ms: number) => {
+    const { peers } = cluster.clusterOf(node).local;
+    const send = peers.send.bind(peers);
+    const untilMs = cluster.nowMs + ms;
+    peers.send = (target, request, timeoutMs, priority, waiter) =>
+      target === first && cluster.nowMs < untilMs
+        ? rejectLater(waiter, new PeerError("not-sent", "unreachable", target))
+        : send(target, request, timeoutMs, priority, waiter);
+  };
+  const count = (node: number) => JSON.parse(cluster.request(node, "/redis/app", increment).text);
+  return { cluster, count, refuseFor };
+}

@@ -14,10 +14,10 @@
  * PATCH, which would be applied twice.
  *
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
- * the same counts.
+ * the same counts. It waits for the link instead.
  *
  * A replica that stands aside (docs/decisions/failures.md) passes a write on. If no other replica accepts it, the
- * first of those in ring order has to coordinate it.
+ * first of those in ring order that does not refuse it has to coordinate it.
  *
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
@@ -31,7 +31,7 @@ import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { type StandAside, isPassedOn, standingAside } from "../../peers/stand-aside.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
-import { isRefusal } from "../../local/replica/replica-rules.ts";
+import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
 import { lateForward, ForwardedWrite } from "../request/forward-write.ts";
 import {
@@ -46,6 +46,7 @@ import { asRetry } from "./recall-attempt.ts";
 
 /** A write is offered to at most this many coordinators. */
 const MINTERS_MAX = 3;
+const LINK_RETRY_MS = 25;
 const NO_NODES: readonly NodeId[] = [];
 
 /** A write that this node has received from a client. It waits for one coordinator after the other. */
@@ -103,12 +104,13 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   #offer(): void {
     const attemptsLeft = Math.min(this.#minters.length, MINTERS_MAX) - this.#attempt;
     const leftMs = this.#leftMs;
-    if (attemptsLeft === 0 || leftMs <= 0) return this.#giveUp();
+    if (attemptsLeft === 0 || leftMs <= 0) return this.#insist();
     const node = this.#node;
     const minter = this.#minters[this.#attempt]!;
+    const isLast = attemptsLeft === 1 || this.#isInsisting;
     if (minter !== node.id)
-      new ForwardedWrite(node, this.#write, minter, this).begin(leftMs, attemptsLeft === 1);
-    else if (isPassingOn(node, this.#set)) passOn(node, this.#write, this);
+      new ForwardedWrite(node, this.#write, minter, this).begin(leftMs, isLast);
+    else if (isPassingOn(node, this.#set, this.#write)) passOn(node, this.#write, this);
     else this.#here.coordinate(this.#write, this.#set, this);
   }
 
@@ -122,11 +124,14 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const minter = this.#minters[this.#attempt++]!;
     if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
       const isStuck = request.condition.kind === "command" && set.isAliveForOthers(minter);
-      return isStuck ? this.#waiter.reject(minterUnreachable(set, minter)) : this.#offer();
+      return isStuck ? this.#awaitLink(minter) : this.#offer();
     }
+    // That replica keeps coordinating other writes of the key, so the next one must not decide beside it.
+    if (this.#isInsisting && isPassedOn(thrown)) return this.#fail(thrown);
     if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
     else if (isPassedOn(thrown)) this.#passing = [...this.#passing, minter];
-    else if (isRefusal(thrown)) this.#refusal = isHealing(thrown, set) ? this.#refusal : thrown;
+    else if (isRefusal(thrown))
+      this.#refusal = isHealing(thrown, set.owners.length) ? this.#refusal : thrown;
     else if (this.#doubt === undefined || !isSiblingLimit(thrown))
       return this.#waiter.reject(thrown);
     if (this.#doubt !== undefined && !mayBeMintedTwice(request))
@@ -135,29 +140,30 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     this.#offer();
   }
 
-  #giveUp(): void {
-    const lastResort = this.#set.owners.find((node) => this.#passing.includes(node));
-    if (lastResort === undefined) this.#fail(this.#refusal);
-    else this.#insist(lastResort);
+  /** A link is often reopened within moments. The second half of the time is left for a retry on another node. */
+  #awaitLink(minter: NodeId): void {
+    if (this.#leftMs <= this.#write.request.timeoutMs / 2)
+      return this.#waiter.reject(minterUnreachable(this.#set, minter));
+    const write = { ...this.#write, isLastResort: false };
+    detour(this.#node.clock.sleep(LINK_RETRY_MS), this.#waiter, () =>
+      new WriteRoute(this.#here, write, this.#waiter).begin(),
+    );
   }
 
-  #insist(minter: NodeId): void {
-    const leftMs = this.#leftMs;
-    if (leftMs <= 0) return this.#fail();
-    const write = { ...this.#write, isLastResort: true };
-    const last: Waiter<CoordinatedWrite> = {
-      resolve: (written) => this.resolve(written),
-      reject: (thrown) => {
-        if (!(thrown instanceof PeerError)) this.#fail(thrown);
-        else if (thrown.outcome === "not-sent") this.#fail();
-        else this.#fail(lateForward(this.#set, minter, write.request));
-      },
-    };
-    if (minter === this.#node.id) this.#here.coordinate(write, this.#set, last);
-    else new ForwardedWrite(this.#node, write, minter, last).begin(leftMs, true);
+  /** Offers the write once more to the replicas that have passed it on, which then have to coordinate it. */
+  #insist(): void {
+    if (this.#isInsisting || this.#passing.length === 0) return this.#fail(this.#refusal);
+    this.#write = { ...this.#write, isLastResort: true };
+    this.#minters = this.#set.owners.filter((node) => this.#passing.includes(node));
+    this.#attempt = 0;
+    this.#offer();
   }
 
-  #fail(cause?: unknown): void {
+  get #isInsisting(): boolean {
+    return this.#write.isLastResort === true;
+  }
+
+  #fail(cause: unknown): void {
     const { w } = this.#write.request.consistency;
     this.#waiter.reject(this.#doubt ?? cause ?? unavailable("write", 0, w));
   }
@@ -176,13 +182,14 @@ export function coordinateForwarded(
     ? set.view.isServing(set.view.self)
     : write.request.consistency.isSloppy && set.minters().length === 0;
   if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
-  if (write.isLastResort !== true && isPassingOn(node, set)) return passOn(node, write, waiter);
+  if (isPassingOn(node, set, write)) return passOn(node, write, waiter);
   refuseHopeless(set, write.request);
   here.coordinate(write, set, waiter);
 }
 
-function isPassingOn({ id, cluster }: LocalNode, set: ReplicaSet): boolean {
-  return cluster.aside.has(id) && (set.minters(cluster.aside)[0] ?? id) !== id;
+function isPassingOn({ id, cluster }: LocalNode, set: ReplicaSet, write: PendingWrite): boolean {
+  if (write.isLastResort === true || !cluster.aside.has(id)) return false;
+  return (set.minters(cluster.aside)[0] ?? id) !== id;
 }
 
 /** Sends the waiter to the next replica. */
@@ -245,11 +252,6 @@ function withQuorumOfOwners(write: PendingWrite): PendingWrite {
   const w = Math.max(consistency.w, quorum);
   const pw = Math.max(consistency.pw, quorum);
   return { ...write, request: { ...request, consistency: { ...consistency, w, pw } } };
-}
-
-/** Corruption on one of several replicas passes, so the client is told to retry, as for a read. */
-function isHealing({ code }: HutchError, { owners }: ReplicaSet): boolean {
-  return code === "data-corrupt" && owners.length > 1;
 }
 
 /** The sibling that exceeds the limit may come from the first attempt of the same write. */

@@ -21,6 +21,8 @@ import { Replication } from "./replication.ts";
 import { IMPORT_MS_MAX } from "../request/imported-write.ts";
 import type { PendingWrite } from "../request/pending-write.ts";
 import { isDeletion } from "../../local/node/disk-reserve.ts";
+import { isHealing } from "../../local/replica/replica-rules.ts";
+import type { ReplicaSet } from "../../local/view/replica-set.ts";
 
 type NodeParts = NodeWith<"clock" | "cluster" | "data" | "view">;
 
@@ -155,7 +157,11 @@ export async function spreadState(
   // A suspect state is rejected here, if at all, before anything is sent. Nothing is stamped here either while the wall
   // clock is not trusted.
   if (isOwner) trusted.nowMsForWrite();
-  const merged = isOwner ? await replica.mergeAhead(place, record, options) : undefined;
+  const merged = isOwner
+    ? await replica
+        .mergeAhead(place, record, options)
+        .catch((thrown) => withoutOwnCopy(thrown, set))
+    : undefined;
   const replicated = Promise.withResolvers<void>();
   const write = { place, request, deadlineMonoMs: deadline };
   const plan = new ReplicationPlan(shared.node.data.hints, write, set);
@@ -166,6 +172,12 @@ export async function spreadState(
   await replicated.promise;
   if (imported.onReleased !== undefined) replication.whenAllReplied(imported.onReleased);
   return tally.conflictDropped;
+}
+
+/** A corrupt local copy counts as one failed replica, and the others can still form the quorum. */
+function withoutOwnCopy(thrown: unknown, { owners }: ReplicaSet): { durable: Promise<void> } {
+  if (!(thrown instanceof HutchError) || !isHealing(thrown, owners.length)) throw thrown;
+  return { durable: Promise.reject(unavailable("write", 0, 1)) };
 }
 
 /** An older version would close the connection, and such a node may have returned since the bucket was linked. */

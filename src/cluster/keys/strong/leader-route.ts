@@ -11,7 +11,7 @@ import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
-import { isRefusal } from "../../local/replica/replica-rules.ts";
+import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 
 /** The maximum number of nodes to which a request is offered. */
@@ -23,7 +23,8 @@ export const LAST_WORD_MS = 100;
 export type RequestSource = "client" | "node" | "owner";
 
 export class LeaderRoute {
-  private readonly node: NodeWith<"clock">;
+  private readonly node: NodeWith<"clock" | "cluster">;
+  private readonly place: KeyPlace;
   private readonly source: RequestSource;
   private readonly deadlineMonoMs: number;
   private readonly request: WriteRequest | undefined;
@@ -42,6 +43,7 @@ export class LeaderRoute {
   ) {
     const { node } = copies;
     this.node = node;
+    this.place = place;
     this.source = source;
     this.deadlineMonoMs = deadlineMonoMs;
     this.request = request;
@@ -97,11 +99,16 @@ export class LeaderRoute {
     if (thrown instanceof PeerError) this.isInDoubt ||= thrown.outcome === "unknown";
     else if (!(thrown instanceof HutchError)) throw thrown;
     else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
-    else if (isRefusal(thrown)) this.refusal = thrown;
+    else if (isRefusal(thrown)) this.refused(thrown);
     // A node that was asked earlier may still apply the write, so this refusal is not certain.
     else if (this.isInDoubt && this.request !== undefined) throw this.failure;
     else throw thrown;
     if (this.isInDoubt && !this.isRetryable) throw this.failure;
+  }
+
+  private refused(refusal: HutchError): void {
+    const { owners } = this.node.cluster.replicaSets.of(this.place);
+    if (!isHealing(refusal, owners.length)) this.refusal = refusal;
   }
 
   /** The error that the client gets. */

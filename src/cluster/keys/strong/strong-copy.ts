@@ -9,7 +9,7 @@ import { assert } from "../../../base/assert.ts";
 import { pooledBytes } from "../../../base/collections/byte-pool.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { equalBytes } from "../../../base/bytes.ts";
-import { HutchError } from "../../../base/errors.ts";
+import { CorruptionError, HutchError, attempt } from "../../../base/errors.ts";
 import { type Actor, joinActor } from "../../../causality/actor.ts";
 import { type Dotted, encodeSingle } from "../../../causality/record.ts";
 import { entryOf } from "../../../causality/siblings.ts";
@@ -106,7 +106,9 @@ export class StrongCopy {
     const { view, peers, id } = this.node;
     const { aside } = this.node.cluster;
     if (!this.node.cluster.isOwner(place)) return undefined;
-    const { node } = this.node.data.terms.of(this.groupOf(place));
+    // A lost promise names no leader, and the request goes to the replicas in ring order.
+    const node = attempt(CorruptionError, () => this.node.data.terms.of(this.groupOf(place)))?.node;
+    if (node === undefined) return undefined;
     const isFit = view.isServing(node) && peers.isReachable(node) && !aside.has(node);
     return node !== id && isFit ? node : undefined;
   }

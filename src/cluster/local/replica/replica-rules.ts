@@ -119,3 +119,8 @@ const REFUSALS: ReadonlySet<string> = new Set([
 export function isRefusal(thrown: unknown): thrown is HutchError {
   return thrown instanceof HutchError && REFUSALS.has(thrown.code);
 }
+
+/** Corruption on one of several replicas passes, so the client is told to retry instead. */
+export function isHealing({ code }: HutchError, replicaCount: number): boolean {
+  return code === "data-corrupt" && replicaCount > 1;
+}
