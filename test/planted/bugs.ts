@@ -47,6 +47,7 @@ import { TRIMMING } from "./trimming-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
+import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
 
 /** One text in one file under `src`, which occurs there exactly once. */
 export interface Edit {
@@ -96,6 +97,7 @@ export const OWN_RUN_NAMES = [
   "first attempts",
   "catch-up",
   "slow node",
+  "damaged replica",
   "large",
   "linked",
   "link group",
@@ -818,6 +820,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...PAGE_BUGS,
   ...SCAN_BUGS,
   ...FULL_DISK_BUGS,
+  ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,
   ...ABSENCES,
   ...OLD_VALUES,

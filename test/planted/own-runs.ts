@@ -87,6 +87,7 @@ import { runClockScenario, runWrongClocks } from "../support/scenarios/wrong-clo
 import type { OwnRun } from "./bugs.ts";
 import { runScans } from "../support/scenarios/scans-run.ts";
 import { runCrowds } from "../support/scenarios/crowd-scenes.ts";
+import { runDamagedReplica } from "../support/scenarios/damaged-replica-run.ts";
 
 /** A store that loses its power at any of its calls. */
 async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
@@ -163,6 +164,7 @@ export const OWN_RUNS = {
   "first attempts": (seed) => runFirstAttempts(seed),
   "catch-up": (seed) => runCatchUp(seed),
   "slow node": (seed) => runSlowNode(seed),
+  "damaged replica": (seed) => (runDamagedReplica(seed), ""),
   large: (seed) => runLarge(seed),
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   unlink: (seed) => runUnlink(seed),
