@@ -11,6 +11,15 @@ import { describeUnless } from "../../harness/skips.ts";
 describeUnless(PowerLossDisk.available())("a real file system", () => {
   afterAll(() => void sweepPowerLossDisks());
 
+  test("the power returns while another test has a mount namespace of its own", async () => {
+    const disk = PowerLossDisk.make();
+    await using other = Bun.spawn(["unshare", "--mount", "sh", "-c", "echo ready; exec sleep 60"]);
+    expect((await other.stdout.getReader().read()).done).toBe(false);
+    await disk.lose();
+    expect(await Bun.write(`${disk.mountPoint}/file`, "written")).toBe(7);
+    await disk.close();
+  }, 60_000);
+
   test("power lost under load and while starting, and images of the disk at any instant: start below 10 s, no acknowledged write lost", async () => {
     const result = await powerLossRun({ seed: 1, recoveries: 8, acknowledgedMin: 101 });
     expect(result.acknowledged).toBeGreaterThan(100);

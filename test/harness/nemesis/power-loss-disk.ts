@@ -26,6 +26,7 @@ import {
   openSync,
   readFileSync,
   rmSync,
+  rmdirSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
@@ -165,6 +166,9 @@ export class PowerLossDisk {
   /** After a cut, and once nobody has a file open on it: unmounts, mounts, replays the journal. */
   async restore(): Promise<void> {
     await unmount(this.mountPoint);
+    // A mount namespace that began meanwhile has a copy of the mount, which keeps the dead file system in use.
+    // Removing the directory detaches all copies.
+    rmdirSync(this.mountPoint);
     this.#mount();
   }
 
