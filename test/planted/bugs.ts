@@ -98,6 +98,7 @@ export const OWN_RUN_NAMES = [
   "catch-up",
   "slow node",
   "damaged replica",
+  "hot values",
   "large",
   "linked",
   "link group",

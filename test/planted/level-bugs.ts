@@ -5,7 +5,30 @@ function bug(name: string, what: string, edit: Edit): PlantedBug {
   return { name, what, foundBy: "deep store", edits: [edit] };
 }
 
+function joinBug(name: string, what: string, find: string, replace: string): PlantedBug {
+  const file = "storage/compaction/join-level-0.ts";
+  return { name, what, foundBy: "hot values", edits: [{ file, find, replace }] };
+}
+
 export const LEVELS: readonly PlantedBug[] = [
+  joinBug(
+    "join-drops-deletes",
+    "A join in level 0 drops its delete entries.",
+    "isBottommost: false",
+    "isBottommost: true",
+  ),
+  joinBug(
+    "join-keeps-blobs",
+    "A join in level 0 keeps the blob of every flush.",
+    "false, wastedBlobs }",
+    "false, wastedBlobs: new Set() }",
+  ),
+  joinBug(
+    "tiny-tables-merged-down",
+    "Every four tiny flushes rewrite the base level.",
+    "inputs.length < 2",
+    "inputs.length < 200",
+  ),
   bug("moved-table-forgotten", "A table that moves to another level counts as removed.", {
     file: "storage/table-set.ts",
     find: "new Set(edit.removed?.filter((id) => !moved.has(id)))",

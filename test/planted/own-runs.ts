@@ -88,6 +88,7 @@ import type { OwnRun } from "./bugs.ts";
 import { runScans } from "../support/scenarios/scans-run.ts";
 import { runCrowds } from "../support/scenarios/crowd-scenes.ts";
 import { runDamagedReplica } from "../support/scenarios/damaged-replica-run.ts";
+import { runHotValues } from "../support/scenarios/hot-values-run.ts";
 
 /** A store that loses its power at any of its calls. */
 async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
@@ -165,6 +166,7 @@ export const OWN_RUNS = {
   "catch-up": (seed) => runCatchUp(seed),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),
+  "hot values": (seed) => runHotValues(seed),
   large: (seed) => runLarge(seed),
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   unlink: (seed) => runUnlink(seed),

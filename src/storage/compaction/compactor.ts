@@ -25,6 +25,7 @@ import type { TableMetadata } from "../table/table-metadata.ts";
 import type { TableSet } from "../table-set.ts";
 import type { Compaction } from "./compaction.ts";
 import { fitCompaction } from "./fit-compaction.ts";
+import { joinIfTiny } from "./join-level-0.ts";
 import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
 import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
@@ -169,11 +170,11 @@ export class Compactor {
   private pickDue(): Compaction | undefined {
     const { manifest, options } = this.tables;
     const { levels } = manifest.state;
-    return (
-      pickCompaction(levels, options, this.inherited) ??
-      pickWasteful(levels, this.wastedBlobs(levels)) ??
-      this.pickForFullDisk(levels)
-    );
+    const step = pickCompaction(levels, options, this.inherited);
+    if (step === undefined)
+      return pickWasteful(levels, this.wastedBlobs(levels)) ?? this.pickForFullDisk(levels);
+    // A disk that is short of space needs the room of the overwritten entries below.
+    return this.space.state === "ok" ? joinIfTiny(step, manifest.state, options.tableBytes) : step;
   }
 
   private pickForFullDisk(levels: Levels): Compaction | undefined {

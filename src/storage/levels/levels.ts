@@ -1,7 +1,7 @@
 /**
  * The SSTables of the store as one immutable value, and how an edit makes the next one.
  *
- *   level 0      tables as flushed, overlapping, newest first
+ *   level 0      tables as flushed or joined, overlapping, newest first
  *   level 1..6   tables with disjoint key ranges in key order; an entry in level i is newer than one of the same key in
  *                level i + 1
  *
