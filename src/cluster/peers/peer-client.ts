@@ -258,9 +258,12 @@ export class PeerClient implements Peers {
     this.links.delete(node);
   }
 
-  /** After a pause of this process, the state of all requests in flight is unknown. */
+  /** After a pause of this node, requests in flight have unknown outcomes, and their timeouts are no peer's fault. */
   dropAllLinks(): void {
-    for (const { connection } of this.links.values()) connection.drop("this node was paused");
+    for (const { connection, breaker } of this.links.values()) {
+      connection.drop("this node was paused");
+      breaker.reset();
+    }
   }
 
   defineMetrics(metrics: Metrics): void {

@@ -2,8 +2,8 @@
  * Overwrites of a few large values fill memtables quickly, and leave tiny tables. Their keys are scattered, so every
  * merge into the base level would rewrite all of it. They are joined into one table of level 0 instead.
  *
- * Invariant: level 0 is ordered by the largest sequences of its tables, so a joined table has no sequence above an entry
- * that is still in a memtable. Only an ingested table can have one.
+ * Invariant: level 0 is ordered by the largest sequences of its tables, so a joined table has no sequence above an
+ * entry that is still in a memtable. Only an ingested table can have one.
  */
 import { sumsOf } from "../levels/level-sums.ts";
 import { type Levels, levelBytes } from "../levels/levels.ts";

@@ -73,18 +73,25 @@ export async function writeRecords(
   });
 }
 
+/** Retries the deletes that a busy machine has timed out, and throws unless all are acknowledged. */
 export async function deleteRecords(
   urls: readonly string[],
   { ledger, bucket }: LedgerPlace,
   records: readonly number[],
 ): Promise<void> {
   await inBatches(records, async (slice, turn) => {
-    const ops = slice.map((record) => {
-      ledger.beginDelete(record);
-      return { op: "delete", bucket, key: ledger.name(record) };
-    });
-    const results = await post(urls[turn % urls.length]!, ops, "QUORUM");
-    results.forEach((result, i) => ledger.end(slice[i]!, outcomeOf(result)));
+    for (const record of slice) ledger.beginDelete(record);
+    for (let open = slice, attempt = 1; open.length > 0; attempt++) {
+      if (attempt > 1) await Bun.sleep(PAUSE_MS);
+      const ops = open.map((record) => ({ op: "delete", bucket, key: ledger.name(record) }));
+      const results = await post(urls[turn % urls.length]!, ops, "QUORUM");
+      const failure = results.find(({ status }) => status !== 204);
+      if (failure !== undefined && attempt === ATTEMPTS_MAX)
+        throw new Error(`Cannot delete a record: ${JSON.stringify(failure)}`);
+      for (const [i, record] of open.entries())
+        if (results[i]!.status === 204) ledger.end(record, "acknowledged");
+      open = open.filter((_, i) => results[i]!.status !== 204);
+    }
   });
 }
 

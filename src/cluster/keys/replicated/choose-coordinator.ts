@@ -14,7 +14,7 @@
  * PATCH, which would be applied twice.
  *
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
- * the same counts. It waits for the link instead.
+ * the same counts. It waits for the link instead, as does any write that could reach no coordinator.
  *
  * A replica that stands aside (docs/decisions/failures.md) passes a write on. If no other replica accepts it, the
  * first of those in ring order that does not refuse it has to coordinate it.
@@ -33,7 +33,7 @@ import { type StandAside, isPassedOn, standingAside } from "../../peers/stand-as
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
-import { lateForward, ForwardedWrite } from "../request/forward-write.ts";
+import { lateForward, ForwardedWrite, pauseForLink } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
@@ -46,7 +46,6 @@ import { asRetry } from "./recall-attempt.ts";
 
 /** A write is offered to at most this many coordinators. */
 const MINTERS_MAX = 3;
-const LINK_RETRY_MS = 25;
 const NO_NODES: readonly NodeId[] = [];
 
 /** A write that this node has received from a client. It waits for one coordinator after the other. */
@@ -64,6 +63,8 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   #doubt: HutchError | undefined = undefined;
   /** The replicas that stand aside, and have passed the write on. */
   #passing: readonly NodeId[] = NO_NODES;
+  /** A coordinator that is alive was skipped, because its link took no request. */
+  #lacksLink = false;
 
   constructor(here: WriteCoordination, write: PendingWrite, waiter: Waiter<CoordinatedWrite>) {
     this.#here = here;
@@ -123,8 +124,11 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const { request } = this.#write;
     const minter = this.#minters[this.#attempt++]!;
     if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
-      const isStuck = request.condition.kind === "command" && set.isAliveForOthers(minter);
-      return isStuck ? this.#awaitLink(minter) : this.#offer();
+      if (!set.isAliveForOthers(minter)) return this.#offer();
+      if (request.condition.kind === "command")
+        return this.#awaitLink(minterUnreachable(set, minter));
+      this.#lacksLink = true;
+      return this.#offer();
     }
     // That replica keeps coordinating other writes of the key, so the next one must not decide beside it.
     if (this.#isInsisting && isPassedOn(thrown)) return this.#fail(thrown);
@@ -140,14 +144,11 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     this.#offer();
   }
 
-  /** A link is often reopened within moments. The second half of the time is left for a retry on another node. */
-  #awaitLink(minter: NodeId): void {
-    if (this.#leftMs <= this.#write.request.timeoutMs / 2)
-      return this.#waiter.reject(minterUnreachable(this.#set, minter));
+  #awaitLink(failure: HutchError): void {
+    const pause = pauseForLink(this.#node.clock, this.#write);
+    if (pause === undefined) return this.#waiter.reject(failure);
     const write = { ...this.#write, isLastResort: false };
-    detour(this.#node.clock.sleep(LINK_RETRY_MS), this.#waiter, () =>
-      new WriteRoute(this.#here, write, this.#waiter).begin(),
-    );
+    detour(pause, this.#waiter, () => new WriteRoute(this.#here, write, this.#waiter).begin());
   }
 
   /** Offers the write once more to the replicas that have passed it on, which then have to coordinate it. */
@@ -165,7 +166,9 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
 
   #fail(cause: unknown): void {
     const { w } = this.#write.request.consistency;
-    this.#waiter.reject(this.#doubt ?? cause ?? unavailable("write", 0, w));
+    const failure = this.#doubt ?? cause;
+    if (failure === undefined && this.#lacksLink) this.#awaitLink(unavailable("write", 0, w));
+    else this.#waiter.reject(failure ?? unavailable("write", 0, w));
   }
 }
 

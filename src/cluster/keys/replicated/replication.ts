@@ -27,7 +27,9 @@ import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import { unavailable, writeIndeterminate } from "../request/errors.ts";
 import type { ReplicationPlan } from "./replication-plan.ts";
 
-type NodeParts = NodeWith<"config" | "clock" | "peers" | "events" | "data" | "work" | "view">;
+type NodeParts = NodeWith<
+  "config" | "clock" | "time" | "peers" | "events" | "data" | "work" | "view"
+>;
 
 /** `overloaded` means that the local queue for the node is full, which is temporary. */
 const MAY_ANSWER_LATER: ReadonlySet<string> = new Set(["timeout", "unreachable", "overloaded"]);
@@ -57,6 +59,7 @@ class Share implements Waiter<PeerReply> {
   readonly replica: ActingReplica;
   /** Doubles with each timeout: a late reply is discarded, so equal attempts would all fail alike. */
   patience = 1;
+  wasResent = false;
   readonly #replication: Replication;
 
   constructor(replication: Replication, replica: ActingReplica) {
@@ -85,6 +88,7 @@ export class Replication implements Expiring {
   readonly #version: Version;
   readonly #waiter: Waiter<void>;
   readonly #startedMonoMs: number;
+  readonly #pauseCount: number;
   /** The message that all replicas are sent. */
   #merging: PeerRequest | undefined = undefined;
   #isSettled = false;
@@ -102,6 +106,7 @@ export class Replication implements Expiring {
     this.#version = version;
     this.#waiter = waiter;
     this.#startedMonoMs = node.clock.monoMs();
+    this.#pauseCount = node.time.pauseCount;
     assert(this.record.length > 0, "a write is sent only with its version");
   }
 
@@ -236,9 +241,23 @@ export class Replication implements Expiring {
   unanswered(share: Share, thrown: unknown): void {
     const isTimeout = thrown instanceof PeerError && thrown.reason === "timeout";
     const isSilent = thrown instanceof PeerError && MAY_ANSWER_LATER.has(thrown.reason);
+    const isLost = thrown instanceof PeerError && thrown.reason === "lost";
+    if (share.replica.role === "primary" && isLost && this.#resendOnce(share)) return;
     if (isTimeout) share.patience *= 2;
     if (share.replica.role === "primary" && isSilent && this.#tryAgainLater(share)) return;
     this.#missed(share.replica, isTimeout ? "timeout" : "failed");
+  }
+
+  /**
+   * A needed replica whose link has broken is asked once more, on a new link. Returns false otherwise. A pause of this
+   * node closes its links on purpose, because after a suspend the write may be far older than it looks.
+   */
+  #resendOnce(share: Share): boolean {
+    if (share.wasResent || this.#isSettled || this.#node.time.pauseCount !== this.#pauseCount)
+      return false;
+    share.wasResent = true;
+    this.#send(share);
+    return true;
   }
 
   #missed({ name, owner, role }: ActingReplica, result: "timeout" | "failed"): void {

@@ -19,6 +19,7 @@ import { type CoordinateMessage, PeerError, type PeerReply } from "../../peers/p
 import { writtenOf } from "./forwarded-reply.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
+import type { Clock } from "../../../ports/clock.ts";
 
 type NodeParts = NodeWith<"config" | "clock" | "peers" | "cluster" | "data" | "view">;
 
@@ -158,6 +159,17 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       return peers.isConnectionRefused(this.#target);
     }
   }
+}
+
+/**
+ * The pause before an unsent write is routed again, because a link is often reopened within moments. Returns
+ * `undefined` in the second half of its time, which is left for a retry on another node.
+ */
+export function pauseForLink(
+  clock: Clock,
+  { request, deadlineMonoMs }: PendingWrite,
+): Promise<void> | undefined {
+  return deadlineMonoMs - clock.monoMs() > request.timeoutMs / 2 ? clock.sleep(LOOK_MS) : undefined;
 }
 
 export function lateForward(set: ReplicaSet, node: NodeId, request: WriteRequest): HutchError {

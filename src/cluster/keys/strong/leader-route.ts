@@ -111,6 +111,13 @@ export class LeaderRoute {
     if (!isHealing(refusal, owners.length)) this.refusal = refusal;
   }
 
+  /** No node has had the client's request, although one of the replicas is alive. */
+  get lacksLink(): boolean {
+    if (this.isInDoubt || this.refusal !== undefined || this.source !== "client") return false;
+    const set = this.node.cluster.replicaSets.of(this.place);
+    return set.owners.some((owner) => set.isAliveForOthers(owner) && !set.isReachable(owner));
+  }
+
   /** The error that the client gets. */
   get failure(): HutchError {
     if (this.isInDoubt && this.request !== undefined) return notDecidedInTime();

@@ -12,6 +12,7 @@ import { LeaderWrite } from "./leader-write.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 import { COORDINATED, STRONG_QUESTION, type StrongQuestion } from "./strong-messages.ts";
 import type { StrongWrites } from "./strong-write.ts";
+import { pauseForLink } from "../request/forward-write.ts";
 
 export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
   slot = -1;
@@ -70,12 +71,19 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
     const { deciding } = copies.node.work;
     const write = this.#write;
     const leader = route.next();
-    if (leader === undefined) return this.#end()?.reject(route.failure);
+    if (leader === undefined) return this.#giveUp(route);
     if (leader === id) return deciding.add(new LeaderWrite(this.#writes, write, this));
     const { timeoutMs, isPassedOn } = route;
     const body = STRONG_QUESTION.encode(this.#questionWithin(Math.ceil(timeoutMs), isPassedOn));
     const reply = new LeaderReply(copies, write, this);
     peers.send(leader, { kind: "strong", body }, timeoutMs, "replica", reply);
+  }
+
+  #giveUp(route: LeaderRoute): void {
+    const { clock } = this.#writes.copies.node;
+    const pause = route.lacksLink ? pauseForLink(clock, this.#write) : undefined;
+    if (pause === undefined) this.#end()?.reject(route.failure);
+    else detour(pause, this, () => this.#follow());
   }
 
   #questionWithin(timeoutMs: number, isPassedOn: boolean): StrongQuestion {

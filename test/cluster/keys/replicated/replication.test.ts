@@ -362,3 +362,18 @@ test("import: no owner in time is an error, and what cannot be read is 400", () 
   const broken = { key: utf8("k"), record: { entries: 7 } };
   expect(codeOf(() => cluster.run(a.clients.keys.importMerge("demo", broken)))).toBe("bad-request");
 });
+
+test.each([
+  [0, "acknowledged"],
+  [1, "write-indeterminate"],
+])("a write whose links both break, after %i pauses of its node, is %s", (pauses, outcome) => {
+  const [a] = start(3);
+  let cuts = 0;
+  cluster.intercept = ({ request }) => {
+    if (request.kind !== "merge" || ++cuts > 2) return undefined;
+    a.local.time.pauseCount += pauses;
+    return "cut";
+  };
+  if (pauses === 0) expect(a.put("k", "v").acks.ok).toBe(2);
+  else expect(codeOf(() => a.put("k", "v"))).toBe(outcome);
+});
