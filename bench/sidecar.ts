@@ -3,7 +3,8 @@
  *
  * Hot keys with a staleness bound, the CPU time of a call, and bursts, each beside its peer in the same rounds.
  * `clients` compares this client with that of `--client VERSION`. `restart` and `logouts` fail if a session does.
- * `hung` stops one of three nodes for `--hang SECONDS`. `--scale 0.01` shrinks the bursts for a quick trial, and
+ * `hung` stops one of three nodes for `--hang SECONDS`, and counts the calls that fail.
+ * `--scale 0.01` shrinks the bursts for a quick trial, and
  * `--protocols https` leaves out those over HTTP.
  * `--other` adds reads without a bound, beside the nodes of another checkout.
  */
