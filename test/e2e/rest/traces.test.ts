@@ -65,18 +65,18 @@ const traced = (trace: string, flags = "01") => ({
 async function checkTree(cluster: ClusterProcess, spans: readonly Span[]): Promise<void> {
   const headers = { "X-Consistency": "ALL", ...traced(TRACE) };
   const key = cluster.key(0, "demo", "secret-name");
+  const untraced = { method: "PUT", body: "v", headers: { "X-Consistency": "ALL" } };
+  await until("all links are open", async () => (await fetch(key, untraced)).ok);
   expect((await fetch(key, { method: "PUT", body: "v", headers })).status).toBe(204);
   await until("the spans arrive", () =>
     spans.filter(isOf(TRACE)).some(({ name }) => name === "PUT /v1/kv/{bucket}/{key}"),
   );
-  await until(
-    "the spans arrive",
-    () => spans.filter(isOf(TRACE)).filter(({ name }) => name === "answer merge").length === 2,
-  );
-  await until(
-    "the spans arrive",
-    () => spans.filter(isOf(TRACE)).filter(({ name }) => name === "peer merge").length === 2,
-  );
+  for (const wanted of ["answer merge", "peer merge"])
+    await until(
+      `two spans "${wanted}" arrive`,
+      () => spans.filter(isOf(TRACE)).filter(({ name }) => name === wanted),
+      ({ length }) => length === 2,
+    );
   const own = spans.filter(isOf(TRACE));
   const parentOf = (span: Span) => own.find(({ spanId }) => spanId === span.parentSpanId);
   const root = own.find(({ name }) => name === "PUT /v1/kv/{bucket}/{key}")!;
@@ -152,7 +152,8 @@ test("a traced request is one tree over three nodes, and a slow one is logged wi
         await checkUntraced(cluster, collector.spans);
         await checkSlow(cluster);
       },
-      { args: [...args, "--partitions", "16"] },
+      // On a busy machine a replica would be asked twice, and each attempt has its own spans.
+      { args: [...args, "--partitions", "16", "--replica-timeout", "2s"] },
     );
   } finally {
     await collector.stop();
