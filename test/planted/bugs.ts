@@ -99,6 +99,7 @@ export const OWN_RUN_NAMES = [
   "slow node",
   "damaged replica",
   "hot values",
+  "open breakers",
   "large",
   "linked",
   "link group",

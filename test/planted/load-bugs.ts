@@ -110,6 +110,18 @@ export const LOAD: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "no-wait-for-link",
+    what: "A write fails at once while the links to its coordinators are being reopened.",
+    foundBy: "open breakers",
+    edits: [
+      {
+        file: "cluster/keys/request/forward-write.ts",
+        find: "request.timeoutMs / 2",
+        replace: "request.timeoutMs * 2",
+      },
+    ],
+  },
+  {
     name: "aside-and-minting",
     what: "A node that stands aside coordinates the commands of nodes that have not heard of it.",
     foundBy: "slow node",

@@ -89,6 +89,7 @@ import { runScans } from "../support/scenarios/scans-run.ts";
 import { runCrowds } from "../support/scenarios/crowd-scenes.ts";
 import { runDamagedReplica } from "../support/scenarios/damaged-replica-run.ts";
 import { runHotValues } from "../support/scenarios/hot-values-run.ts";
+import { runOpenBreakers } from "../support/scenarios/open-breakers-run.ts";
 
 /** A store that loses its power at any of its calls. */
 async function brokenStore(seed: number, shape: Partial<CrashRunOptions> = {}): Promise<string> {
@@ -167,6 +168,7 @@ export const OWN_RUNS = {
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),
   "hot values": (seed) => runHotValues(seed),
+  "open breakers": (seed) => runOpenBreakers(seed),
   large: (seed) => runLarge(seed),
   linked: (seed) => linkedLate(seed) || runLinked(seed),
   unlink: (seed) => runUnlink(seed),
