@@ -37,6 +37,7 @@ export async function writeKinds(ask: Ask): Promise<FencingTokens> {
   await writeRedisTypes(ask, "redis");
   await writeLargeValues(ask);
   await writeOtherBuckets(ask);
+  await writeGroups(ask);
   return writeStrong(ask);
 }
 
@@ -109,6 +110,17 @@ async function writeOtherBuckets(ask: Ask): Promise<void> {
   await ask("PUT /v1/buckets/unused", jsonBody({ siblingsMax: 5 }));
 }
 
+async function writeGroups(ask: Ask): Promise<void> {
+  await ask("PUT /v1/buckets/orders:grouped", jsonBody(LARGE));
+  await ask("PUT /v1/buckets/locks:grouped", jsonBody({ strong: true }));
+  for (const bucket of ["orders:grouped", "locks:grouped"]) {
+    for (const key of ["ann", "ann/1", "ann/2", "ann/3", "anna/1"])
+      await ask(`PUT /v1/kv/${bucket}/${key}`, { body: key });
+    await ask(`DELETE /v1/kv/${bucket}/ann/2`);
+  }
+  await ask("PUT /v1/kv/orders:grouped/bob/scan", { body: compressible("scan", CHUNKED_BYTES) });
+}
+
 async function writeStrong(ask: Ask): Promise<FencingTokens> {
   await ask("PUT /v1/buckets/strong", jsonBody({ strong: true }));
   await ask("PUT /v1/buckets/strong-media", jsonBody({ strong: true, ...LARGE }));
@@ -144,6 +156,7 @@ export async function createLateBuckets(ask: Ask): Promise<void> {
 export async function writeLateKinds(ask: Ask): Promise<void> {
   await ask("PUT /v1/kv/late-media/video", { body: compressible("late", CHUNKED_BYTES) });
   await ask("PUT /v1/kv/late-strong/name", { body: "user-18" });
+  await ask("PUT /v1/kv/late:grouped/ann/1", { body: "tea" });
   await writeCrdts(ask, "late-crdts");
   await writeRedisTypes(ask, "late-redis");
 }

@@ -160,6 +160,7 @@ describe.each(releases)("release $name", ({ release }) => {
           expect(await restored("part")).toEqual(["full", "full", 404]);
           expect(await restored("chain", "--at", between)).toEqual(["first", "full", "full"]);
           expect(await restored("chain", "--exact")).toEqual(["second", 404, "full"]);
+          if (points.groupedKey !== undefined) expect(await read(points.groupedKey)).toBe("second");
         }),
       ));
   }

@@ -8,7 +8,8 @@
  *   trimmed     a node with a trimmed value, and with a live one in the index of expiries, since `63d81f5`
  *   touched     a node with a touched value in a bucket with expiry events, since `7176083`
  *   removed     three nodes that have removed a dead fourth by themselves, since `7176083`
- *   points      a chain with two recovery points, a backup of one bucket, and their node, since `94cccec`
+ *   points      a chain with two recovery points, a backup of one bucket, and their node, since `94cccec`; the
+ *               chain has a grouped bucket since `9848517`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -52,7 +53,11 @@ export interface Operations {
   readonly trimmed?: { readonly atMs: number };
   readonly removed?: { readonly atMs: number };
   /** `betweenMs` lies between the two points. */
-  readonly points?: { readonly atMs: number; readonly betweenMs: number };
+  readonly points?: {
+    readonly atMs: number;
+    readonly betweenMs: number;
+    readonly groupedKey?: string;
+  };
   readonly touched?: { readonly atMs: number };
 }
 
@@ -150,8 +155,9 @@ async function makePoints(
   const ask = askWith(sendTo(node.url));
   const save = (...words: string[]): Promise<void> =>
     run(checkout, directory, ["snapshot", "save", ...words, "--url", node.url]);
+  const groupedKey = "carts:grouped/ann/1";
   try {
-    for (const key of ["users/ann", "users/bob", "orders/1"])
+    for (const key of ["users/ann", "users/bob", "orders/1", groupedKey])
       await ask(`PUT /v1/kv/${key}`, { body: "full" });
     await save("part", "--bucket", "users");
     await save("chain", "--incremental");
@@ -162,8 +168,9 @@ async function makePoints(
     await Bun.sleep(3000);
     await ask("PUT /v1/kv/users/ann", { body: "second" });
     await ask("DELETE /v1/kv/users/bob");
+    await ask(`PUT /v1/kv/${groupedKey}`, { body: "second" });
     await save("chain", "--incremental");
-    return { atMs: Date.now(), betweenMs };
+    return { atMs: Date.now(), betweenMs, groupedKey };
   } finally {
     await node.end("SIGKILL");
   }
