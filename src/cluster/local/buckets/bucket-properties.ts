@@ -291,8 +291,7 @@ export class Buckets {
     properties: Partial<BucketProperties>,
     stamp?: BucketStamp,
   ): Promise<BucketEntry> {
-    const entry = this.entryAfterSet(name, mode, properties, stamp);
-    await this.write([entry]);
+    const [entry] = await this.write(() => [this.entryAfterSet(name, mode, properties, stamp)]);
     return entry;
   }
 
@@ -333,8 +332,7 @@ export class Buckets {
 
   /** @param keepsCopies keeps its n, which the layouts determine */
   async delete(name: string, keepsCopies = false): Promise<BucketEntry> {
-    const entry = this.entryAfterDelete(name, keepsCopies);
-    await this.write([entry]);
+    const [entry] = await this.write(() => [this.entryAfterDelete(name, keepsCopies)]);
     return entry;
   }
 
@@ -355,14 +353,11 @@ export class Buckets {
 
   /** Records that the bucket has replication factor `n` since that layout version. Settles when that is on disk. */
   async adoptCopies(name: string, n: number, since: number): Promise<void> {
-    const known = this.entries.get(name) ?? {
-      ...FIRST_STAMP,
-      name,
-      explicit: {},
-      isDeleted: false,
-      copiesSince: 0,
-    };
-    if (known.copiesSince < since) await this.write([withCopies(known, n, since)]);
+    const first = { ...FIRST_STAMP, name, explicit: {}, isDeleted: false, copiesSince: 0 };
+    await this.write(() => {
+      const known = this.entries.get(name) ?? first;
+      return known.copiesSince < since ? [withCopies(known, n, since)] : [];
+    });
   }
 
   /** A stamp later than the bucket's known entry, however far ahead the clock of that entry was. */
@@ -374,13 +369,17 @@ export class Buckets {
 
   /** Adopts the entries that are later than the local ones. Settles when they are durable. */
   async merge(entries: readonly BucketEntry[]): Promise<void> {
+    await this.write(() => this.newsAmong(entries));
+  }
+
+  private newsAmong(entries: readonly BucketEntry[]): readonly BucketEntry[] {
     const news: BucketEntry[] = [];
     for (const entry of entries) {
       const own = this.entries.get(entry.name);
       const joined = own === undefined ? entry : joinEntries(own, entry);
       if (joined !== own) news.push(joined);
     }
-    if (news.length > 0) await this.write(news);
+    return news;
   }
 
   /**
@@ -388,7 +387,7 @@ export class Buckets {
    * Settles when they are on disk.
    */
   async rewrite(): Promise<void> {
-    if (this.entries.size > 0) await this.write(this.all());
+    await this.write(() => this.all());
     this.isIncomplete = false;
     this.damaged.clear();
   }
@@ -404,11 +403,20 @@ export class Buckets {
       : undefined;
   }
 
-  /** The entries are visible at once, and are rolled back if the disk rejects them. */
-  private async write(entries: readonly BucketEntry[]): Promise<void> {
+  /**
+   * The entries are visible at once, and are rolled back if the disk rejects them.
+   *
+   * Invariant: entries are derived from the table and stored in one step, so no concurrent change is lost. After a wait
+   * for a newer format, they are therefore derived again.
+   */
+  private async write<const Entries extends readonly BucketEntry[]>(
+    derive: () => Entries,
+  ): Promise<Entries> {
     const { store } = this;
+    const entries = derive();
+    if (entries.length === 0) return entries;
     const preparing = this.prepareFormat(entries);
-    if (preparing !== undefined) await preparing;
+    if (preparing !== undefined) return preparing.then(() => this.write(derive));
     const batch = new WriteBatch();
     for (const entry of entries) batch.put(BUCKETS.key(entry.name), encodeEntry(entry));
     const durable = store.apply(batch);
@@ -423,6 +431,7 @@ export class Buckets {
       throw thrown;
     }
     await this.forgetOldestDeletions();
+    return entries;
   }
 
   /** The rule needs no clock, so nodes with the same entries forget the same ones. */

@@ -28,6 +28,7 @@ import { KnownCluster } from "./known-cluster.ts";
 import { LocalBuckets } from "./local-buckets.ts";
 import { LocalData } from "./local-data.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
+import { warnOfMangledName } from "./mangled-name.ts";
 import { NodeEvents } from "./node-events.ts";
 import { NodeWork } from "./node-work.ts";
 import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
@@ -104,6 +105,7 @@ export class LocalNode {
       if (store.format < GROUPED_FORMAT)
         this.cluster.versions.expectAll("groups", `use the grouped bucket "${name}"`);
     };
+    warnOfMangledName(this.buckets, this.events, logger);
     this.data = new LocalData(this);
     this.work = new NodeWork(this, parts.stages);
   }

@@ -145,7 +145,10 @@ export class BucketAdmin {
       );
     await this.node.buckets.fences.hold(name, async () => {
       await this.expectPossible(setting, before, wanted);
-      const isAtOnce = wanted.cache === null && (await this.changeCopies(name, wanted.n));
+      // A concurrent request may have changed n, and a PATCH that does not name it must not undo that.
+      const leavesN = mode === "patch" && properties.n === undefined;
+      const isAtOnce =
+        wanted.cache === null && (leavesN || (await this.changeCopies(name, wanted.n)));
       const rest = this.toStore(setting, wanted, isAtOnce);
       await this.exchange.spread([await this.node.buckets.set(name, mode, rest, setting.stamp)]);
     });
