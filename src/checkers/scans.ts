@@ -4,6 +4,7 @@
  *   order      each key comes once, in the order of the scan
  *   complete   a key comes if a quorum of replicas had its value before the scan, and nothing can have ended it since
  *   no ghost   a key does not come if no write can have made it, or if a quorum had deleted all its values before
+ *   served     a page that has a quorum of healthy replicas is complete, and comes in time
  */
 import type { Amnesty } from "./amnesty.ts";
 import {
@@ -28,6 +29,29 @@ export interface WholeScan {
   readonly nodes: readonly number[];
   /** The live keys, as they came. */
   readonly keys: readonly string[];
+}
+
+/** One request for a page of a listing. */
+export interface AskedPage {
+  readonly bucket: string;
+  readonly startMs: number;
+  readonly endMs: number;
+  /** "" for a complete page. */
+  readonly failure: string;
+}
+
+/** It leaves time to give up on one slow replica, but not to wait for its timeout. */
+export const PAGE_MS_MAX = 1000;
+
+/** Only for pages of a healthy node, while a quorum of each partition's replicas is healthy. */
+export function checkPages(pages: readonly AskedPage[]): Violation[] {
+  return pages
+    .filter(({ startMs, endMs, failure }) => failure !== "" || endMs - startMs > PAGE_MS_MAX)
+    .map(({ bucket, startMs, endMs, failure }) => ({
+      invariant: "served page",
+      message: `the page from ${startMs.toFixed(1)} to ${endMs.toFixed(1)} was ${failure || "late"}`,
+      key: `${bucket}/`,
+    }));
 }
 
 export function checkScans(

@@ -22,7 +22,7 @@ import type { SimCluster } from "./cluster.ts";
 import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "./plan.ts";
 import { quarantinedDots, ringsOf } from "./run-parts.ts";
 import type { Troubles } from "./troubles.ts";
-import { type WholeScan, checkScans } from "../checkers/scans.ts";
+import { type AskedPage, type WholeScan, checkPages, checkScans } from "../checkers/scans.ts";
 
 export interface Evidence {
   readonly plan: Plan;
@@ -37,6 +37,7 @@ export interface Evidence {
   /** A read of every key at ALL, after everything has healed. */
   readonly finals: readonly Operation[];
   readonly scans: readonly WholeScan[];
+  readonly pages: readonly AskedPage[];
   /** A script has caused faults that the plan does not list. */
   readonly isScripted: boolean;
 }
@@ -70,6 +71,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkSessionWrites(history, finals, amnesty),
     ...checkQuorumReads(history, amnesty),
     ...checkScans(history, scansOfMembers(evidence), amnesty),
+    ...checkPages(undisturbedPages(evidence)),
     ...checkCausality(history, amnesty),
     ...checkAnswered(waits),
     ...checkDamage(history, (fromMs, untilMs) => troubles.wasTrouble(fromMs, untilMs)),
@@ -105,6 +107,10 @@ function scansOfMembers({ scans, plan, changes }: Evidence): readonly WholeScan[
     );
   const single = plan.buckets.filter(({ n }) => n === 1).map(({ name }) => name);
   return scans.filter((scan) => !single.includes(scan.bucket) || !hasAskedRemoved(scan));
+}
+
+function undisturbedPages({ plan, pages, isScripted }: Evidence): readonly AskedPage[] {
+  return plan.faults.length === 0 && plan.changes.length === 0 && !isScripted ? pages : [];
 }
 
 /** The longest delays that are drawn. A handwritten plan may have longer ones, which make a node effectively dead. */

@@ -222,6 +222,7 @@ class Run {
       looks: watch.looks,
       finals,
       scans: this.scanning.whole,
+      pages: this.scanning.pages,
       isScripted: this.script !== undefined,
     });
     this.burnt = found.burnt;

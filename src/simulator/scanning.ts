@@ -1,6 +1,6 @@
 /**
  * Readers of a whole bucket, which take seconds for a few dozen keys, so that faults and layout changes fall into their
- * scans. `checkers/scans.ts` judges those that end without a gap.
+ * scans. `checkers/scans.ts` judges those that end without a gap, and each page of a listing.
  *
  *   listing   small pages over REST, each from the next node; a partial page is asked for again
  *   export    one scan at one node, whose replicas send small pages
@@ -11,11 +11,11 @@ import { HutchError } from "../base/errors.ts";
 import type { Prng } from "../base/prng.ts";
 import { recordFromJson } from "../causality/record-json.ts";
 import { isLive } from "../causality/restore-plan.ts";
-import type { WholeScan } from "../checkers/scans.ts";
+import type { AskedPage, WholeScan } from "../checkers/scans.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import type { Clock } from "../ports/clock.ts";
 import { SimCrash } from "../simulated-world/crash.ts";
-import { ask } from "./clients.ts";
+import { type Answer, ask } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
 import {
   type Plan,
@@ -126,6 +126,7 @@ interface Reading extends Omit<PlannedScan, "bucket"> {
 
 export class Scanning {
   readonly whole: WholeScan[] = [];
+  readonly pages: AskedPage[] = [];
   readonly #cluster: SimCluster;
   readonly #isOver: () => boolean;
 
@@ -169,12 +170,13 @@ export class Scanning {
   async #listPage(node: number, reading: Reading): Promise<boolean> {
     const { bucket, prefix, pageKeys, isReverse, withValues, position } = reading;
     const query = `prefix=${prefix}&limit=${pageKeys}&reverse=${isReverse}&values=${withValues}&cursor=${position}`;
+    const startMs = this.#cluster.nowMs;
     const heard = await ask(this.#cluster, node, `/v1/kv/${bucket}?${query}`, {}, TIMEOUT_MS);
-    if (typeof heard === "string" || heard.status > 500 || heard.text.includes('"data-corrupt"'))
-      return false;
-    if (heard.status !== 200) throw new Error(`a listing got ${heard.status}: ${heard.text}`);
-    const { keys, cursor, partial } = JSON.parse(heard.text) as ListedPage;
-    if (partial) return false;
+    const page = pageOrFailure(heard);
+    const failure = typeof page === "string" ? page : "";
+    this.pages.push({ bucket, startMs, endMs: this.#cluster.nowMs, failure });
+    if (typeof page === "string") return false;
+    const { keys, cursor } = page;
     reading.keys.push(...keys.map(({ key }) => key));
     reading.position = cursor;
     return cursor === "";
@@ -212,4 +214,12 @@ export class Scanning {
       if (!this.#isOver()) await clock.sleep(pauseMs);
     }
   }
+}
+
+export function pageOrFailure(heard: Answer | string): ListedPage | string {
+  if (typeof heard === "string") return heard;
+  if (heard.status > 500 || heard.text.includes('"data-corrupt"')) return `HTTP ${heard.status}`;
+  if (heard.status !== 200) throw new Error(`a listing got ${heard.status}: ${heard.text}`);
+  const page = JSON.parse(heard.text) as ListedPage;
+  return page.partial ? "partial" : page;
 }

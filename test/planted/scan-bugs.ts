@@ -66,6 +66,21 @@ export const SCAN_BUGS: readonly PlantedBug[] = [
     edit("scan-source", 'reply.code === "overloaded"', "false"),
   ),
   ofScenes(
+    "slow-source-kept",
+    "A listing waits for a slow replica, although it has a spare.",
+    edit("cluster-scan", "waitedMs < quickMs", "waitedMs < -quickMs"),
+  ),
+  ofScenes(
+    "incomplete-spare-wins",
+    "A replica that has lost keys replaces a slow one.",
+    edit("cluster-scan", "return source.unanswered === undefined;", "return !source.hasFailed;"),
+  ),
+  ofScenes("properties-derived-before-wait", "A change of properties undoes a concurrent one.", {
+    file: "cluster/local/buckets/bucket-properties.ts",
+    find: "this.write(derive)",
+    replace: "this.write(() => entries)",
+  }),
+  ofScenes(
     "pages-without-budget",
     "Any number of large pages grow at once.",
     edit("listing", "!memory.tryTake(LARGE_PAGE_BYTES - heldBytes)", "false"),

@@ -16,7 +16,7 @@ const namesOf = ({ keys }) => keys.map(({ key }) => utf8Text(key));
 const list = (node: ScriptedNode, request = {}, bucket = "demo") =>
   node.clients.listings.list(bucket, { ...FIRST_PAGE, ...request });
 
-function store(nodes: ScriptedNode[], keys: string[], value: string | undefined) {
+export function store(nodes: ScriptedNode[], keys: string[], value: string | undefined) {
   const [batch, record] = [new WriteBatch(), bytesOf(stateOf(1, value))];
   for (const key of keys) batch.put(nodes[0].cluster.address(key).internalKey, record);
   return Promise.all(nodes.map((node) => node.store.apply(batch)));
@@ -57,7 +57,8 @@ export const LEAN_PAGE_SCENES = {
     }
   },
   "a page waits until a tombstone that it has passed is durable"() {
-    const cluster = stocked(keysOf("k", 400), undefined);
+    // Of two replicas, neither is a spare that could respond instead.
+    const cluster = stocked(keysOf("k", 400), undefined, 2);
     const [a] = cluster.nodes;
     a.disk.faults.syncDelayMs = { min: 300, max: 300 };
     for (const key of keysOf("k", 400).slice(-5)) {

@@ -9,6 +9,7 @@ import { comparePages } from "./joined-pages.ts";
 import { LEAN_PAGE_SCENES } from "./lean-page-scenes.ts";
 import { compareGroupedPages } from "./grouped-pages.ts";
 import { GROUPED_FORMAT_SCENES } from "./grouped-format-scenes.ts";
+import { SLOW_SOURCE_SCENES } from "./slow-source-scenes.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `${100 + (i >> 1)}/${i & 1}`);
 
@@ -59,6 +60,7 @@ function exportsAcross(
 export const SCAN_SCENES: Record<string, (seed: number) => void> = {
   ...LEAN_PAGE_SCENES,
   ...GROUPED_FORMAT_SCENES,
+  ...SLOW_SOURCE_SCENES,
   "an export is whole while three nodes grow to five": (seed) => exportsAcross(seed, 3, {}, grow),
   "an export of a strong bucket is whole then too": (seed) =>
     exportsAcross(seed, 3, { strong: true }, grow),

@@ -7,6 +7,8 @@
  *   that no source lists is on none of them.
  * - A source that fails or has lost data is replaced, from where it stopped, by another serving replica of each
  *   partition. A partition without a replacement is a *gap*, which is reported to the caller.
+ * - A source that is much slower than another one is *hedged*: spare replicas read the same range, and the first to
+ *   respond stay. The merge waits meanwhile, so it never counts a replica twice.
  * - Former replicas drop their keys once reads have moved to a new layout. Pages that arrive after that are discarded,
  *   and the scan continues from its position with the new replicas.
  * - Sources may send less than their records: digests, summaries, or nothing for a dead key. That counts only if they
@@ -33,7 +35,7 @@ import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import { joinRecords, fetchDisputed } from "./disputed-key.ts";
 import { isSummary, readSummary } from "./key-summary.ts";
 import type { KeyRange, KeyScan } from "../../local/keyspace/key-scan.ts";
-import { type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
+import { type Coverage, type CoveringNode, cover, coverByQuorum } from "./partition-coverage.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { isDigest, isDigestOf } from "./record-digest.ts";
 import { PAGE_BYTES_MAX, trimmed } from "./scan-answer.ts";
@@ -49,6 +51,9 @@ const AHEAD_KEYS_MAX = 32;
 const AHEAD_BYTES_MAX = 512 * 1024;
 /** A digest tells no size. */
 const UNKNOWN_BYTES = 64 * 1024;
+/** A source is hedged once a page has taken this long, and this many times as long as the page of another source. */
+export const HEDGE_MS_MIN = 100;
+const HEDGE_FACTOR = 4;
 const ZERO = new Uint8Array([0]);
 
 interface MergedKey {
@@ -71,7 +76,7 @@ export class ClusterScan implements KeyScan {
   /** Where the last move has led if it skipped a group. Otherwise the scan is right behind `key`. */
   private skippedTo: Uint8Array | undefined;
   /** Replacements follow the sources that failed. There is at most one per node and partition. */
-  private readonly sources: ScanSource[] = [];
+  private sources: ScanSource[] = [];
   /** What the sources have sent of the key that was merged last. */
   private readonly sent: Uint8Array[] = [];
   /** Keys that have left the sources, and that the reader has not reached. */
@@ -184,12 +189,54 @@ export class ClusterScan implements KeyScan {
     for (;;) {
       const dry = this.sources.filter((source) => source.isDry);
       if (dry.length === 0) break;
-      await Promise.all(dry.map((source) => source.fill()));
+      await Promise.all(dry.map((source) => this.fillOrHedge(source)));
       if (this.followsLayout()) continue;
       for (const source of dry) if (source.hasFailed) this.failed.add(source.node);
       for (const source of dry) this.replaceSource(source);
     }
     return this.settle();
+  }
+
+  private async fillOrHedge(source: ScanSource): Promise<void> {
+    const filling = source.fill();
+    if (!(await this.fallsBehind(filling)) || !source.isDry || source.unanswered !== undefined)
+      return filling;
+    const { nodes, missing } = this.sparesFor(source);
+    if (!missing.isEmpty) return filling;
+    const spares = this.addSources(nodes, source.range);
+    for (const spare of spares) spare.digested = source.digested;
+    const own = isAnswered(source, filling);
+    const theirs = Promise.all(spares.map((spare) => isAnswered(spare, spare.fill()))).then(
+      (answers) => !answers.includes(false),
+    );
+    const haveSparesWon = await Promise.race([theirs, own.then((hasWon) => !hasWon && theirs)]);
+    this.dismiss(haveSparesWon ? [source] : spares);
+    return haveSparesWon ? undefined : filling;
+  }
+
+  /** Sources are compared with each other, because a hedge would add to a load that slows them all. */
+  private fallsBehind(filling: Promise<void>): Promise<boolean> {
+    const { clock } = this.plan.local;
+    const beganMs = clock.monoMs();
+    return new Promise((resolve) => {
+      const look = (): void => {
+        const quickMs = (clock.monoMs() - beganMs) / HEDGE_FACTOR;
+        if (this.sources.some(({ waitedMs }) => waitedMs < quickMs)) resolve(true);
+        else timer = clock.after(HEDGE_MS_MIN, look);
+      };
+      let timer = clock.after(HEDGE_MS_MIN, look);
+      const end = (): void => {
+        timer.cancel();
+        resolve(false);
+      };
+      filling.then(end, end);
+    });
+  }
+
+  /** Their nodes are spares from now on, because a slow replica is better than none. */
+  private dismiss(losers: readonly ScanSource[]): void {
+    this.sources = this.sources.filter((source) => !losers.includes(source));
+    for (const loser of losers) loser.end();
   }
 
   /** Starts over from the reader's position if reads have moved to another layout. */
@@ -307,22 +354,27 @@ export class ClusterScan implements KeyScan {
    */
   private replaceSource(source: ScanSource): void {
     if (source.unanswered === undefined || this.replaced.has(source)) return;
+    if (!this.sources.includes(source)) return;
     this.replaced.add(source);
-    const coverage = cover(this.plan.local.view, {
+    const coverage = this.sparesFor(source);
+    if (!coverage.missing.isEmpty) this.hasGap = true;
+    this.addSources(coverage.nodes, source.unanswered);
+  }
+
+  private sparesFor(source: ScanSource): Coverage {
+    return cover(this.plan.local.view, {
       n: this.copies,
       partitions: source.partitions.members(),
       copies: 1,
       mayAsk: (node, partition) => this.mayAsk(node) && !this.isSource(node, partition),
     });
-    if (!coverage.missing.isEmpty) this.hasGap = true;
-    this.addSources(coverage.nodes, source.unanswered);
   }
 
   private isSource(node: NodeId, partition: number): boolean {
     return this.sources.some((source) => source.node === node && source.partitions.has(partition));
   }
 
-  private addSources(nodes: readonly CoveringNode[], range: KeyRange): void {
+  private addSources(nodes: readonly CoveringNode[], range: KeyRange): ScanSource[] {
     const { wantedKeys, partition, content } = this.plan;
     const count = this.sources.length + nodes.length;
     const bytesMax = Math.max(PAGE_BYTES_MIN, Math.min(PAGE_BYTES_MAX, budgetBytes(count)));
@@ -333,11 +385,23 @@ export class ClusterScan implements KeyScan {
       const firstKeys = Math.min(FIRST_PAGE_KEYS_MAX, Math.ceil(wantedKeys * share) + spareKeys);
       this.sources.push(new ScanSource(this.plan, covering, range, { firstKeys, bytesMax }));
     }
+    return this.sources.slice(count - nodes.length);
   }
 
   private mayAsk(node: NodeId): boolean {
     if (this.failed.has(node)) return false;
     return node === this.plan.local.id || this.plan.local.peers.isReachable(node);
+  }
+}
+
+/** Whether the source has delivered its page, complete and in time. */
+async function isAnswered(source: ScanSource, filling: Promise<void>): Promise<boolean> {
+  try {
+    await filling;
+    return source.unanswered === undefined;
+  } catch (thrown) {
+    if (thrown instanceof HutchError && thrown.code === "overloaded") return false;
+    throw thrown;
   }
 }
 

@@ -81,10 +81,12 @@ export class ScanSource {
   digested: Uint8Array = EMPTY_BYTES;
   /** The dead keys that the node has left out. */
   skippedCount = 0;
+  /** How long the reader has waited for the last page; Infinity during a wait. */
+  waitedMs = Infinity;
   private readonly plan: ScanPlan;
   private readonly sizes: PageSizes;
   /** The range that has not arrived yet. Entries outside it are skipped. */
-  private range: KeyRange;
+  range: KeyRange;
   private entries: readonly ScannedEntry[] = [];
   private at = 0;
   private hasMore = true;
@@ -124,6 +126,8 @@ export class ScanSource {
   /** Afterwards the source has a head, has ended, or has failed. Throws `overloaded`. */
   async fill(): Promise<void> {
     const { local, bucket, untilMs } = this.plan;
+    const beganMs = local.clock.monoMs();
+    this.waitedMs = Infinity;
     for (let busyCount = 0; this.isDry;) {
       this.inFlight ??= this.ask();
       const reply = await this.inFlight;
@@ -136,6 +140,7 @@ export class ScanSource {
         await local.clock.sleep(BUSY_PAUSE_MS);
       else throw tooManyScans(bucket.name);
     }
+    this.waitedMs = local.clock.monoMs() - beganMs;
   }
 
   private fail(): void {
