@@ -7,6 +7,8 @@
  * 3 s, and falls to half of it. A quiet client writes to another bucket all the time. The nodes share one core and the
  * load generator has another, so that making the load takes nothing from them. The stores take turns, and each keeps
  * its cluster for all rounds.
+ *
+ * Last comes a closed loop with 3,000 connections to each node. As with `wrk`, a refused caller returns at once.
  */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
@@ -51,6 +53,8 @@ interface Round {
   readonly quietP99Ms: number;
   readonly failedAfterwards: number;
   readonly leftService: number;
+  /** In per cent. */
+  readonly crowdGoodput: number;
 }
 
 const ROWS: readonly Row<keyof Round>[] = [
@@ -64,6 +68,7 @@ const ROWS: readonly Row<keyof Round>[] = [
   ["quietP99Ms", "a quiet bucket: p99, ms"],
   ["failedAfterwards", "failed from 3 s afterwards on", "0"],
   ["leftService", "nodes that were not ready at some time", "0"],
+  ["crowdGoodput", "9,000 closed loops: succeeded, % of the capacity", "70 or more"],
 ];
 
 function pin(pid: number, core: number): void {
@@ -91,6 +96,18 @@ function watchReadiness(cluster: StoreCluster): () => number {
     clearInterval(timer);
     return left.size;
   };
+}
+
+async function rateOfCrowd(
+  cluster: StoreCluster,
+  options: Parameters<StoreCluster["load"]>[0],
+): Promise<number> {
+  const stretch = { warmupSeconds: WARMUP_SECONDS.later, seconds: Number(values.seconds) };
+  const tally = await runLoad(cluster.load(options), stretch);
+  console.log(
+    `  ${cluster.name}, closed loops: ${tally.succeeded} succeeded${tally.problemText()}`,
+  );
+  return tally.rate;
 }
 
 async function flood(cluster: StoreCluster, warmupSeconds: number): Promise<Round> {
@@ -137,6 +154,9 @@ async function flood(cluster: StoreCluster, warmupSeconds: number): Promise<Roun
     quietP99Ms: beside.latency().quantileMs(0.99),
     failedAfterwards: afterwards.failed,
     leftService: leftService(),
+    crowdGoodput:
+      (100 * (await rateOfCrowd(cluster, { ...common, connections: FLOOD_CONNECTIONS }))) /
+      capacity,
   };
 }
 

@@ -229,8 +229,7 @@ async function assemble(
   if (cluster === undefined) await forgetForests(store);
   const { local, clients, links, mechanisms, tombstones } = cluster ?? coreAlone(parts);
   const admin = new Admin(local, metrics, tombstones, cluster);
-  cluster?.defineMetrics(metrics);
-  bootstrap?.defineMetrics(metrics);
+  for (const part of [cluster, bootstrap, clients.listing]) part?.defineMetrics(metrics);
   local.events.failed.on(failure.resolve);
   local.events.gone.on(ending.resolve);
   retention.nowMs = () => local.nowMs();

@@ -1686,6 +1686,7 @@ function finalError({ isUncertain, request }, error) {
 var BATCH_TYPE = "application/vnd.hutch.batch";
 var BATCH_HEADER = "X-Batch";
 var BATCH_VERSION = "1";
+var PATIENCE_HEADER = "X-Patience";
 var BATCH_ITEMS_MAX = 64;
 var BATCH_BYTES_MAX = 256 * 1024;
 var SEND_ALONE = 0;
@@ -3879,23 +3880,27 @@ class Outbox {
   #options;
   #node;
   #aloneUntilMs = new RecentMap;
-  #open;
+  #open = new Map;
   constructor(options, node) {
     this.#options = options;
     this.#node = node;
   }
-  send(request, init, sent) {
+  send({ request, call, attemptMs }, init, sent) {
     const { platform } = this.#options;
     const { Authorization: token, ...headers } = init.headers;
+    const signal = call.isWrite ? call.signal : undefined;
+    if (call.isWrite)
+      headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
     const route = request.method + request.path.split("/", 4)[3];
     const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
     const item = isAlone ? undefined : batchItem(request, headers);
     return new Promise((resolve, reject) => {
       if (!item)
         return resolve(undefined);
-      let batch = this.#open;
+      let batch = this.#open.get(signal);
       if (!batch || batch.token !== token || !batch.fits(item)) {
-        const next = batch = this.#open = { token, items: [], fits: batchSpace() };
+        const next = batch = { token, signal, items: [], fits: batchSpace() };
+        this.#open.set(signal, next);
         next.fits(item);
         platform.atEndOfTurn(() => void inRoom(platform, () => this.#exchange(next)));
       }
@@ -3903,8 +3908,8 @@ class Outbox {
     });
   }
   async #exchange(batch) {
-    if (this.#open === batch)
-      this.#open = undefined;
+    if (this.#open.get(batch.signal) === batch)
+      this.#open.delete(batch.signal);
     const { platform } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2)
@@ -4102,7 +4107,7 @@ class Attempts {
     if (isBusy && isCoalescing && node.takesBatches) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
-      const response = await outbox.send(request, init, sent);
+      const response = await outbox.send(running, init, sent);
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response)
         return response;

@@ -128,13 +128,13 @@ function plainRule(route: Route): HandlerRule {
   const { method, path, query, headers, handle } = route;
   const names = Object.keys({ ...query?.shape, ...route.parameters?.shape });
   const parameters = new ParameterNames(names, headers === undefined ? [] : twinsOf(headers));
-  const bucketOffset = admissionOffsetOf(path);
+  const bucketOffset = admissionOffsetOf(route);
   return {
     ...accessRuleOf(route),
     name: `${method} ${path}`,
     path,
     bucketOffset,
-    call: callRuleOf(method, path),
+    call: callRuleOf(route),
     parameters,
     handle,
   };

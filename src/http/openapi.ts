@@ -6,7 +6,6 @@ import { PROBLEM_MEDIA_TYPE } from "./text/problem.ts";
 import { PROBLEM_KINDS } from "../base/errors.ts";
 import type { Handler, Route } from "./exchange/route.ts";
 import { utf8 } from "../base/bytes.ts";
-import { admissionOffsetOf } from "./exchange/admitted-request.ts";
 import { bytesAnswer, typedHeaders } from "./exchange/answers.ts";
 import { RESPONSE_HEADERS, type ResponseHeader } from "./exchange/response-headers.ts";
 import { named } from "./api/json-schema.ts";
@@ -194,7 +193,7 @@ function responseOf(
 /** Problems by status; several codes of one status stand in one description. */
 function problemsOf(route: Route, { bodies, headers = [] }: Operation): Json {
   const ofTokens = route.role === "none" ? [] : TOKEN_PROBLEMS;
-  const ofAdmission = admissionOffsetOf(route.path) < 0 ? [] : (["overloaded"] as const);
+  const ofAdmission = route.cost === undefined ? [] : (["overloaded"] as const);
   const codes = new Set([...route.problems, ...ofAdmission, ...COMMON_PROBLEMS, ...ofTokens]);
   const byStatus = Map.groupBy(codes, (code) => PROBLEM_KINDS[code].status);
   const ofRoute = route.responseHeaders ?? headers;

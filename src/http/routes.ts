@@ -1,5 +1,5 @@
 /**
- * The table of all routes: method, path, role, what goes in, what comes out.
+ * The table of all routes: method, path, role, cost, what goes in, what comes out.
  *
  * The router, the HTTP 405 response, the OpenAPI document and the test that every route has a role
  * are all made from it. The routes of single keys come first, because the router asks in this
@@ -78,6 +78,7 @@ const READ_QUERY_PARAMETERS = z.object({
 
 const WRITE = {
   role: "write",
+  cost: { kind: "write" },
   headers: WRITE_HEADERS,
   responseHeaders: WRITE_RESPONSE_HEADERS,
   problems: WRITE_PROBLEMS,
@@ -88,6 +89,7 @@ const ONE_KEY = [
   {
     method: "GET",
     role: "read",
+    cost: { kind: "read" },
     summary: "Read a key",
     summary64: "Read a key given in base64url",
     headers: READ_HEADERS,
@@ -109,6 +111,7 @@ const ONE_KEY = [
   {
     method: "PATCH",
     role: "write",
+    cost: { kind: "write", mayBeHeavy: true },
     summary: "Update a counter, set or map (a CRDT; plain JSON in a strong bucket or a cache)",
     summary64: "Update a counter, set or map whose key is given in base64url",
     headers: PATCH_HEADERS,
@@ -156,6 +159,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/kv/{bucket}",
     role: "read",
+    cost: { kind: "list", mayBeHeavy: true },
     summary: "List keys in byte order",
     query: LIST_QUERY,
     answers: { 200: "a page of JSON, or a stream of NDJSON" },
@@ -166,6 +170,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/batch",
     role: "write",
+    cost: { kind: "batch", mayBeHeavy: true },
     checksScopes: true,
     summary: "Run a batch of independent operations, not atomically",
     headers: BATCH_HEADERS,
@@ -178,6 +183,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/export/{bucket}",
     role: "read",
+    cost: { kind: "stream" },
     summary: "Export all keys with their version vectors",
     isAudited: true,
     query: EXPORT_QUERY,
@@ -189,6 +195,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/import/{bucket}",
     role: "write",
+    cost: { kind: "batch", mayBeHeavy: true, inFlightMs: 4 },
     summary: "Import records, or merge exported ones",
     headers: IMPORT_HEADERS,
     query: IMPORT_QUERY,
@@ -207,6 +214,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/watch/{bucket}",
     role: "read",
+    cost: { kind: "stream" },
     summary: "Stream the changes of a bucket, from now or from an earlier time",
     headers: WATCH_HEADERS,
     query: WATCH_QUERY,

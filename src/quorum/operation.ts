@@ -248,6 +248,8 @@ export interface ListRequest {
   readonly withValues: boolean;
   /** How long the page may wait behind other listings. If omitted, it waits for its turn. */
   readonly patienceMs?: number;
+  /** Ends that wait. */
+  readonly signal?: AbortSignal;
   /** Is told the bytes of values while a large page grows, and throws to end it. */
   readonly expectRoomFor?: (valueBytes: number) => void;
   /** Is told the work of each page, for admission control. */

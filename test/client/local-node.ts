@@ -3,11 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Send } from "../../src/client/index.ts";
+import type { App } from "../../src/http/app.ts";
 import { createBunPorts, loadConfig, silentLogger, startNode } from "../../src/index.ts";
 
 export const NODE_URL = "http://localhost:7001";
 
 export interface LocalNode {
+  readonly app: App;
   readonly send: Send;
   /** `method path` of each request so far. */
   readonly lines: string[];
@@ -21,6 +23,7 @@ export async function startLocalNode(fsync: string = "os"): Promise<LocalNode> {
   const node = await startNode(config, () => createBunPorts({ dataDir, logger: silentLogger }));
   const lines: string[] = [];
   return {
+    app: node.app,
     lines,
     send: async (url, init) => {
       lines.push(`${init.method} ${new URL(url).pathname}`);

@@ -11,6 +11,34 @@ const ofCrowds = (
 
 export const LOAD: readonly PlantedBug[] = [
   ofCrowds(
+    "batch-hides-abort",
+    "The items of a batch wait on after its client has left.",
+    "http/request/request-context.ts",
+    "this.server?.batchSignal ?? ",
+    "",
+  ),
+  ofCrowds(
+    "granted-after-deadline",
+    "A claim whose timer is late is granted.",
+    "base/concurrency/fair-semaphore.ts",
+    "this.#clock.monoMs() > claim.deadlineMs",
+    "false",
+  ),
+  ofCrowds(
+    "abandoned-batch-goes-on",
+    "A batch begins writes after its client has left.",
+    "http/keys/batch-routes.ts",
+    "!exchange.signal.aborted",
+    "true",
+  ),
+  ofCrowds(
+    "slow-body-holds-budget",
+    "A call keeps its CPU budget while its body arrives.",
+    "http/gate/budget-hold.ts",
+    "ARRIVAL_MS = 1;",
+    "ARRIVAL_MS = 1000;",
+  ),
+  ofCrowds(
     "heavy-calls-pass",
     "Expensive requests do not wait for their cost.",
     "http/exchange/heavy-request.ts",
@@ -20,8 +48,8 @@ export const LOAD: readonly PlantedBug[] = [
   ofCrowds(
     "burst-is-refused",
     "The default timeout ends the wait of a burst.",
-    "http/exchange/heavy-request.ts",
-    "&& hasOwnTimeout(exchange)",
+    "http/exchange/admitted-request.ts",
+    "hasOwnTimeout(exchange) && ",
     "",
   ),
   ofCrowds(

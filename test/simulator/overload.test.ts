@@ -75,7 +75,7 @@ test("requests that cannot wait overtake a burst together, and a standing queue 
   let nowMs = 0;
   const admission = new Admission({ monoMs: () => nowMs } as Clock);
   const nothing = () => undefined;
-  const waiting = { token: "", bucket: "", bytes: 0, patienceMs: Infinity };
+  const waiting = { token: "", bucket: "", bytes: 0, deadlineMs: Infinity, signal: undefined };
   admission.wait({ ...waiting, begin: nothing, refuse: nothing });
   const { promise, resolve } = Promise.withResolvers<void>();
   const uploads = [admission.overtake(() => promise), admission.overtake(() => promise)];
@@ -91,6 +91,7 @@ test("every interface of keys is refused alike, and health and administration ar
   const { cluster, put } = busyCluster("doors");
   for (let at = 0; at < 8000; at++) cluster.after(at / 4, () => void put(`loud/k${at}`));
   cluster.world.run(1200);
+  expect(cluster.request(0, "/metrics").text).toMatch(/^hutch_admission_refusals_held [1-9]/m);
   const doors = [
     ["GET", "/v1/kv/loud/a"],
     ["PUT", "/v1/kv64/loud/YQ", "x"],

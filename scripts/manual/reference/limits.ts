@@ -77,7 +77,11 @@ import * as storage from "../../../src/storage/options.ts";
 import { SNAPSHOTS_MAX } from "../../../src/storage/snapshot-files.ts";
 import { code, count, duration, page, problem, size, table } from "./markdown.ts";
 import { HEAVY_PATIENCE_MS } from "../../../src/http/exchange/heavy-request.ts";
-import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
+import { READING_EXPORTS_MAX } from "../../../src/cluster/whole-buckets/listing/export-turn.ts";
+import * as held from "../../../src/http/gate/held-refusals.ts";
+import * as sharedSlots from "../../../src/http/gate/shared-slots.ts";
+import * as bodyRoom from "../../../src/http/request/body-room.ts";
+import { BUDGET_MS, HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
 
 type Limit = readonly [subject: string, limit: string, beyond: string];
 
@@ -132,7 +136,6 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["values that one batch reads", size(http.batchAnswerBytesMax), `each further read is ${TOO_LARGE}`],
     ["`limit` of a listing", `${count(FIRST_PAGE.limit)} by default, at most ${count(LIST_LIMIT_MAX)}`, BAD_REQUEST],
     ["one page of a listing", `${size(PAGE_VALUE_BYTES_MAX)} of values, or ${count(SCANNED_KEYS_MAX)} scanned keys and tombstones`, "the page ends early, with a cursor"],
-    ["memory of the pages that a node is reading", `an eighth of its memory limit, at most ${size(SCAN_BYTES_MAX)}`, `further pages wait; over REST for ${duration(HEAVY_PATIENCE_MS)}, then ${OVERLOADED}`],
     ["keys in a listing for unstorage", count(unstorage.KEYS_MAX), TOO_LARGE],
     ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
     ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],
@@ -140,8 +143,6 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["failed records that an import lists", count(http.importErrorsMax), "further failures are only counted"],
   ],
   "Load on one node": [
-    ["requests that wait for [admission](runbooks.md#overloaded)", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, OVERLOADED],
-    ["expensive calls over HTTP that wait for their turn", `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}; ${duration(HEAVY_PATIENCE_MS)}, or three quarters of \`X-Timeout\``, OVERLOADED],
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
     ["watches at once", `${WATCHERS_MAX}; half for one token`, OVERLOADED],
@@ -208,6 +209,21 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   ],
 };
 
+// prettier-ignore
+const WAITS = [
+  ["CPU time, if the call is [expensive](decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
+  ["a slot of [admission control](decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
+  ["memory for a page of a listing", `an eighth of the memory limit, at most ${size(SCAN_BYTES_MAX)}`, "the admitted listings", `${duration(HEAVY_PATIENCE_MS)} for the first page under \`/v1/kv\`; otherwise no limit`, "`hutch_scans_waiting`"],
+  [`its refusal, above ${held.FLOOD_REFUSALS} refusals a second`, "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
+];
+
+const WAITING = [
+  "## Where a request waits",
+  table(["it waits for", "in use at once", "waiting at once", "longest wait", "metric"], WAITS),
+  `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port refuses no waiting command, and stops reading from the connection.`,
+  `A stream that has begun is slowed down. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A batch, an import or a restore begins no further write once its client has disconnected. A Redis pipeline that has begun runs to its end.`,
+];
+
 const INTRO = `A name in parentheses is the [setting](settings.md) that changes the default shown. [Bucket properties](bucket-properties.md) have further limits.`;
 
 export function limitsPage(): string {
@@ -219,5 +235,6 @@ export function limitsPage(): string {
       `## ${title}`,
       table(["subject", "limit", "beyond the limit"], limits),
     ]),
+    ...WAITING,
   );
 }

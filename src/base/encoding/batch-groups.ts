@@ -13,6 +13,8 @@ export const BATCH_TYPE = "application/vnd.hutch.batch";
 /** The response header with which a node announces these batches, and its value. */
 export const BATCH_HEADER = "X-Batch";
 export const BATCH_VERSION = "1";
+/** The milliseconds after which the client gives up an item without `X-Timeout`. It has no connection to close. */
+export const PATIENCE_HEADER: string = "X-Patience";
 export const BATCH_ITEMS_MAX = 64;
 export const BATCH_BYTES_MAX: number = 256 * 1024;
 /** The status of an item that has to be sent as a request of its own. A write with it has had no effect. */

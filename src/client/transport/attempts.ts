@@ -192,7 +192,7 @@ export class Attempts {
     if (isBusy && isCoalescing && node.takesBatches) {
       const outbox = this.#outboxes.get(node) ?? new Outbox(this.#options, node);
       this.#outboxes.set(node, outbox);
-      const response = await outbox.send(request, init, sent);
+      const response = await outbox.send(running, init, sent);
       running.hasLostBatch = response?.headers.has("X-Node") === false;
       if (response) return response;
     }

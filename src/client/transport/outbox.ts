@@ -4,8 +4,12 @@
  *
  * Invariant: a call gets the response or the error that it would get alone. It is told to go alone only if the batch
  * has had no effect for it.
+ *
+ * A node must not begin a write that its caller has given up, and it sees only the end of the whole batch. So the
+ * writes of a batch have the same signal, and each says how long it may wait.
  */
 
+import { PATIENCE_HEADER } from "../../base/encoding/batch-groups.ts";
 import { endsPrerender } from "../platform/next-render.ts";
 import { RecentMap } from "../values/recent-map.ts";
 import {
@@ -16,10 +20,10 @@ import {
   itemResponse,
   readResults,
 } from "../wire/request-batch.ts";
-import { type HeaderFields, type WireRequest, requestInit } from "../wire/wire.ts";
+import { requestInit } from "../wire/wire.ts";
 import { inRoom } from "./fetch-room.ts";
 import type { PoolNode } from "./node-pool.ts";
-import type { TransportOptions } from "./running-call.ts";
+import type { Running, TransportOptions } from "./running-call.ts";
 
 /** A bucket's calls stay alone for this long after a large or compressed value, or after a proxy has failed a batch. */
 const ALONE_MS = 10_000;
@@ -41,6 +45,7 @@ interface Gathered extends BatchItem {
 
 interface Batch {
   readonly token: string | undefined;
+  readonly signal: AbortSignal | undefined;
   readonly items: Gathered[];
   readonly fits: (item: BatchItem) => boolean;
 }
@@ -50,8 +55,8 @@ export class Outbox {
   readonly #node: PoolNode;
   /** By method and bucket. */
   readonly #aloneUntilMs = new RecentMap<number>();
-  /** It takes further calls until it is full or sent. */
-  #open: Batch | undefined;
+  /** They take further calls until they are full or sent. */
+  readonly #open = new Map<AbortSignal | undefined, Batch>();
 
   constructor(options: TransportOptions, node: PoolNode) {
     this.#options = options;
@@ -59,17 +64,24 @@ export class Outbox {
   }
 
   /** Resolves to `undefined` if the request has to be sent alone, and never if it is cancelled. */
-  send(request: WireRequest, init: RequestInit, sent: Cancellable): Promise<Response | undefined> {
+  send(
+    { request, call, attemptMs }: Running,
+    init: RequestInit,
+    sent: Cancellable,
+  ): Promise<Response | undefined> {
     const { platform } = this.#options;
-    const { Authorization: token, ...headers } = init.headers as HeaderFields; // of `requestInit`
+    const { Authorization: token, ...headers } = init.headers as Record<string, string>; // of `requestInit`
+    const signal = call.isWrite ? call.signal : undefined;
+    if (call.isWrite) headers[PATIENCE_HEADER] = `${Math.ceil(attemptMs)}`;
     const route = request.method + request.path.split("/", 4)[3];
     const isAlone = (this.#aloneUntilMs.get(route) ?? 0) > platform.nowMs();
     const item = isAlone ? undefined : batchItem(request, headers);
     return new Promise((resolve, reject) => {
       if (!item) return resolve(undefined);
-      let batch = this.#open;
+      let batch = this.#open.get(signal);
       if (!batch || batch.token !== token || !batch.fits(item)) {
-        const next: Batch = (batch = this.#open = { token, items: [], fits: batchSpace() });
+        const next: Batch = (batch = { token, signal, items: [], fits: batchSpace() });
+        this.#open.set(signal, next);
         next.fits(item);
         // `isCoalescing` requires this function.
         platform.atEndOfTurn!(() => void inRoom(platform, () => this.#exchange(next)));
@@ -80,7 +92,7 @@ export class Outbox {
 
   /** Never rejects. */
   async #exchange(batch: Batch): Promise<void> {
-    if (this.#open === batch) this.#open = undefined;
+    if (this.#open.get(batch.signal) === batch) this.#open.delete(batch.signal);
     const { platform } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2) return items[0]?.resolve(undefined);

@@ -1,17 +1,17 @@
 /** A request of HTTP before admission control (`gate/admission.ts`): it waits for its turn, or gets a cheap 503. */
+import type { Claim } from "../../base/concurrency/fair-semaphore.ts";
+import { PATIENCE_HEADER } from "../../base/encoding/batch-groups.ts";
 import { PROBLEM_KINDS } from "../../base/errors.ts";
 import { PATIENCE_SHARE } from "../gate/admission.ts";
 import { PROBLEM_MEDIA_TYPE } from "../text/problem.ts";
 import { baseHeaders, bytesAnswer, comesFirst } from "./answers.ts";
 import type { Exchange } from "./exchange.ts";
 import { HeaderScratch } from "./header-scratch.ts";
-import { timeoutOf } from "./headers.ts";
+import { hasOwnTimeout, timeoutOf } from "./headers.ts";
 import { addCost, rawBucketOf } from "./request-cost.ts";
+import type { Route } from "./route.ts";
 import { OPERATION_COST_MS } from "../../quorum/call-cost.ts";
 
-/** The routes of keys. Those of buckets, of the cluster and of its health are always admitted. */
-const LIMITED =
-  /^\/(?:v1\/(?:kv|kv64|touch|touch64|batch|import|export|backup|watch)|redis|unstorage)(?:\/|$)/;
 /** The runtime holds the body of a waiting request in memory. Longer bodies have limits of their own. */
 export const WAITING_BODY_BYTES_MAX = 1024 * 1024;
 
@@ -26,8 +26,34 @@ const DOCUMENT = JSON.stringify({
 const REFUSAL_HEADERS = new HeaderScratch();
 
 /** Where the bucket begins in the paths of a route: 0 where it has none, -1 where admission control does not apply. */
-export function admissionOffsetOf(routePath: string): number {
-  return LIMITED.test(routePath) ? Math.max(0, routePath.indexOf("{bucket}")) : -1;
+export function admissionOffsetOf({ cost, path }: Route): number {
+  return cost === undefined ? -1 : Math.max(0, path.indexOf("{bucket}"));
+}
+
+/** A wait of the request ends after `patienceMs`, or sooner if its caller leaves or has less time. */
+export function claimOf(
+  exchange: Exchange,
+  patienceMs: number,
+  respond: (refused: Response | Promise<Response>) => void,
+): Claim {
+  return {
+    bytes: Math.max(0, exchange.head.contentLength),
+    deadlineMs: Math.min(exchange.services.clock.monoMs() + patienceMs, beginByMsOf(exchange)),
+    signal: exchange.signal,
+    refuse: () => respond(refusal(exchange)),
+  };
+}
+
+/** All waits of a request share this deadline. It is `Infinity` unless the caller has named a time. */
+export function beginByMsOf(exchange: Exchange): number {
+  return (exchange.beginByMs ??= exchange.services.clock.monoMs() + ownPatienceMsOf(exchange));
+}
+
+function ownPatienceMsOf(exchange: Exchange): number {
+  if (hasOwnTimeout(exchange) && exchange.callRule?.inFlightMs === undefined)
+    return timeoutOf(exchange) * PATIENCE_SHARE;
+  const toldMs = exchange.server?.isBatch === true ? Number(exchange.header(PATIENCE_HEADER)) : 0;
+  return toldMs > 0 ? toldMs * PATIENCE_SHARE : Infinity;
 }
 
 /** Queues a request while the node is at its limit. `run` is called when the request's turn has come. */
@@ -40,18 +66,19 @@ export function whenAdmitted(
   const token = exchange.grant?.id ?? "";
   const bucket = rawBucketOf(exchange, bucketOffset);
   const patienceMs = timeoutOf(exchange) * PATIENCE_SHARE;
-  if (admission.refuses(token, bucket, patienceMs)) return refusal(exchange);
+  const isRefused = admission.refuses(token, bucket, patienceMs);
   const { contentLength, isChunked } = exchange.head;
   if (isChunked || contentLength > WAITING_BODY_BYTES_MAX)
-    return admission.overtake(run) ?? refusal(exchange);
+    return (isRefused ? undefined : admission.overtake(run)) ?? refusal(exchange);
   return new Promise((resolve) => {
+    const claim = claimOf(exchange, patienceMs, resolve);
+    if (isRefused) return admission.heldRefusals.refuse(claim);
     const begin = (waitedMs: number): void => {
       exchange.queuedMs += waitedMs;
       exchange.waited("admission", waitedMs, "");
       resolve(run());
     };
-    const refuse = (): void => resolve(refusal(exchange));
-    admission.wait({ token, bucket, bytes: Math.max(0, contentLength), patienceMs, begin, refuse });
+    admission.wait({ ...claim, token, bucket, begin });
   });
 }
 
@@ -62,7 +89,7 @@ export async function asOperations<Result>(
   work: () => Promise<Result>,
 ): Promise<Result> {
   const { load } = exchange.services.admission;
-  const slots = exchange.isHeavy ? 1 : count;
+  const slots = exchange.hold === undefined ? count : 1;
   const generation = load.begin(slots);
   addCost(exchange, count * OPERATION_COST_MS);
   try {
@@ -73,9 +100,10 @@ export async function asOperations<Result>(
 }
 
 /** There may be several for each request that is served, so it makes no `Error` and no line in the log. */
-export function refusal(exchange: Exchange): Response | Promise<Response> {
+function refusal(exchange: Exchange): Response | Promise<Response> {
   const { path, id, services } = exchange;
   exchange.problem = "overloaded";
+  services.admission.countRefusal();
   services.counters.problem("overloaded");
   // A Redis client looks for the message in this member.
   const error = path.startsWith("/redis/") ? `,"error":"${DETAIL}"` : "";

@@ -6,6 +6,7 @@
  */
 import type { WaitObserver, WaitPhase } from "../../quorum/operation.ts";
 import type { Span } from "../../ports/tracer.ts";
+import { ClientAborted } from "../request/body-reader.ts";
 import type { Preconditions } from "../request/preconditions.ts";
 import { type HttpServer, RequestContext, Waits } from "../request/request-context.ts";
 import { Query } from "../text/query.ts";
@@ -18,13 +19,14 @@ const ALLOWED_MS = 250;
 /** How admission control tells the calls of a route apart. */
 export interface CallRule {
   /** Replaces this rule for the paths of the route that list keys. */
-  readonly listing?: CallRule;
+  readonly listing?: { readonly paths: RegExp; readonly rule: CallRule };
   readonly name: string;
   readonly kind: CallKind;
   /** The result of `admissionOffsetOf`. */
   readonly bucketOffset: number;
-  /** A lane of this route is not taken for cheap before a call has shown it. */
+  /** These two are those of `RouteCost`. */
   readonly mayBeHeavy: boolean;
+  readonly inFlightMs: number | undefined;
 }
 
 export class Exchange extends RequestContext implements WaitObserver {
@@ -39,9 +41,10 @@ export class Exchange extends RequestContext implements WaitObserver {
   queuedMs = 0;
   /** The lane of its route, for a request that passes admission control. */
   callRule: CallRule | undefined = undefined;
-  /** Its estimated cost so far, and whether it has passed `heavy-calls.ts`, which is told at its end. */
+  /** Its estimated cost so far. */
   costMs = 0;
-  isHeavy = false;
+  /** The monotonic time after which it must not begin, by its caller's own timeout; set by its first wait. */
+  beginByMs: number | undefined = undefined;
   /** The server's call has returned, so a response from now on is asynchronous. */
   isAsynchronous = false;
   span: Span | undefined = undefined;
@@ -89,6 +92,11 @@ export class Exchange extends RequestContext implements WaitObserver {
   /** False if `head` has all options of the request. */
   get mayHaveRareOptions(): boolean {
     return !this.head.hasOnlyCommonOptions || this.hasQuery;
+  }
+
+  /** Call it before each further write of a long request, because a client that has left may have written again. */
+  requireCaller(): void {
+    if (this.signal.aborted) throw new ClientAborted("the client has left");
   }
 
   requireAllowed(): void {

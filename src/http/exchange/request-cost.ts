@@ -10,7 +10,7 @@ export function addCost(exchange: Exchange, costMs: number, bucket = exchange.bu
   const { heavy } = exchange.services.admission;
   heavy.times.add(bucket, rule.kind, costMs);
   if (
-    exchange.isHeavy ||
+    exchange.hold !== undefined ||
     (costOfBytes(exchange.head.contentLength) >= HEAVY_MS && !rule.mayBeHeavy)
   )
     return;

@@ -5,6 +5,7 @@
 import type { Context } from "hono";
 import type { z } from "zod";
 import type { RestCode } from "../../base/errors.ts";
+import type { CallKind } from "../gate/call-times.ts";
 import type { Role } from "../tokens/grant.ts";
 import type { Exchange } from "./exchange.ts";
 import type { ResponseHeader } from "./response-headers.ts";
@@ -23,11 +24,25 @@ export interface BodyKind {
   readonly isOptional?: boolean;
 }
 
+/** What admission control expects of the calls of a route. */
+export interface RouteCost {
+  /** A stream takes a slot to begin, and no CPU budget: it has a place of its own, and yields by itself. */
+  readonly kind: CallKind | "stream";
+  /** Its calls are not taken for cheap before one has shown it. */
+  readonly mayBeHeavy?: boolean;
+  /** The work in flight of a call of any length. Its timeout is that of each record. */
+  readonly inFlightMs?: number;
+  /** The paths of the route that list keys instead. */
+  readonly listingPaths?: RegExp;
+}
+
 export interface Route {
   readonly method: Method;
   /** As OpenAPI writes it. `{key}` takes the rest of the path. */
   readonly path: string;
   readonly role: Role;
+  /** A route without one is always admitted, as those of buckets, of the cluster and of its health are. */
+  readonly cost?: RouteCost;
   /**
    * Whether tokens with scopes are admitted, because the handler checks the scopes or shows no user
    * data. The default is true for routes with `{bucket}` in their path, which `key-path.ts` checks.

@@ -3,8 +3,8 @@
  * health checks and administration do not pass here, so they go first.
  *
  *   below the limit (`concurrency-limit.ts`)   the request runs
- *   above it                                   it waits for its turn (`fair-queue.ts`), which absorbs a burst
- *   its lane has `WAIT_MS` of work waiting     it is refused at once, unless it has a long timeout
+ *   above it                                   it waits for its turn (`fair-semaphore.ts`), which absorbs a burst
+ *   its lane has `WAIT_MS` of work waiting     it is refused (`held-refusals.ts`), unless it has a long timeout
  *
  * Expensive calls first wait in `heavy-calls.ts`, where they hold no slot.
  *
@@ -12,11 +12,12 @@
  */
 import { LastMinute } from "../../base/telemetry/last-minute.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
-import type { Clock, Timer } from "../../ports/clock.ts";
+import type { Clock } from "../../ports/clock.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
-import { FairQueue, type Lane } from "../../base/concurrency/fair-queue.ts";
+import { type Claim, FairSemaphore, type Permits } from "../../base/concurrency/fair-semaphore.ts";
 import { CallTimes } from "./call-times.ts";
 import { HeavyCalls } from "./heavy-calls.ts";
+import { HeldRefusals } from "./held-refusals.ts";
 import { SharedSlots } from "./shared-slots.ts";
 
 const WAIT_MS = 500;
@@ -42,49 +43,35 @@ const ROOM_MIN = 128;
 /** A queue that has not been empty for so long is no burst. */
 const STANDING_MS = 100;
 
-export interface Applicant {
+export interface Applicant extends Claim {
   /** "" without tokens, and for a request that has no single bucket. */
   readonly token: string;
   readonly bucket: string;
-  /** The bytes that the runtime may hold for it meanwhile. */
-  readonly bytes: number;
-  /** `Infinity` for a client that is held back instead of being refused. */
-  readonly patienceMs: number;
   /**
    * Its turn has come. It calls `load.begin` before it returns, unless it responds at once. Does
    * not throw.
    */
   begin(waitedMs: number): void;
-  /** It has waited for `patienceMs`. */
-  refuse(): void;
 }
 
-interface Waiter {
-  readonly applicant: Applicant;
-  readonly sinceMs: number;
-  lane: Lane<Waiter> | undefined;
-  /** `lane.served` when it came. */
-  servedBefore: number;
-  timer: Timer | undefined;
-}
-
-export class Admission {
+export class Admission implements Permits<Applicant> {
   readonly load: ConcurrencyLimit;
   readonly heavy: HeavyCalls;
+  readonly heldRefusals: HeldRefusals;
   readonly imports = new SharedSlots();
   readonly #clock: Clock;
-  readonly #queue = new FairQueue<Waiter>();
+  readonly #slots: FairSemaphore<Applicant>;
   readonly #refusals: LastMinute;
-  #waitingBytes = 0;
   #refused = 0;
-  #isServing = false;
   #standingSinceMs = 0;
   #overtaking = 0;
 
   constructor(clock: Clock, metrics?: Metrics, refusals = new LastMinute()) {
     this.#refusals = refusals;
     this.#clock = clock;
-    this.load = new ConcurrencyLimit(clock, () => this.#serve());
+    this.#slots = new FairSemaphore(clock, this);
+    this.heldRefusals = new HeldRefusals(clock);
+    this.load = new ConcurrencyLimit(clock, () => this.#slots.serve());
     this.heavy = new HeavyCalls(clock, new CallTimes(clock, metrics));
     metrics?.count(
       "hutch_admission_refused",
@@ -94,7 +81,17 @@ export class Admission {
     metrics?.gauge(
       "hutch_admission_waiting",
       "Requests and Redis connections that wait for admission",
-      () => this.#queue.size + this.heavy.waitingCount,
+      () => this.#slots.waitingCount + this.heavy.waitingCount,
+    );
+    metrics?.gauge(
+      "hutch_heavy_calls_waiting",
+      "Expensive calls that wait for CPU time",
+      () => this.heavy.waitingCount,
+    );
+    metrics?.gauge(
+      "hutch_admission_refusals_held",
+      "Refusals that are delayed during a flood",
+      () => this.heldRefusals.count,
     );
     metrics?.gauge(
       "hutch_admission_in_flight",
@@ -105,55 +102,42 @@ export class Admission {
 
   /** A request may run at once. */
   get isOpen(): boolean {
-    return this.load.inFlight < this.load.limit && this.#queue.size === 0;
+    return this.load.inFlight < this.load.limit && this.#slots.waitingCount === 0;
   }
 
-  /** Call this when `isOpen` is false; counts the refusal. */
+  /** Call this when `isOpen` is false. */
   refuses(token: string, bucket: string, patienceMs: number): boolean {
-    const lane = this.#queue.find(token, bucket);
+    const lane = this.#slots.lane(token, bucket);
     const waiting = lane?.waiters.size ?? 0;
     const fullness = Math.max(
-      this.#queue.size / WAITING_MAX,
-      this.#waitingBytes / WAITING_BYTES_MAX,
+      this.#slots.waitingCount / WAITING_MAX,
+      this.#slots.waitingBytes / WAITING_BYTES_MAX,
     );
-    const room = patienceMs > USUAL_PATIENCE_MS ? Infinity : (lane?.room ?? Infinity);
-    const isRefused = waiting >= room || fullness >= (waiting < QUIET_LANE ? 2 : 1);
-    if (isRefused) this.countRefusal();
-    return isRefused;
+    // A long wait has measured how many requests the lane gets through in `WAIT_MS`.
+    const isSlow = lane !== undefined && lane.lastWaitMs >= WAIT_MS / 2;
+    const room =
+      isSlow && patienceMs <= USUAL_PATIENCE_MS
+        ? Math.max(ROOM_MIN, lane.servedPerMs * WAIT_MS)
+        : Infinity;
+    return waiting >= room || fullness >= (waiting < QUIET_LANE ? 2 : 1);
   }
 
   /**
    * Runs a request that cannot wait ahead of the queue. A standing queue is overtaken by one request at a time, or it
-   * would never move; `undefined` for a further one, which is counted as refused.
+   * would never move; `undefined` for a further one.
    */
   overtake<Result>(run: () => Result | Promise<Result>): Promise<Result> | undefined {
     const isStanding =
-      this.#queue.size > 0 && this.#clock.monoMs() - this.#standingSinceMs >= STANDING_MS;
-    if (isStanding && this.#overtaking > 0) return void this.countRefusal();
+      this.#slots.waitingCount > 0 && this.#clock.monoMs() - this.#standingSinceMs >= STANDING_MS;
+    if (isStanding && this.#overtaking > 0) return undefined;
     this.#overtaking++;
     return Promise.try(run).finally(() => this.#overtaking--);
   }
 
-  /** Calls `begin` or `refuse` of the applicant, once and later. */
+  /** Calls `begin` of the applicant later, or `refuse`. */
   wait(applicant: Applicant): void {
-    const sinceMs = this.#clock.monoMs();
-    if (this.#queue.size === 0) this.#standingSinceMs = sinceMs;
-    const waiter: Waiter = {
-      applicant,
-      sinceMs,
-      lane: undefined,
-      servedBefore: 0,
-      timer: undefined,
-    };
-    waiter.lane = this.#queue.add(applicant.token, applicant.bucket, waiter);
-    waiter.servedBefore = waiter.lane.served;
-    this.#waitingBytes += applicant.bytes;
-    if (applicant.patienceMs === Infinity) return;
-    waiter.timer = this.#clock.after(applicant.patienceMs, () => {
-      this.#remove(waiter);
-      this.countRefusal();
-      applicant.refuse();
-    });
+    if (this.#slots.waitingCount === 0) this.#standingSinceMs = this.#clock.monoMs();
+    this.#slots.wait(applicant.token, applicant.bucket, applicant);
   }
 
   countRefusal(): void {
@@ -161,29 +145,15 @@ export class Admission {
     this.#refusals.add(this.#clock.monoMs());
   }
 
-  #serve(): void {
-    if (this.#queue.size === 0 || this.#isServing) return;
-    this.#isServing = true;
-    try {
-      while (this.#queue.size > 0 && this.load.inFlight < this.load.limit) {
-        const waiter = this.#queue.next()!; // the queue is not empty
-        waiter.timer?.cancel();
-        waiter.lane!.served++;
-        waiter.applicant.begin(this.#remove(waiter));
-      }
-    } finally {
-      this.#isServing = false;
-    }
+  weightOf(): number {
+    return 1;
   }
 
-  /** Returns how long it has waited. A long wait measures how many requests its lane gets through in `WAIT_MS`. */
-  #remove(waiter: Waiter): number {
-    const lane = waiter.lane!; // set by `wait`
-    const waitedMs = this.#clock.monoMs() - waiter.sinceMs;
-    const perMs = (lane.served - waiter.servedBefore) / waitedMs;
-    lane.room = waitedMs < WAIT_MS / 2 ? Infinity : Math.max(ROOM_MIN, perMs * WAIT_MS);
-    this.#waitingBytes -= waiter.applicant.bytes;
-    this.#queue.remove(lane, waiter);
-    return waitedMs;
+  hasRoomFor(): boolean {
+    return this.load.inFlight < this.load.limit;
+  }
+
+  grant(applicant: Applicant, waitedMs: number): void {
+    applicant.begin(waitedMs);
   }
 }

@@ -75,7 +75,7 @@ export class CommandGate implements ClientGate, Requester {
   /** Clients of Redis do not retry, so they are held back and never refused. */
   waitForTurn(bucket: string, onTurn: () => void): void {
     const token = this.grant?.id ?? "";
-    const turn = { begin: onTurn, refuse: onTurn, patienceMs: Infinity };
+    const turn = { begin: onTurn, refuse: onTurn, deadlineMs: Infinity, signal: undefined };
     this.#guards.admission.wait({ token, bucket, bytes: 0, ...turn });
   }
 

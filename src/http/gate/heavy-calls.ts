@@ -6,12 +6,14 @@
  * next one is expected to cost as much as the recent ones.
  *
  * - The calls of a cheap lane pass by. A lane of an unknown cost begins with a few calls.
- * - The waiting lane that has had the least time goes next. A lane with nothing in flight need not wait for others.
+ * - Waiting lanes get equal time (`fair-semaphore.ts`). A lane with nothing in flight need not wait for others.
  * - While calls wait and the node is idle, those in flight are waiting for disks or peers, so the budget grows.
  *
  * Invariant: the calls of a lane begin in their order of arrival, and a refused one has had no effect.
  */
-import type { Clock, Timer } from "../../ports/clock.ts";
+import { type Claim, FairSemaphore, type Permits } from "../../base/concurrency/fair-semaphore.ts";
+import type { Clock } from "../../ports/clock.ts";
+import { BudgetHold } from "./budget-hold.ts";
 import type { CallTimes } from "./call-times.ts";
 
 /** A cheaper call is no heavy one. */
@@ -30,42 +32,39 @@ const PRESUMED_MS = BUDGET_MS.min;
 const SMOOTHING = { rise: 1 / 4, fall: 1 / 16 };
 /** Beyond this many lanes with calls in flight, a further lane waits too. */
 const RUNNING_LANES_MAX = 8;
-/** A call counts for at most this long, so slow uploads and silent peers cannot keep the budget. */
-const HELD_MS_MAX = 1000;
-/** A very expensive call counts for this many times its cost instead. */
-const HELD_COSTS_MAX = 50;
 /** At this number, the costs of the lanes without calls are forgotten. */
 const LANES_MAX = 4096;
 /** Further calls are refused, unless their clients never are. */
 export const HEAVY_WAITING_MAX = { calls: 4096, bytes: 64 * 1024 * 1024 };
 
-export interface HeavyCall {
+export interface HeavyCall extends Claim {
+  readonly lane: CallLane;
   /** Its cost, if the request tells it. */
   readonly costMs?: number | undefined;
-  /** The bytes that the runtime holds for it meanwhile. */
-  readonly bytes: number;
-  /** `Infinity` for a client that is never refused. */
-  readonly patienceMs: number;
   /** Its turn has come. It calls `end` once, with its cost or with `UNKNOWN_COST`. Does not throw. */
-  begin(end: (costMs: number) => void, waitedMs: number): void;
-  refuse(): void;
-}
-
-interface Waiter {
-  readonly call: HeavyCall;
-  readonly sinceMs: number;
-  timer?: Timer;
+  begin(end: (costMs: number) => void, waitedMs: number, hold: BudgetHold): void;
 }
 
 export class CallLane {
   costMs: number | undefined = undefined;
   runningCount = 0;
-  /** The time that it has had, on a scale that all lanes share. */
-  servedMs = 0;
-  readonly waiters = new Set<Waiter>();
+  readonly token: string;
+  /** Its kind and bucket. */
+  readonly name: string;
+  readonly #time: FairSemaphore<HeavyCall>;
+
+  constructor(time: FairSemaphore<HeavyCall>, token: string, name: string) {
+    this.#time = time;
+    this.token = token;
+    this.name = name;
+  }
+
+  get hasWaiters(): boolean {
+    return this.#time.lane(this.token, this.name) !== undefined;
+  }
 
   get isCheap(): boolean {
-    return this.costMs !== undefined && this.costMs < HEAVY_MS && this.waiters.size === 0;
+    return this.costMs !== undefined && this.costMs < HEAVY_MS && !this.hasWaiters;
   }
 
   observe(costMs: number): void {
@@ -74,26 +73,27 @@ export class CallLane {
   }
 }
 
-export class HeavyCalls {
-  waitingCount = 0;
+export class HeavyCalls implements Permits<HeavyCall> {
   readonly times: CallTimes;
   readonly #clock: Clock;
   /** By kind, so that a small request looks no further, and then by token and bucket. */
   readonly #lanes = new Map<string, Map<string, CallLane>>();
-  readonly #waiting = new Set<CallLane>();
+  readonly #time: FairSemaphore<HeavyCall>;
   #laneCount = 0;
-  #waitingBytes = 0;
   #budgetMs = BUDGET_MS.min;
   #runningMs = 0;
   #runningLanes = 0;
-  #servedMs = 0;
   #turn: { spentMs: number; readonly over: Promise<void> } | undefined;
-  #isServing = false;
   #isAdapting = false;
 
   constructor(clock: Clock, times: CallTimes) {
     this.#clock = clock;
     this.times = times;
+    this.#time = new FairSemaphore(clock, this);
+  }
+
+  get waitingCount(): number {
+    return this.#time.waitingCount;
   }
 
   hasLanesOf(kind: string): boolean {
@@ -105,31 +105,26 @@ export class HeavyCalls {
   }
 
   laneOf(kind: string, token: string, bucket: string): CallLane {
-    return this.find(kind, token, bucket) ?? this.#addLane(kind, nameOf(token, bucket));
+    return this.find(kind, token, bucket) ?? this.#addLane(kind, token, bucket);
   }
 
-  /** Calls `begin` or `refuse`, at once or later. */
-  enter(lane: CallLane, call: HeavyCall): void {
+  /** Calls `begin` or `refuse`, at once or later. Returns false, and calls neither, if too many calls wait. */
+  enter(call: HeavyCall): boolean {
+    const { lane } = call;
     if (
-      lane.waiters.size === 0 &&
-      (this.#mayOvertake(lane) || (this.waitingCount === 0 && this.#hasRoom))
-    )
-      return this.#begin(lane, call, 0);
+      !lane.hasWaiters &&
+      (this.mayOvertake(call) || (this.waitingCount === 0 && this.hasRoomFor()))
+    ) {
+      this.grant(call, 0);
+      return true;
+    }
     const isFull =
       this.waitingCount >= HEAVY_WAITING_MAX.calls ||
-      this.#waitingBytes + call.bytes > HEAVY_WAITING_MAX.bytes;
-    if (isFull && call.patienceMs < Infinity) return call.refuse();
-    const waiter: Waiter = { call, sinceMs: this.#clock.monoMs() };
-    lane.waiters.add(waiter);
-    this.#waiting.add(lane);
-    this.waitingCount++;
-    this.#waitingBytes += call.bytes;
-    if (call.patienceMs < Infinity)
-      waiter.timer = this.#clock.after(call.patienceMs, () => {
-        this.#remove(lane, waiter);
-        call.refuse();
-      });
+      this.#time.waitingBytes + call.bytes > HEAVY_WAITING_MAX.bytes;
+    if (isFull && call.deadlineMs < Infinity) return false;
+    this.#time.wait(lane.token, lane.name, call);
     if (!this.#isAdapting) this.#adaptLater();
+    return true;
   }
 
   /** Calls that wait for nothing are never in flight together, so one turn would run a whole crowd of them. */
@@ -143,68 +138,44 @@ export class HeavyCalls {
     else void turn.over.then(() => end(costMs));
   }
 
-  get #hasRoom(): boolean {
+  weightOf(call: HeavyCall): number {
+    return Math.max(HEAVY_MS, expectedMsOf(call));
+  }
+
+  hasRoomFor(): boolean {
     return this.#runningMs < this.#budgetMs;
   }
 
-  #mayOvertake({ costMs, runningCount }: CallLane): boolean {
+  mayOvertake({ lane: { costMs, runningCount } }: HeavyCall): boolean {
     if (costMs !== undefined && costMs < HEAVY_MS) return true;
     return runningCount === 0 && this.#runningLanes < RUNNING_LANES_MAX;
   }
 
-  #begin(lane: CallLane, call: HeavyCall, waitedMs: number): void {
-    const heldMs = call.costMs ?? lane.costMs ?? (lane.runningCount === 0 ? 0 : PRESUMED_MS);
-    this.#servedMs = Math.max(this.#servedMs, lane.servedMs);
-    lane.servedMs = this.#servedMs + heldMs;
-    this.#runningMs += heldMs;
-    if (lane.runningCount++ === 0) this.#runningLanes++;
-    let isHeld = true;
-    const release = (): void => {
-      if (!isHeld) return;
-      isHeld = false;
-      this.#runningMs -= heldMs;
-      if (--lane.runningCount === 0) this.#runningLanes--;
-      this.#serve();
-    };
-    const timer = this.#clock.after(Math.max(HELD_MS_MAX, HELD_COSTS_MAX * heldMs), release);
+  grant(call: HeavyCall, waitedMs: number): void {
+    const { lane } = call;
+    const hold = new BudgetHold(this.#clock, expectedMsOf(call), {
+      take: (heldMs) => {
+        this.#runningMs += heldMs;
+        if (lane.runningCount++ === 0) this.#runningLanes++;
+      },
+      giveBack: (heldMs) => {
+        this.#runningMs -= heldMs;
+        if (--lane.runningCount === 0) this.#runningLanes--;
+        this.#serve();
+      },
+    });
     const end = (costMs: number): void => {
-      timer.cancel();
       // A call that has failed tells nothing about the others.
       if (costMs !== UNKNOWN_COST) lane.observe(call.costMs ?? costMs);
-      release();
+      hold.end();
     };
-    call.begin(end, waitedMs);
+    call.begin(end, waitedMs, hold);
   }
 
   #serve(): void {
-    if (this.#isServing) return;
-    this.#isServing = true;
-    for (let lane = this.#nextLane(); lane !== undefined; lane = this.#nextLane()) {
-      const waiter = lane.waiters.values().next().value!; // a lane waits only while it has one
-      waiter.timer?.cancel();
-      this.#remove(lane, waiter);
-      this.#begin(lane, waiter.call, this.#clock.monoMs() - waiter.sinceMs);
-    }
-    this.#isServing = false;
-    if (this.#runningLanes === 0) [this.#runningMs, this.#budgetMs] = [0, BUDGET_MS.min];
-  }
-
-  #nextLane(): CallLane | undefined {
-    let next: CallLane | undefined;
-    for (const lane of this.#waiting)
-      if (
-        (this.#hasRoom || this.#mayOvertake(lane)) &&
-        (next === undefined || lane.servedMs < next.servedMs)
-      )
-        next = lane;
-    return next;
-  }
-
-  #remove(lane: CallLane, waiter: Waiter): void {
-    lane.waiters.delete(waiter);
-    if (lane.waiters.size === 0) this.#waiting.delete(lane);
-    this.waitingCount--;
-    this.#waitingBytes -= waiter.call.bytes;
+    this.#time.serve();
+    if (this.#runningLanes + this.waitingCount === 0)
+      [this.#runningMs, this.#budgetMs] = [0, BUDGET_MS.min];
   }
 
   /** Without a measure of the thread's time, a late timer shows that it is busy. */
@@ -224,17 +195,22 @@ export class HeavyCalls {
     });
   }
 
-  #addLane(kind: string, name: string): CallLane {
+  #addLane(kind: string, token: string, bucket: string): CallLane {
     if (++this.#laneCount > LANES_MAX) {
       this.#laneCount = 0;
       for (const [each, lanes] of this.#lanes) {
         for (const [old, lane] of lanes)
-          if (lane.runningCount + lane.waiters.size === 0) lanes.delete(old);
+          if (lane.runningCount === 0 && !lane.hasWaiters) lanes.delete(old);
         if (lanes.size === 0) this.#lanes.delete(each);
       }
     }
-    return this.#lanes.getOrInsert(kind, new Map()).getOrInsert(name, new CallLane());
+    const lane = new CallLane(this.#time, token, `${kind} ${bucket}`);
+    return this.#lanes.getOrInsert(kind, new Map()).getOrInsert(nameOf(token, bucket), lane);
   }
+}
+
+function expectedMsOf({ costMs, lane }: HeavyCall): number {
+  return costMs ?? lane.costMs ?? (lane.runningCount === 0 ? 0 : PRESUMED_MS);
 }
 
 function nameOf(token: string, bucket: string): string {

@@ -71,6 +71,13 @@ export class HeavyCommands {
     this.#isWaiting = true;
     // The turn may come at once, while the connection is still reading this command.
     const begin = (end: (costMs: number) => void): void => void Promise.resolve(end).then(run);
-    this.#heavy.enter(lane, { bytes: 0, patienceMs: Infinity, begin, refuse: onTurn });
+    this.#heavy.enter({
+      lane,
+      bytes: 0,
+      deadlineMs: Infinity,
+      signal: undefined,
+      begin,
+      refuse: onTurn,
+    });
   }
 }

@@ -49,6 +49,7 @@ export const backupRoutes: readonly Route[] = [
   {
     method: "GET",
     path: "/v1/backup/{bucket}",
+    cost: { kind: "stream" },
     role: "read",
     summary: "Get one key as an exported line, followed by its large values",
     parameters: z.object({ key: z.string().describe("the key") }),
@@ -171,6 +172,7 @@ class Restore {
         if (line <= OUTCOMES_MAX) this.outcomes.push(null);
         if (this.errors.length >= limits.importErrorsMax) throw this.#tooManyErrors();
         await room.untilThereIs(bytes.length);
+        exchange.requireCaller();
         exchange.requireAllowed();
         const text = utf8Text(bytes) ?? "";
         if (text.includes(LARGE_MARK)) {
@@ -183,9 +185,10 @@ class Restore {
         if (saved === undefined) continue;
         const takenBytes = room.take(bytes.length);
         const task = async (): Promise<void> => {
-          await this.#restore(line, saved, reader).catch((thrown: unknown) =>
-            this.#fail(line, thrown),
-          );
+          if (!exchange.signal.aborted)
+            await this.#restore(line, saved, reader).catch((thrown: unknown) =>
+              this.#fail(line, thrown),
+            );
           room.release(takenBytes);
         };
         const isPaged = takesPages && bytes.length <= PAGED_LINE_LENGTH_MAX;

@@ -3,7 +3,7 @@
  * order given, others concurrently.
  *
  * All operations are validated before the first one runs: one that can never work refuses the batch
- * and nothing is written. One that fails when it runs fails alone.
+ * and nothing is written. One that fails when it runs fails alone. None begins after the client has left.
  *
  * An `Idempotency-Key` of the batch holds for each write as `<key>#<index>`: a retry returns the
  * results of the earlier writes and writes the rest; another value for the key of an operation is
@@ -257,10 +257,11 @@ async function runAll(
     if (slice.isOver) await slice.next();
     const lane = `${operation.bucket}/${base64url(operation.key)}`;
     await lanes.add(lane, async () => {
-      results[index] = await run(exchange, operation, room);
+      if (!exchange.signal.aborted) results[index] = await run(exchange, operation, room);
     });
   }
   await lanes.drained();
+  exchange.requireCaller();
   return results;
 }
 

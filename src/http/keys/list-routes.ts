@@ -33,6 +33,7 @@ import { keyMember } from "../text/problem.ts";
 import { costOfPage } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 import { isGroupedName } from "../../base/bucket-name.ts";
+import { beginByMsOf } from "../exchange/admitted-request.ts";
 import { HEAVY_PATIENCE_MS } from "../exchange/heavy-request.ts";
 
 /** In a page of up to this many keys, the seeks take most of the time. */
@@ -119,7 +120,11 @@ function listRequestOf(exchange: Exchange): ListRequest {
     isReverse: query.flag("reverse"),
     withValues: query.flag("values"),
     onScanned: (...work) => noteWork(exchange, ...work),
-    patienceMs: HEAVY_PATIENCE_MS,
+    patienceMs: Math.min(
+      HEAVY_PATIENCE_MS,
+      beginByMsOf(exchange) - exchange.services.clock.monoMs(),
+    ),
+    signal: exchange.signal,
     expectRoomFor: (valueBytes) => expectSlots(exchange, valueBytes),
   };
 }
@@ -134,8 +139,9 @@ async function* listLines(
   do {
     exchange.grant?.requirePrefix(exchange.bucket, request.prefix);
     // A stream that has begun could report a refusal only by breaking off.
-    const patienceMs = cursor === request.cursor ? HEAVY_PATIENCE_MS : Infinity;
-    const page: ListPage = await pageOf(exchange, { ...request, cursor, patienceMs });
+    const asked =
+      cursor === request.cursor ? request : { ...request, cursor, patienceMs: Infinity };
+    const page: ListPage = await pageOf(exchange, asked);
     if (page.cursor !== "" && page.cursor === cursor) {
       throw new HutchError("internal", "Cannot list: a page ends where it began");
     }

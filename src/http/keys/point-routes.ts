@@ -28,6 +28,7 @@ export const pointRoutes: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/backup",
+    cost: { kind: "stream" },
     role: "admin",
     summary: "Begin a recovery point",
     body: { mediaType: "application/json", description: "the previous point", schema: BEGIN },
@@ -38,6 +39,7 @@ export const pointRoutes: readonly Route[] = [
   {
     method: "POST",
     path: "/v1/backup/{bucket}",
+    cost: { kind: "stream" },
     role: "admin",
     summary: "Get a page of the keys that have changed since the previous recovery point",
     body: { mediaType: "application/json", description: "the position", schema: PAGE },

@@ -51,6 +51,7 @@ const TOKEN_PARAMETER = "_token";
 
 const COMMAND = {
   role: "read",
+  cost: { kind: "command", mayBeHeavy: true },
   answers: { 200: "the reply of the command" },
   problems: [
     ...KEY_PROBLEMS,

@@ -119,6 +119,10 @@ class RequestBatch implements HttpServer {
     }
   }
 
+  get batchSignal(): AbortSignal {
+    return this.#exchange.signal;
+  }
+
   get isOver(): boolean {
     return this.#runningCount === 0 && this.#heads.length === 0;
   }

@@ -20,6 +20,7 @@ import { addCost } from "../exchange/request-cost.ts";
 const TOUCH = {
   method: "POST",
   role: "write",
+  cost: { kind: "read" },
   headers: TOUCH_HEADERS,
   answers: {
     200: "the value, with `return=representation`, even if it could not be extended",

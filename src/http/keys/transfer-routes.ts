@@ -244,6 +244,7 @@ class Import {
         for (const row of rows) {
           if (slice.isOver) await slice.next();
           await room.untilThereIs(row.json.length);
+          exchange.requireCaller();
           exchange.requireAllowed();
           const takenBytes = room.take(row.json.length);
           const step = await this.#decoded(row);
@@ -254,7 +255,7 @@ class Import {
           // Reading a long record and writing it are two long things.
           if (slice.isOver) await slice.next();
           const task = async (): Promise<void> => {
-            await this.#take(step, row);
+            if (!exchange.signal.aborted) await this.#take(step, row);
             room.release(takenBytes);
           };
           const isShort = row.json.length <= PAGED_LINE_LENGTH_MAX;

@@ -31,13 +31,19 @@ const ALL_BELOW = ":";
 export const KEYS_MAX = 100_000;
 
 const ITEM = { path: `${PREFIX}{bucket}/{key}` } as const;
-const WRITTEN = { ...ITEM, role: "write", headers: WRITE_HEADERS } as const;
+const WRITTEN = {
+  ...ITEM,
+  role: "write",
+  cost: { kind: "write" },
+  headers: WRITE_HEADERS,
+} as const;
 
 export const unstorageRoutes: readonly Route[] = [
   {
     method: "GET",
     ...ITEM,
     role: "read",
+    cost: { kind: "read", listingPaths: /(?:[:/]|%3a)$/i },
     summary: "Read a value, or list the keys below a base (`/:` at the end)",
     answers: { 200: "the newest value, or the keys" },
     problems: [...KEY_PROBLEMS, "key-not-found", "value-too-large"],
@@ -121,6 +127,7 @@ async function deleteBelow(exchange: Exchange, base: string, request: WriteReque
   try {
     for await (const names of pagesBelow(exchange, base))
       while (names.length > 0) {
+        exchange.requireCaller();
         exchange.requireAllowed();
         const some = names.splice(0, limits.concurrentWritesMax);
         const deletes = some.map(async (name) =>
@@ -161,6 +168,7 @@ async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<str
       ...FIRST_PAGE,
       prefix,
       cursor,
+      signal: exchange.signal,
       onScanned: (...work) => addCost(exchange, costOfPage(...work)),
     });
     // A key that is not text cannot have come from here.

@@ -17,7 +17,7 @@ import { joinBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { SlotSet, type Slotted } from "../../base/collections/slots.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import type { RequestContext } from "./request-context.ts";
+import type { BodyObserver, RequestContext } from "./request-context.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import { PATIENCE_SECONDS } from "./large-answers.ts";
 import type { HttpLimits } from "./limits.ts";
@@ -63,6 +63,23 @@ export class BodyReader {
    * @throws HutchError `value-too-large` above `bytesMax`, `body-timeout`; ClientAborted
    */
   read(exchange: RequestContext, bytesMax: number, way = ""): Promise<Uint8Array> {
+    const { hold } = exchange;
+    return hold === undefined
+      ? this.#read(exchange, bytesMax, way)
+      : this.#readObserved(hold, exchange, bytesMax, way);
+  }
+
+  /** It is apart, so that `read` allocates no scope for a closure. */
+  #readObserved(
+    hold: BodyObserver,
+    exchange: RequestContext,
+    bytesMax: number,
+    way: string,
+  ): Promise<Uint8Array> {
+    return hold.receive(() => this.#read(exchange, bytesMax, way));
+  }
+
+  #read(exchange: RequestContext, bytesMax: number, way: string): Promise<Uint8Array> {
     const { contentLength } = exchange.head;
     if (contentLength > bytesMax) return Promise.reject(tooLarge(bytesMax, way));
     if (contentLength < 0 || contentLength > WHOLE_BYTES_MAX)
@@ -121,7 +138,8 @@ export class BodyReader {
       for (;;) {
         const startMs = this.#clock.monoMs();
         const allowedMs = this.#allowanceMs(receivedBytes) - waitedMs;
-        const next = await this.#within(reader.read(), exchange, beginMs, startMs + allowedMs);
+        const piece = this.#within(reader.read(), exchange, beginMs, startMs + allowedMs);
+        const next = await (exchange.hold?.receive(() => piece) ?? piece);
         waitedMs += this.#clock.monoMs() - startMs;
         if (next.done) return;
         receivedBytes += next.value.length;

@@ -24,7 +24,7 @@ const STREAM_BYTES_MAX = 4 * 1024 * 1024;
 const GARBAGE_BYTES_MAX = 4 * 1024 * 1024;
 /** A stream polls for free memory at this interval, up to the time limit below. */
 const LOOK_MS = 50;
-const WAIT_MS_MAX = 10_000;
+export const WAIT_MS_MAX = 10_000;
 
 export class BodyRoom {
   readonly #memory: MemoryPressure | undefined;

@@ -12,8 +12,15 @@ export interface HttpServer {
   timeout(request: Request, seconds: number): void;
   /** The request is an item of a batch (`keys/request-batch.ts`). */
   readonly isBatch?: boolean;
+  /** The signal of that batch, which stands for those of its items. */
+  readonly batchSignal?: AbortSignal;
   /** Where the request comes from. */
   requestIP?(request: Request): { readonly address: string } | null;
+}
+
+/** Surrounds each wait for a request's body, or for a piece of it. */
+export interface BodyObserver {
+  receive<Body>(read: () => Promise<Body>): Promise<Body>;
 }
 
 export abstract class RequestContext {
@@ -43,6 +50,8 @@ export abstract class RequestContext {
   operation: Operation = "read";
   /** The request's long waits. */
   waits: Waits | undefined = undefined;
+  /** Its part of the CPU budget, if it has passed `heavy-calls.ts`. */
+  hold: BodyObserver | undefined = undefined;
 
   constructor(id: string, request: Request, server: Partial<HttpServer> | undefined) {
     this.id = id;
@@ -57,6 +66,11 @@ export abstract class RequestContext {
 
   get path(): string {
     return this.pathStart < 0 ? this.url : this.url.slice(this.pathStart, this.pathEnd);
+  }
+
+  /** Aborts when the client has left. */
+  get signal(): AbortSignal {
+    return this.server?.batchSignal ?? this.request.signal;
   }
 
   get hasQuery(): boolean {

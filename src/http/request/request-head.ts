@@ -43,6 +43,7 @@ function note(this: RequestHead, value: string, name: string): void {
     case "sec-fetch-mode":
     case "traceparent":
     case "tracestate":
+    case "x-patience":
       return;
     case "host":
       this.host = value;

@@ -8,6 +8,7 @@ import { HEAVY_WAITING_MAX } from "../../../src/http/gate/heavy-calls.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { ScriptedCluster } from "../scripted-cluster.ts";
 import { NODE_URL, startLocalNode } from "../../client/local-node.ts";
+import { WAITING_SCENES } from "./waiting-scenes.ts";
 
 const times = (count: number, make) => Array.from({ length: count }, (_, at) => make(at));
 
@@ -16,12 +17,15 @@ function heavyCalls() {
   const { heavy } = new Admission(clock);
   const [running, refused] = [[], []];
   const enter = (bucket: string, count: number, costMs: number, patienceMs = Infinity) =>
-    times(count, (at) =>
-      heavy.enter(heavy.laneOf("list", "", bucket), {
-        ...{ costMs, patienceMs, bytes: 0 },
-        begin: (end) => running.push({ bucket, at, end: () => end(costMs) }),
-        refuse: () => refused.push(at),
-      }),
+    times(
+      count,
+      (at) =>
+        heavy.enter({
+          lane: heavy.laneOf("list", "", bucket),
+          ...{ costMs, deadlineMs: clock.monoMs() + patienceMs, signal: undefined, bytes: 0 },
+          begin: (end) => running.push({ bucket, at, end: () => end(costMs) }),
+          refuse: () => refused.push(at),
+        }) || refused.push(at),
     );
   return { clock, running, refused, enter };
 }
@@ -182,6 +186,7 @@ export const CROWD_SCENES = {
     same(begun, 6);
     ok(cluster.run(Promise.all(exports.map((keys) => keys.next()))).every(({ done }) => done));
   },
+  ...WAITING_SCENES,
 };
 
 export async function runCrowds(): Promise<string> {

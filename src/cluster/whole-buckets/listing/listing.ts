@@ -32,6 +32,7 @@ import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isWithinGroup } from "../../../ring/partition.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { ExportTurn, READING_EXPORTS_MAX } from "./export-turn.ts";
 
@@ -56,6 +57,14 @@ export class Listing {
     this.node = node;
   }
 
+  defineMetrics(metrics: Metrics): void {
+    metrics.gauge(
+      "hutch_scans_waiting",
+      "Pages of listings that wait for memory",
+      () => this.memory.waitingCount + this.answers.memory.waitingCount,
+    );
+  }
+
   /** Throws `overloaded` if the page gets no memory or no replica's time within `request.patienceMs`. */
   async page(bucket: Bucket, request: ListRequest): Promise<ListPage> {
     const untilMs = this.node.clock.monoMs() + (request.patienceMs ?? Infinity);
@@ -73,7 +82,10 @@ export class Listing {
   ): Promise<ListPage | undefined> {
     const { node, memory } = this;
     const range = rangeOf(bucket, request);
-    const waiting = memory.take(bucket.name, heldBytes, untilMs - node.clock.monoMs());
+    const waiting = memory.take(bucket.name, heldBytes, {
+      deadlineMs: untilMs,
+      signal: request.signal,
+    });
     if (waiting !== undefined) await waiting;
     try {
       const content = request.withValues ? "values" : "names";

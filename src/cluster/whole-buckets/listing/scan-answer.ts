@@ -70,7 +70,10 @@ export class ScanAnswers {
     const bytes = page.bytesMax + Math.min(HELD_BYTES_MAX, PARTITION_BYTES * partitions.size);
     // An older coordinator does not ask again.
     const patienceMs = message.kind === "range" ? WAITING_SHARE * budgetMs : budgetMs;
-    const waiting = this.memory.take(message.bucket, bytes, patienceMs);
+    const waiting = this.memory.take(message.bucket, bytes, {
+      deadlineMs: clock.monoMs() + patienceMs,
+      signal: undefined,
+    });
     if (waiting !== undefined) await waiting;
     const reader = "reader" in message ? message.reader : "";
     let scan: LocalScan | undefined;
