@@ -22,6 +22,8 @@ export interface SocketClient {
   drained(): void;
   /** The client sends nothing more, but may still read. */
   ended(): void;
+  /** No further command begins, and the connection ends after the responses to those that have begun. */
+  stop(): void;
   /** The connection is gone. */
   closed(): void;
 }

@@ -30,5 +30,5 @@ test("a client that takes none of its answers is cut off", async () => {
   while (listener.clientCount > 0) await Bun.sleep(50);
   expect(listener.clientCount).toBe(0);
   client.destroy();
-  listener.stop();
+  await listener.stop();
 });

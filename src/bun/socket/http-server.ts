@@ -77,6 +77,8 @@ const FIRST_HEAD_SECONDS = 8;
 const SILENCE_STEP_SECONDS = 4;
 const SILENCE_SECONDS_MAX = 255;
 const STOP_GRACE_MS = 10_000;
+/** A stopping server leaves its last responses at least this long to arrive. */
+const LINGER_MS = 250;
 /** Listeners of earlier certificates that still have requests. Beyond it, those of the oldest are cut. */
 export const OLD_LISTENERS_MAX = 8;
 /**
@@ -220,7 +222,15 @@ function allowedSilence(seconds: number): number {
 
 async function stop(server: Bun.Server<undefined>, graceMs: number): Promise<void> {
   const patience = setTimeout(() => void server.stop(true), graceMs);
+  // The runtime waits for each TLS client to confirm the close, which an idle connection of a pool never does.
+  let wasIdle = server.pendingRequests === 0;
+  const lingering = setInterval(() => {
+    const isIdle = server.pendingRequests === 0;
+    if (wasIdle && isIdle && server.protocol === "https") void server.stop(true);
+    wasIdle = isIdle;
+  }, LINGER_MS);
   await server.stop();
+  clearInterval(lingering);
   clearTimeout(patience);
 }
 

@@ -30,6 +30,8 @@ const WARNING_INTERVAL_MS = 60_000;
 const WAITING_BYTES_MAX = 1024 * 1024;
 /** A client that reads no replies for this long is disconnected, because it may have vanished unnoticed. */
 const STUCK_SECONDS = 60;
+/** A stopping node waits this long after its last reply for the client to close too. */
+const LINGER_MS = 250;
 const FULL = new TextEncoder().encode("-ERR max number of clients reached\r\n");
 
 interface Connected {
@@ -46,6 +48,8 @@ class Outlet implements SocketOutlet {
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #isEnding = false;
+  /** Set when the node stops, which the client does not expect. */
+  #lingers = false;
 
   constructor(socket: Socket, stuckSeconds: number) {
     this.address = socket.remoteAddress;
@@ -82,12 +86,29 @@ class Outlet implements SocketOutlet {
       const sent = this.#send(bytes, bytes.length);
       if (sent < bytes.length) this.#keep(bytes.subarray(sent));
     }
-    if (this.#isEnding && this.#waiting.length === 0) this.#socket.end();
+    if (this.#isEnding && this.#waiting.length === 0 && waiting.length > 0) this.#close();
   }
 
   end(): void {
+    if (this.#isEnding) return;
     this.#isEnding = true;
-    if (this.#waiting.length === 0) this.#socket.end();
+    if (this.#waiting.length === 0) this.#close();
+  }
+
+  /** A closed socket answers further commands with a reset, at which clients discard their unread replies. */
+  #close(): void {
+    if (!this.#lingers) return void this.#socket.end();
+    this.#socket.resume();
+    this.#socket.shutdown();
+    setTimeout(() => this.#socket.close(), LINGER_MS).unref();
+  }
+
+  /** Call this before the client's `stop`. */
+  prepareStop(): void {
+    this.#lingers = true;
+    // With TLS, an ended socket stays open until the client closes it.
+    if (this.#isEnding && this.#waiting.length === 0)
+      setTimeout(() => this.terminate(), LINGER_MS).unref();
   }
 
   terminate(): void {
@@ -108,6 +129,7 @@ export class RedisListener {
   readonly #sockets = new Set<Socket>();
   readonly #openFilesLimit = openFilesLimit();
   #nextWarningMs = 0;
+  #onEmpty: (() => void) | undefined;
   #listener: Bun.TCPSocketListener<Connected>;
 
   /** @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
@@ -139,6 +161,7 @@ export class RedisListener {
           close: (socket) => {
             this.#sockets.delete(socket);
             socket.data.client?.closed();
+            if (this.#sockets.size === 0) this.#onEmpty?.();
           },
           error: (socket) => socket.terminate(),
           timeout: (socket) => socket.terminate(),
@@ -191,10 +214,19 @@ export class RedisListener {
     this.#listener = this.#listen(certificate);
   }
 
-  /** Clients connect again, to another node. */
-  stop(): void {
+  /** Each connection ends as after `QUIT`, or is cut off after `graceMs`. Clients then connect to another node. */
+  async stop(graceMs = 0): Promise<void> {
     this.#listener.stop();
-    for (const socket of this.#sockets) socket.end();
+    if (this.#sockets.size === 0) return;
+    const { promise: over, resolve } = Promise.withResolvers<void>();
+    const patience = setTimeout((this.#onEmpty = resolve), graceMs);
+    for (const { data } of this.#sockets) {
+      data.outlet?.prepareStop();
+      data.client?.stop();
+    }
+    await over;
+    clearTimeout(patience);
+    for (const socket of this.#sockets) socket.terminate();
   }
 }
 

@@ -71,7 +71,7 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
     const config = withDevelopmentReserve(loadConfig({ flags: { listen }, environment: {} }));
     node = await startNode(config, () => createBunPorts({ dataDir, logger, server }));
   } catch (error) {
-    redis?.stop();
+    await redis?.stop();
     await server.stop(0);
     throw error;
   }
@@ -80,7 +80,7 @@ async function startIn(dataDir: string, { port = 0, redisPort }: DevOptions): Pr
     url: `http://${listen}`,
     redisUrl: redis && `redis://${HOST}:${redis.port}`,
     async stop() {
-      redis?.stop();
+      await redis?.stop(GRACE_MS);
       await Promise.race([node.drain(), Bun.sleep(GRACE_MS)]);
       await server.stop(GRACE_MS);
       await node.close();

@@ -60,8 +60,8 @@ export class RedisPort {
     this.#listener?.useCertificate(certificate);
   }
 
-  stop(): void {
-    this.#listener?.stop();
+  async stop(graceMs: number): Promise<void> {
+    await this.#listener?.stop(graceMs);
   }
 }
 
@@ -75,6 +75,7 @@ export function redisClientOf(node: Node | undefined, outlet: SocketOutlet): Soc
     },
     drained: () => undefined,
     ended: () => outlet.end(),
+    stop: () => outlet.end(),
     closed: () => undefined,
   };
 }

@@ -5,7 +5,7 @@
  *   1. take the ports: the cheapest thing to fail, and nothing is on disk yet
  *   2. open the data directory and the node; until then requests get 503; say so once it is ready
  *   3. wait for a signal, or for the store to give up
- *   4. not ready, no new work, let what is inside end, stop listening, close the store
+ *   4. end the Redis connections; not ready, no new work, let what is inside end, stop listening, close the store
  */
 
 import { type HutchError, messageOf } from "../../base/errors.ts";
@@ -95,8 +95,7 @@ export async function serve(options: Options): Promise<void> {
     void neighbour.share(server, shared, ready);
     void neighbour.tellHost();
   }
-  void ending.reason.then(() => redis.stop());
-  process.exitCode = await endOf(node, server, config, logger, await ending.reason);
+  process.exitCode = await endOf(node, { server, redis }, config, logger, await ending.reason);
   await Promise.race([tracer?.stop(), Bun.sleep(LAST_SPANS_MS)]);
   // Anything that keeps the event loop alive (a timer, an idle connection) has nothing left to do.
   process.exit();
@@ -151,7 +150,7 @@ function tracerOf(config: Config, logger: Logger): OtlpTracer | undefined {
 
 async function endOf(
   node: Node,
-  server: ClientPort,
+  { server, redis }: { server: ClientPort; redis: RedisPort },
   config: Config,
   logger: Logger,
   failure: HutchError | undefined,
@@ -160,14 +159,18 @@ async function endOf(
     logger.error("node_failed", { code: failure.code, reason: failure.message });
     // The disk cannot be trusted with an orderly end: stop serving and exit.
     void server.stop(0);
+    void redis.stop(0);
     return exitCodeOf(failure);
   }
   logger.info("node_stopping");
   const deadlineMs = performance.now() + config.shutdownTimeoutMs;
   const leftMs = () => Math.max(0, deadlineMs - performance.now());
   server.leaveShared(leftMs());
+  const redisStopped = redis.stop(leftMs());
+  // A draining node could refuse the second step of a command, such as the push of `LMOVE`.
+  await Promise.race([redisStopped, Bun.sleep(Math.min(config.requestTimeoutMs, leftMs() / 2))]);
   await Promise.race([node.drain(), Bun.sleep(leftMs())]);
-  await server.stop(leftMs());
+  await Promise.all([server.stop(leftMs()), redisStopped]);
   try {
     await node.close();
   } catch (error) {

@@ -2,17 +2,20 @@
  * One client of Redis on a socket: its commands run as soon as they come (`command-queue.ts`), and
  * its replies are sent in order. The user, the bucket and the version of the protocol belong to the
  * connection.
+ *
+ * Invariant: no command waits for admission after its client has closed the connection. It would run late, and could
+ * undo a write that was acknowledged meanwhile. It is not dropped either, because some clients send and close.
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
-import { HutchError, messageOf } from "../../base/errors.ts";
+import { HutchError } from "../../base/errors.ts";
 import type { SocketClient, SocketOutlet } from "../../ports/socket.ts";
-import { byteTextOf } from "../byte-text.ts";
 import { type ClientGate, type ObservedCommand, UNMETERED, operationOf } from "./client-gate.ts";
 import { mistakeIn } from "./command-queue.ts";
 import { ClientIdentity } from "./client-identity.ts";
 import { commandNamed } from "../commands/command-table.ts";
 import { type DatabaseNode, Databases } from "./databases.ts";
 import { GatheredReplies } from "./gathered-replies.ts";
+import { nodeFailure } from "./node-failure.ts";
 import { CommandError, Failure, OK, Pairs, type Reply, Status } from "../reply.ts";
 import {
   type CommandLimits,
@@ -106,8 +109,7 @@ export class RespConnection implements SocketClient {
     CLIENT: (client, words) => client.#identity.run(words),
     UNWATCH: (client) => client.#transaction.unwatch(),
     QUIT: (client) => {
-      client.#isEnding = true;
-      client.#subscriber.close();
+      client.stop();
       return OK;
     },
     RESET: (client) => {
@@ -186,6 +188,13 @@ export class RespConnection implements SocketClient {
   closed(): void {
     this.#subscriber.end();
     this.#gate.close();
+    this.ended();
+  }
+
+  stop(): void {
+    this.#isEnding = true;
+    this.#subscriber.close();
+    this.#advanceSoon();
   }
 
   receive(chunk: Uint8Array): void {
@@ -220,9 +229,12 @@ export class RespConnection implements SocketClient {
     // Others have a turn before the next ones.
     if (isMore && hasSent) this.#advanceSoon();
     const isOver = this.#isEnding || (this.#hasInputEnded && !isMore);
+    // A paused socket would not report that the client has closed it.
+    const isWaiting = this.#isWaiting || this.#heldBack !== undefined;
+    const wantsInput = !isMore || (isWaiting && this.#reader.heldBytes <= PIECE_BYTES);
     if (isOver && this.#answers.length === 0) this.#outlet.end();
     else if (this.#places >= this.#placesMax || this.#outlet.isFull) this.#setPaused(true);
-    else if (!isMore && this.#places <= this.#placesMax / 2) this.#setPaused(false);
+    else if (wantsInput && this.#places <= this.#placesMax / 2) this.#setPaused(false);
   }
 
   #setPaused(isPaused: boolean): void {
@@ -261,7 +273,8 @@ export class RespConnection implements SocketClient {
         !this.#isEnding && this.#places < this.#placesMax && !this.#outlet.isFull;
         count++
       ) {
-        if (count >= admitted && !this.#gate.isOpen) return this.#waitForTurn();
+        if (count >= admitted && !this.#gate.isOpen && !this.#hasInputEnded)
+          return this.#waitForTurn();
         const words = this.#heldBack ?? this.#reader.next();
         if (words === undefined) return false;
         this.#heldBack = undefined;
@@ -304,7 +317,9 @@ export class RespConnection implements SocketClient {
     const operation = isQueued ? undefined : operationOf(name);
     // A long command does not wait, because the memory guard counts it only once it has begun.
     const mayWait =
-      (operation !== undefined || LISTING_COMMANDS.has(name)) && bytes < HELD_BACK_BYTES_MAX;
+      (operation !== undefined || LISTING_COMMANDS.has(name)) &&
+      bytes < HELD_BACK_BYTES_MAX &&
+      !this.#hasInputEnded;
     if (mayWait && !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn))
       return false;
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
@@ -443,7 +458,7 @@ export class RespConnection implements SocketClient {
     if (thrown instanceof CommandError) return new Failure(thrown.message);
     if (thrown instanceof HutchError && thrown.code === "unauthenticated")
       return this.#isAdmitted ? TOKEN_ENDED : NO_AUTH;
-    return new Failure(byteTextOf(`ERR ${messageOf(thrown)}`));
+    return nodeFailure(thrown);
   }
 
   /** `HELLO [2 | 3] [AUTH user token] [SETNAME name]` */

@@ -48,7 +48,9 @@ describe.each(Object.entries({ ordinary, strong, cache }))("%s", (kind, properti
     "PERSIST k",
   ])("%s keeps type and metadata", (command) => {
     put("k", "5");
-    expect(`${redis("b", ...command.split(" "))}`).not.toStartWith("ERR");
+    expect(`${redis("b", ...command.split(" "))}`).not.toMatch(
+      /^(?:ERR|UNAVAILABLE|INDETERMINATE)/,
+    );
     expect(described("k")).toEqual(["text/html", "ann"]);
   });
 

@@ -1,0 +1,83 @@
+/** The commands of a connection that closes while they wait, and the error codes of a cluster that fails. */
+import { expect, spyOn, test } from "bun:test";
+import { HutchError, PROBLEM_KINDS, REST_CODES } from "../../src/base/errors.ts";
+import { nodeFailure } from "../../src/redis/connection/node-failure.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { SimRedis } from "../support/sim-redis.ts";
+
+/** A client whose commands wait in one of the two queues until `giveTurn`, once `freeCount` have begun. */
+function waitingClient(queue: string, freeCount = 0) {
+  const cluster = new SimCluster("closing", { nodes: 3 }).form();
+  const { redis } = cluster.node(0);
+  const gate = redis.gateOf("");
+  let resume = () => {};
+  const passes = () => freeCount-- > 0;
+  if (queue === "heavy") gate.mayBegin = (_, __, onTurn) => ((resume = onTurn), passes());
+  else {
+    Object.defineProperty(gate, "isOpen", { get: passes });
+    gate.waitForTurn = (_, onTurn) => void (resume = onTurn);
+  }
+  spyOn(redis, "gateOf").mockReturnValueOnce(gate);
+  const giveTurn = () => {
+    freeCount = Infinity;
+    cluster.machines[0]!.clock.after(1, resume);
+    cluster.world.run(500);
+  };
+  return { cluster, client: new SimRedis(cluster, 0), other: new SimRedis(cluster, 1), giveTurn };
+}
+
+for (const queue of ["heavy", "slots"]) {
+  test.each([
+    ["ended", 2],
+    ["closed", 2],
+    ["stop", 0],
+  ] as const)(`a write that waits for ${queue} undoes no DEL after %s`, (event, writtenCount) => {
+    const { cluster, client, other, giveTurn } = waitingClient(queue);
+    void client.send("SADD a x", "MULTI", "INCR b", "EXEC");
+    cluster.world.run(200);
+    expect(other.ask("EXISTS a b")).toEqual([0]);
+    client.connection[event]();
+    cluster.world.run(200);
+    const deleted = other.ask("DEL a b");
+    giveTurn();
+    expect([other.ask("EXISTS a b"), deleted]).toEqual([[0], [writtenCount]]);
+  });
+
+  test(`the socket of a pipeline that waits for ${queue} is read, so its close is seen`, () => {
+    const { cluster, client } = waitingClient(queue, 64);
+    const calls: string[] = [];
+    client.outlet.pause = () => void calls.push("pause");
+    client.outlet.resume = () => void calls.push("resume");
+    void client.send(...Array.from({ length: 100 }, (_, at) => `SADD a ${at}`));
+    cluster.world.run(500);
+    expect(client.raw.length).toBeWithin(64, 100);
+    expect(calls).toEqual(["pause", "resume"]);
+  });
+}
+
+const codeIn = (reply: unknown) => (reply as Error).message.split(" ")[0];
+
+test.each(["{}", '{"strong":true}'])("without a quorum, a bucket %s never replies ERR", (body) => {
+  const cluster = new SimCluster("quorum", { nodes: 3 }).form();
+  cluster.request(0, "/v1/buckets/app", { method: "PUT", body });
+  const client = new SimRedis(cluster, 0);
+  expect(client.ask("SET a 1")).toEqual(["OK"]);
+  cluster.world.network.partition([cluster.names[0]!], cluster.names.slice(1));
+  expect(client.ask("INCR a").map(codeIn)).toEqual(["INDETERMINATE"]);
+  cluster.world.run(60_000);
+  const script = ["EVAL", "return redis.call('get', KEYS[1])", "1", "a"];
+  for (const command of ["GET a", "MGET a b", "INCR a", script])
+    expect(client.ask(command).map(codeIn)).toEqual(["UNAVAILABLE"]);
+  const [inTransaction] = client.ask("MULTI", "GET a", "EXEC")[2] as unknown[];
+  expect(codeIn(inTransaction)).toBe("UNAVAILABLE");
+});
+
+test("only a mistake of the client is an ERR", () => {
+  const textOf = (code) => nodeFailure(new HutchError(code, "Cannot")).text;
+  const faults = REST_CODES.filter((code) => PROBLEM_KINDS[code].status >= 500);
+  expect(faults.filter((code) => textOf(code) === "ERR Cannot")).toEqual(["not-implemented"]);
+  expect(["rate-limited", "key-too-long"].map(textOf)).toEqual([
+    "UNAVAILABLE Cannot",
+    "ERR Cannot",
+  ]);
+});
