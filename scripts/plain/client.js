@@ -1995,24 +1995,36 @@ class Lease {
     const ttlMs = msOf(ttl);
     const untilMs = platform.nowMs() + waitMsOf(wait);
     const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
+    let pending;
     for (let takeCount = 0;takeCount < TAKES_MAX; ) {
-      const age = ageOn(platform);
-      const written = await unlessRefused(target.put(key, platform.newIdempotencyKey(), write));
-      if (written === undefined) {
-        const leftMs = untilMs - platform.nowMs();
-        if (leftMs <= 0)
+      const { idempotencyKey, age } = pending ??= pendingOn(platform);
+      try {
+        const written = await unlessRefused(target.put(key, idempotencyKey, { ...write, idempotencyKey }));
+        pending = undefined;
+        if (written !== undefined) {
+          const lease = new Lease(target, platform, written, ttlMs, age);
+          if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
+            lease.#keep();
+            return lease;
+          }
+          await lease.release();
+          continue;
+        }
+        if (platform.nowMs() >= untilMs)
           return;
-        await sleep(platform, Math.min(leftMs, CHECK_MS * (0.5 + platform.random())), options.signal);
-        continue;
+      } catch (thrown) {
+        const isTransient = thrown instanceof RequestError && thrown.retry !== "no";
+        if (!isTransient || platform.nowMs() >= untilMs)
+          throw thrown;
+        takeCount = 0;
       }
-      const lease = new Lease(target, platform, written, ttlMs, age);
-      if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
-        lease.#keep();
-        return lease;
-      }
-      await lease.release();
+      const pauseMs = CHECK_MS * (0.5 + platform.random());
+      await sleep(platform, Math.min(untilMs - platform.nowMs(), pauseMs), options.signal);
     }
     throw new RequestError("lease-lost", `Cannot take the lease "${key}": each response came when it had nearly expired; use a longer ttl`, { retry: "safe" });
+  }
+  get remainingMs() {
+    return Math.max(0, this.#ttlMs - this.#age.ms);
   }
   #keep() {
     this.#stopAlarm();
@@ -2031,9 +2043,8 @@ class Lease {
       this.#lose("it was not renewed in time");
   }
   async #renew() {
-    const platform = this.#platform;
     const ttlMs = this.#ttlMs;
-    this.#renewal ??= { idempotencyKey: platform.newIdempotencyKey(), age: ageOn(platform) };
+    this.#renewal ??= pendingOn(this.#platform);
     const { idempotencyKey, age } = this.#renewal;
     const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
     const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
@@ -2080,8 +2091,9 @@ function unlessRefused(write) {
     throw thrown;
   });
 }
-function ageOn({ nowMs, wallMs = nowMs }) {
-  return new Age({ monoMs: nowMs, wallMs });
+function pendingOn(platform) {
+  const { nowMs, wallMs = nowMs } = platform;
+  return { idempotencyKey: platform.newIdempotencyKey(), age: new Age({ monoMs: nowMs, wallMs }) };
 }
 function waitMsOf(wait) {
   const ms = typeof wait === "number" ? 1000 * wait : parseDurationMs(wait, 1000);

@@ -9,9 +9,10 @@ import { clientBeside } from "../support/client-beside.ts";
 function leaseCluster(seed: string, options: { readonly timeoutMs: number }) {
   const cluster = new SimCluster(seed, { nodes: 3 }).form();
   cluster.request(0, "/v1/buckets/locks", { method: "PUT", body: `{"strong":true}` });
-  const network = { isCut: false, isLosingAnswers: false, delayMs: 0, sleptMs: 0 };
+  const network = { isDown: false, isCut: false, isLosingAnswers: false, delayMs: 0, sleptMs: 0 };
   const send = async (url: string, init: RequestInit): Promise<Response> => {
     const { pathname } = new URL(url);
+    if (network.isDown) throw Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
     if (network.isCut) return new Promise(() => undefined);
     const heard = await cluster.send(0, pathname, init);
     if (network.isLosingAnswers) return new Promise(() => undefined);
@@ -33,7 +34,7 @@ function leaseCluster(seed: string, options: { readonly timeoutMs: number }) {
   const locks = new HutchClient({ urls: ["http://n1"], platform, ...options }).bucket("locks");
   const take = (ttl = "30s") => cluster.world.runUntil(locks.lease("job", { ttl }));
   const release = (lease: Lease) => cluster.world.runUntil(lease.release());
-  return { cluster, network, take, release };
+  return { cluster, locks, network, take, release };
 }
 
 test("a lease whose renewal was done, and not answered, is still held", () => {
@@ -121,3 +122,31 @@ test.each([0, 400, 800, 1200, 1600])(
     expect(leases.filter(({ signal }) => signal.aborted).map(({ key }) => key)).toEqual([]);
   },
 );
+
+test.each(["isDown", "isCut", "isLosingAnswers"])("a standby waits while its node %s", (fault) => {
+  const { cluster, locks, network, take } = leaseCluster("standby", { timeoutMs: 2000 });
+  const standby = (options) => cluster.world.runUntil(locks.lease("job", options));
+  // With the long TTL, a take without a response must be recognised as the standby's own.
+  for (const ttl of ["5s", "1h"]) {
+    network[fault] = true;
+    cluster.after(6000, () => (network[fault] = false));
+    const lease = standby({ ttl, wait: "1m" })!;
+    expect([lease.signal.aborted, take()]).toEqual([false, undefined]);
+    cluster.world.runUntil(lease.release());
+  }
+  network[fault] = true;
+  const startMs = cluster.nowMs;
+  expect(() => standby({ wait: "20s" })).toThrow("Cannot");
+  expect(cluster.nowMs - startMs).toBeWithin(20_000, 23_000);
+  const stop = new AbortController();
+  cluster.after(5000, () => stop.abort(new Error("enough")));
+  expect(() => standby({ wait: "10m", signal: stop.signal })).toThrow("enough");
+});
+
+test("a standby does not wait where the bucket is not strong", () => {
+  const { cluster } = leaseCluster("ordinary", { timeoutMs: 2000 });
+  const startMs = cluster.nowMs;
+  const taking = clientBeside(cluster, 0).bucket("plain").lease("job", { wait: "10m" });
+  expect(() => cluster.world.runUntil(taking)).toThrow("strong");
+  expect(cluster.nowMs - startMs).toBeLessThan(2000);
+});

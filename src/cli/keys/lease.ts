@@ -12,8 +12,11 @@ import { CommandProcesses } from "./command-processes.ts";
 
 const TTL_MS = { min: 5000, max: 24 * 3_600_000 };
 const WAIT_MS_MAX = 7 * 24 * 3_600_000;
-/** A command that ignores the request to stop is killed, because another holder has the lease by then. */
+/** A command that ignores the request to stop is killed after this time, or sooner if the lease expires. */
 const END_MS = 3000;
+/** The time before the expiry in which its processes are found and killed. */
+const KILLING_MS = 250;
+const KILL_EVERY_MS = 50;
 
 export async function runLeased(
   address: string,
@@ -65,19 +68,23 @@ async function runWith(lease: Lease, address: string, command: readonly string[]
 /** Returns the exit code. A command that has lost its lease is stopped. */
 async function endOf(child: CommandProcesses, lease: Lease, address: string): Promise<number> {
   let killer: Timer | undefined;
+  // Repeated, because a process may start another one while it is being killed.
+  const kill = (): void => {
+    child.signal("SIGKILL");
+    killer = setTimeout(kill, KILL_EVERY_MS);
+  };
   const lost = (): void => {
     note(
       `hutch: ${visible(address)} is lost, so the command is stopped: ${messageOf(lease.signal.reason)}`,
     );
     child.signal("SIGTERM");
-    // Repeated, because a process may start another one while it is being killed.
-    killer = setInterval(() => child.signal("SIGKILL"), END_MS);
+    killer = setTimeout(kill, Math.max(0, Math.min(END_MS, lease.remainingMs - KILLING_MS)));
   };
   lease.signal.addEventListener("abort", lost, { once: true });
   const code = await child.ended(() =>
     note(`hutch: the command has ended; ${visible(address)} is kept until its other processes end`),
   );
-  clearInterval(killer);
+  clearTimeout(killer);
   lease.signal.removeEventListener("abort", lost);
   return lease.signal.aborted ? EXIT.temporary : code;
 }

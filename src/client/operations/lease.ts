@@ -28,7 +28,7 @@ declare global {
 export interface LeaseOptions extends CallOptions {
   /** How long the lease lasts without a renewal: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
   readonly ttl?: number | string | undefined;
-  /** How long to wait while another process holds the lease: `30s`, `5m`, or seconds. Default 0. */
+  /** How long to wait while the lease is held or the cluster is away: `30s`, `5m`, or seconds. Default 0. */
   readonly wait?: number | string | undefined;
 }
 
@@ -39,10 +39,10 @@ export interface LeaseTarget {
 }
 
 /**
- * A renewal without a response yet. It may have been applied, and then only its retry reveals the
+ * A write without a response yet. It may have been applied, and then only its retry reveals the
  * new ETag.
  */
-interface Renewal {
+interface PendingWrite {
   readonly idempotencyKey: string;
   readonly age: Age;
 }
@@ -79,7 +79,7 @@ export class Lease {
   /** The age at which the next renewal begins. */
   #renewAtMs: number;
   #stopAlarm = (): void => undefined;
-  #renewal: Renewal | undefined;
+  #renewal: PendingWrite | undefined;
   #renewing = Promise.resolve();
   /** The error of the last renewal. */
   #failure: unknown;
@@ -118,31 +118,42 @@ export class Lease {
     const ttlMs = msOf(ttl);
     const untilMs = platform.nowMs() + waitMsOf(wait);
     const write = { ...options, ...STRONG, ttl, ifNoneMatch: "*" };
+    let pending: PendingWrite | undefined;
     for (let takeCount = 0; takeCount < TAKES_MAX;) {
-      const age = ageOn(platform);
-      const written = await unlessRefused(target.put(key, platform.newIdempotencyKey(), write));
-      if (written === undefined) {
-        const leftMs = untilMs - platform.nowMs();
-        if (leftMs <= 0) return undefined;
-        await sleep(
-          platform,
-          Math.min(leftMs, CHECK_MS * (0.5 + platform.random())),
-          options.signal,
+      const { idempotencyKey, age } = (pending ??= pendingOn(platform));
+      try {
+        const written = await unlessRefused(
+          target.put(key, idempotencyKey, { ...write, idempotencyKey }),
         );
-        continue;
+        pending = undefined;
+        if (written !== undefined) {
+          const lease = new Lease(target, platform, written, ttlMs, age);
+          if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
+            lease.#keep();
+            return lease;
+          }
+          await lease.release();
+          continue;
+        }
+        if (platform.nowMs() >= untilMs) return undefined;
+      } catch (thrown) {
+        const isTransient = thrown instanceof RequestError && thrown.retry !== "no";
+        if (!isTransient || platform.nowMs() >= untilMs) throw thrown;
+        takeCount = 0;
       }
-      const lease = new Lease(target, platform, written, ttlMs, age);
-      if (age.ms < (++takeCount < TAKES_MAX ? LATE_SHARE : SAFE_SHARE) * ttlMs) {
-        lease.#keep();
-        return lease;
-      }
-      await lease.release();
+      const pauseMs = CHECK_MS * (0.5 + platform.random());
+      await sleep(platform, Math.min(untilMs - platform.nowMs(), pauseMs), options.signal);
     }
     throw new RequestError(
       "lease-lost",
       `Cannot take the lease "${key}": each response came when it had nearly expired; use a longer ttl`,
       { retry: "safe" },
     );
+  }
+
+  /** The time until the last confirmed write of the lease expires. Work has to end within it after `signal` aborts. */
+  get remainingMs(): number {
+    return Math.max(0, this.#ttlMs - this.#age.ms);
   }
 
   /** Begins a renewal that is due, and sets the one timer of the lease. */
@@ -165,9 +176,8 @@ export class Lease {
   }
 
   async #renew(): Promise<void> {
-    const platform = this.#platform;
     const ttlMs = this.#ttlMs;
-    this.#renewal ??= { idempotencyKey: platform.newIdempotencyKey(), age: ageOn(platform) };
+    this.#renewal ??= pendingOn(this.#platform);
     const { idempotencyKey, age } = this.#renewal;
     const timeoutMs = ttlMs <= SHORT_TTL_MS ? LATE_SHARE * ttlMs : undefined;
     const write = { ...STRONG, ttl: ttlMs / 1000, ifMatch: this.#etag, idempotencyKey, timeoutMs };
@@ -224,8 +234,9 @@ function unlessRefused(write: Promise<Written>): Promise<Written | undefined> {
   });
 }
 
-function ageOn({ nowMs, wallMs = nowMs }: Platform): Age {
-  return new Age({ monoMs: nowMs, wallMs });
+function pendingOn(platform: Platform): PendingWrite {
+  const { nowMs, wallMs = nowMs } = platform;
+  return { idempotencyKey: platform.newIdempotencyKey(), age: new Age({ monoMs: nowMs, wallMs }) };
 }
 
 function waitMsOf(wait: number | string): number {

@@ -1,6 +1,6 @@
 /** `hutch lease`, with a node that is gone by the end, and on a terminal. */
 import { describe, expect, test } from "bun:test";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../../src/base/errors.ts";
 import { hutch, runInTerminal, withDirectory } from "../../harness/node-process.ts";
@@ -55,6 +55,33 @@ test("on a terminal, which tells the command of Ctrl-C itself, hutch lease does 
   const { output } = await runInTerminal(line, 120);
   expect(output).toStartWith("end");
 });
+
+test("a command that ignores SIGTERM has ended when its lease expires", () =>
+  withDirectory(async (directory) => {
+    let expiryMs = 0;
+    const answer = ({ method, headers }: Request): Response => {
+      expiryMs ||= Date.now() + 5000;
+      return method === "PUT" && headers.has("if-match")
+        ? new Response(GONE, { status: 503, headers: HEADERS })
+        : new Response(null, { status: 204, headers: HEADERS });
+    };
+    await using node = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: answer });
+    const script = "trap '' TERM; while :; do echo >> work; sleep 0.05; done";
+    const line = [
+      "lease",
+      "locks/job",
+      "--ttl",
+      "5s",
+      "--url",
+      node.url.origin,
+      "--",
+      "sh",
+      "-c",
+      script,
+    ];
+    expect((await hutch(line, { directory })).exitCode).toBe(75);
+    expect(statSync(join(directory, "work")).mtimeMs).toBeLessThan(expiryMs);
+  }));
 
 /** A shell that starts a worker, which notes its id and takes a moment to stop. */
 const WORKER = `trap 'sleep 0.3; echo stopped >> log; exit' TERM INT; echo $$ > pid; while :; do sleep 0.05; done`;

@@ -8,7 +8,7 @@ declare global {
 export interface LeaseOptions extends CallOptions {
 	/** How long the lease lasts without a renewal: `30s`, `5m`, or seconds; at least 5 s. Default 30 s. */
 	readonly ttl?: number | string | undefined;
-	/** How long to wait while another process holds the lease: `30s`, `5m`, or seconds. Default 0. */
+	/** How long to wait while the lease is held or the cluster is away: `30s`, `5m`, or seconds. Default 0. */
 	readonly wait?: number | string | undefined;
 }
 /** A bucket of strings. */
@@ -30,6 +30,8 @@ export declare class Lease {
 	* the bucket is not strong, and `lease-lost` if the responses take most of the TTL
 	*/
 	static take(target: LeaseTarget, platform: Platform, key: string, { ttl, wait, ...options }: LeaseOptions): Promise<Lease | undefined>;
+	/** The time until the last confirmed write of the lease expires. Work has to end within it after `signal` aborts. */
+	get remainingMs(): number;
 	[Symbol.asyncDispose](): Promise<void>;
 	/**
 	* Releases the lease, so that others can take it at once. A lease that is already lost needs no
