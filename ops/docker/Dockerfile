@@ -14,11 +14,13 @@ COPY --from=build /hutch/dist/hutch /usr/local/bin/hutch
 COPY LICENSE /usr/local/share/doc/hutch/LICENSE
 USER 10001:10001
 WORKDIR /var/lib/hutch
+# The directory of CMD, for a command that replaces it and names none. It is relative, so it follows --workdir.
+ENV HUTCH_IMAGE_DATA_DIR=node
 VOLUME ["/var/lib/hutch"]
 EXPOSE 7001/tcp 7101/tcp 7101/udp
 # SIGTERM: not ready, drained, flushed, exit 0.
 STOPSIGNAL SIGTERM
-# Asks where the configuration in the environment says that the node listens.
+# Asks where the configuration in the environment says that the node listens. Under TLS it needs HUTCH_CA.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s --retries=3 CMD ["/usr/local/bin/hutch", "health"]
 ENTRYPOINT ["/usr/local/bin/hutch"]
 CMD ["serve", "--data-dir", "/var/lib/hutch/node"]

@@ -5,9 +5,7 @@ name: hutch
 
 x-node: &node
   image: hutch
-  build:
-    context: ../..
-    dockerfile: ops/docker/Dockerfile
+  pull_policy: never
   restart: on-failure
   stop_grace_period: 60s
   read_only: true
@@ -26,6 +24,10 @@ x-environment: &environment
 services:
   n1:
     <<: *node
+    # The others use this image, because concurrent builds of one tag collide.
+    build:
+      context: ../..
+      dockerfile: ops/docker/Dockerfile
     hostname: n1
     environment:
       <<: *environment

@@ -54,6 +54,7 @@ export const OTHER_VARIABLES: readonly string[] = [
   "HUTCH_CONFIG",
   "HUTCH_TOKEN",
   "HUTCH_CA",
+  "HUTCH_IMAGE_DATA_DIR",
   // For the commands that `hutch lease` and `hutch scale` run, which may call this program in their turn.
   "HUTCH_FENCING_TOKEN",
   "HUTCH_NODES",

@@ -22,7 +22,9 @@ describe("the Dockerfile", () => {
 
   test("knows only instructions that there are", () => {
     const known =
-      "FROM WORKDIR COPY RUN USER VOLUME EXPOSE STOPSIGNAL HEALTHCHECK ENTRYPOINT CMD".split(" ");
+      "FROM WORKDIR ENV COPY RUN USER VOLUME EXPOSE STOPSIGNAL HEALTHCHECK ENTRYPOINT CMD".split(
+        " ",
+      );
     expect(all.filter(([name]) => !known.includes(name))).toEqual([]);
     expect(all.filter(([name]) => name === "FROM")).toHaveLength(2);
   });
@@ -46,6 +48,7 @@ describe("the Dockerfile", () => {
     expect(valueOf("ENTRYPOINT")).toBe('["/usr/local/bin/hutch"]');
     const config = settingValues(JSON.parse(valueOf("CMD")));
     expect(config.dataDir).toStartWith(JSON.parse(valueOf("VOLUME"))[0]);
+    expect(join(valueOf("WORKDIR"), valueOf("ENV").split("=")[1]!)).toBe(config.dataDir);
     const exposed = last
       .filter(([name]) => name === "EXPOSE")
       .flatMap(([, rest]) => rest.split(" "));
@@ -59,7 +62,7 @@ interface ComposeService {
   readonly environment: Readonly<Record<string, string>>;
   readonly ports: readonly string[];
   readonly volumes: readonly string[];
-  readonly build: { readonly context: string; readonly dockerfile: string };
+  readonly build?: { readonly context: string; readonly dockerfile: string };
 }
 
 test("compose.yaml starts three nodes that know each other, open on this machine only", () => {
@@ -82,9 +85,13 @@ test("compose.yaml starts three nodes that know each other, open on this machine
     expect(service.ports).toEqual([`${config.advertiseClient}:${config.listen.port}`]);
     expect(config.advertiseClient).toStartWith("127.0.0.1:");
     expect(service.volumes).toEqual([`${names[index]}:/var/lib/hutch`]);
-    const context = join(ops, "docker", service.build.context);
-    expect(statSync(join(context, service.build.dockerfile)).isFile()).toBe(true);
+    expect(service).toMatchObject({ image: "hutch", pull_policy: "never" });
   }
+  const builds = Object.values(compose.services).flatMap(({ build }) => build ?? []);
+  expect(builds).toHaveLength(1);
+  expect(statSync(join(ops, "docker", builds[0]!.context, builds[0]!.dockerfile)).isFile()).toBe(
+    true,
+  );
   expect(new Set(configs.map(({ rack }) => rack)).size).toBe(3);
   expect(Object.keys(compose.volumes)).toEqual(names);
 });

@@ -49,6 +49,8 @@ const VARIABLES: Readonly<Record<string, string>> = {
   HUTCH_CA: "The file of CA certificates that commands trust, as `--ca`.",
   HUTCH_FENCING_TOKEN: "Set by `hutch lease` for its command: the fencing token of the lease.",
   HUTCH_NODES: "Set by `hutch scale --exec` for its program: the current number of nodes.",
+  HUTCH_IMAGE_DATA_DIR:
+    "Set by the image: the data directory if `data-dir` is empty and `.hutch/NODE-ID` has no data.",
   HUTCH_WANTED: "Set by `hutch scale --exec` for its program: the recommended number of nodes.",
 };
 

@@ -36,6 +36,7 @@ import {
   CORES_MAX,
   coresIn,
   dataDirOf,
+  dataDirWarnings,
   makeFolder,
   makeParent,
   tooFew,
@@ -64,6 +65,7 @@ export async function serveCores(options: Options): Promise<void> {
   const { config } = loaded;
   loaded.warnings.forEach(note);
   const logger = createBunLogger({ level: config.logLevel, format: config.logFormat });
+  dataDirWarnings(config, options).forEach(note);
   const dataDir = dataDirOf(config);
   const known = coresIn(dataDir);
   const memoryBytes = config.memoryLimitBytes || machineMemory();

@@ -6,10 +6,14 @@
  *                                  first node
  */
 import { existsSync, mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { HutchError } from "../../base/errors.ts";
+import { atHome } from "../../base/machine/home.ts";
 import type { Config } from "../../config.ts";
 import { LOCK_FILE } from "../../storage/file-names.ts";
+import { homeFolder } from "../console/home-folder.ts";
+import type { Options } from "../console/option-values.ts";
+import { ownVariable, settingText } from "../console/setting-options.ts";
 
 /** More nodes would exceed the limit on seeds, and not find each other. */
 export const CORES_MAX = 64;
@@ -18,12 +22,42 @@ export const CORES_MAX = 64;
 const DEFAULT_PARENT = ".hutch";
 
 export function dataDirOf({ dataDir, nodeId }: Config): string {
-  return dataDir || `${DEFAULT_PARENT}/${nodeId}`;
+  if (dataDir !== "") return dataDir;
+  const places = defaultPlaces(nodeId);
+  return places.find(hasNodes) ?? places.at(-1)!;
+}
+
+/**
+ * The image names the directory of its own command, for users who replace that command. It cannot set `HUTCH_DATA_DIR`,
+ * which would override their configuration files, and hide the data that they have in `.hutch`.
+ */
+function defaultPlaces(nodeId: string): string[] {
+  return [`${DEFAULT_PARENT}/${nodeId}`, ownVariable("HUTCH_IMAGE_DATA_DIR")].filter(Boolean);
+}
+
+const hasNodes = (dataDir: string): boolean => coresIn(dataDir).length > 0;
+
+/** Names the directories that the operator may take for the one in use. */
+export function dataDirWarnings(config: Config, options: Options): string[] {
+  const used = dataDirOf(config);
+  const isOther = (place: string): boolean =>
+    resolve(atHome(place, homeFolder())) !== resolve(used);
+  const named = settingText({ config: options["config"] }, "dataDir");
+  if (named !== "" && isOther(named)) {
+    const origin = ownVariable("HUTCH_DATA_DIR") === "" ? "data-dir" : "HUTCH_DATA_DIR";
+    return [`${origin}: "${named}" is ignored, because the command has --data-dir ${used}`];
+  }
+  const places = defaultPlaces(config.nodeId);
+  if (places.every(isOther)) return [];
+  return places
+    .filter((place) => isOther(place) && hasNodes(place))
+    .map((place) => `"${place}" has data, but the node uses "${used}"; choose with --data-dir`);
 }
 
 /** For an explicitly named directory, only the last path component is created. */
-export function makeParent({ dataDir }: Config): void {
-  if (dataDir === "") mkdirSync(DEFAULT_PARENT, { recursive: true, mode: 0o700 });
+export function makeParent(config: Config): void {
+  if (config.dataDir === "")
+    mkdirSync(dirname(dataDirOf(config)), { recursive: true, mode: 0o700 });
 }
 
 /** If this fails, the first node reports the reason. */

@@ -21,7 +21,7 @@ import { EXIT, exitCodeOf } from "../console/exit-codes.ts";
 import { configFrom } from "../console/setting-options.ts";
 import { announceOnceReady } from "./announcement.ts";
 import { ClientPort } from "./client-port.ts";
-import { dataDirOf, loneFolder, makeParent } from "./core-folders.ts";
+import { dataDirOf, dataDirWarnings, loneFolder, makeParent } from "./core-folders.ts";
 import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
@@ -49,6 +49,7 @@ export async function serve(options: Options): Promise<void> {
   const ending = new Ending();
   const door = new Door(config.nodeId);
   const shared = sharedAddress(options);
+  if (shared === undefined) dataDirWarnings(config, options).forEach(note);
   const dataDir = shared === undefined ? loneFolder(dataDirOf(config)) : config.dataDir;
   const server = new ClientPort({
     app: door,
