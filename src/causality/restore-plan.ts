@@ -122,12 +122,10 @@ function withRenewals(saved: Record, held: Record, setting: RestoreSetting): Rec
   return renewed;
 }
 
-/** A CRDT has its expiry in its parts. */
+/** A CRDT expires with its longest-lived piece. After a touch that is a memo, so no part need have the shown expiry. */
 function withExpiry(record: Record, shown: Payload, expiresAtMs: number): Record {
   const isShown = (payload: Payload): boolean =>
-    shown.isMerged
-      ? payload.piece === "part" && payload.expiresAtMs === shown.expiresAtMs
-      : payload === shown;
+    shown.isMerged ? payload.piece === "part" : payload === shown;
   return record.map((entry) => ({
     ...entry,
     values: entry.values.map(({ counter, payload }) => ({

@@ -106,3 +106,17 @@ test("`ls --key` shows every version, and `--undelete` finds the last value behi
   await production.restore(place, ["--key", "notes/a", "--overwrite", "--at", rows[2]![1]!]);
   expect(await production.bodies("notes")).toMatchObject({ a: "second" });
 });
+
+test("staging is refreshed beside a later partial backup, and is warned of its own old data", async () => {
+  const place = site.path("refresh");
+  const [source, copy] = await Promise.all([site.node(), site.node()]);
+  await source.put("users/ann", "1");
+  await source.save(place, "--keep", "3");
+  await source.save(place, "--keep", "3", "--bucket", "users");
+  expect((await copy.restore(place, ["--exact"])).stderr).toContain("has only some buckets");
+  expect(await copy.bodies("users")).toEqual({ ann: "1" });
+  for (const store of [copy, source]) await store.save(place, "--keep", "3");
+  expect((await copy.restore(place, ["--exact"])).stderr).toMatch(
+    /warning: this cluster gets its own data.*name that folder/,
+  );
+});

@@ -24,7 +24,7 @@ beforeAll(async () => {
   await store.setBucket("dropped", { ttl: 3600 });
   await store.setBucket("locks", { strong: true });
   await store.setBucket("cache", { cache: { bytesMax: 16 * 1024 * 1024 } });
-  for (const bucket of ["dropped", "locks", "imported", "timed", "resumed"])
+  for (const bucket of ["dropped", "locks", "imported", "timed", "resumed", "spared"])
     for (const key of ["a", "b"]) await store.put(`${bucket}/${key}`, "good");
   await store.save(place);
 });
@@ -44,6 +44,61 @@ test("a session that was touched beyond its saved expiry outlives --exact", asyn
     counts({ unchanged: 1, expired: 1 }),
   );
   expect(await other.bodies("sessions")).toEqual({ touched: "v" });
+});
+
+test("CRDTs that were touched before the backup outlive --exact", async () => {
+  const saved = site.path("carts");
+  const touch = (key, ttl) =>
+    store.ask(`POST /v1/touch/carts/${key}`, { headers: { "X-TTL": ttl } });
+  const changes = {
+    map: { increment: { tea: 1 } },
+    set: { add: ["tea"] },
+    count: { increment: 1 },
+  };
+  for (const [key, change] of Object.entries({
+    ...changes,
+    spoiled: changes.map,
+    idle: changes.map,
+  })) {
+    await store.ask(`PATCH /v1/kv/carts/${key}?ttl=3s`, { body: JSON.stringify(change) });
+    await touch(key, key === "spoiled" ? "1h" : "5s");
+  }
+  await store.save(saved, "--bucket", "carts");
+  for (const key in changes) await touch(key, "1h");
+  await store.patch("carts/spoiled", changes.map);
+  await until(
+    "the idle cart has expired",
+    () => store.listed("carts"),
+    (keys) => !("idle" in keys),
+  );
+  await store.restore(saved, ["--exact"]);
+  expect(await other.bodies("carts")).toEqual({
+    map: '{"tea":1}',
+    set: '["tea"]',
+    count: "1",
+    spoiled: '{"tea":1}',
+  });
+});
+
+test("--changed-since leaves a bucket with only good writes, and advises no rollback of them", async () => {
+  for (const key of ["a", "new"]) await store.put(`spared/${key}`, "better");
+  const since = new Date(Date.now() + 1000).toISOString();
+  const { stderr } = await store.restore(place, [
+    "--bucket",
+    "spared",
+    "--exact",
+    "--changed-since",
+    since,
+  ]);
+  expect(stderr).toContain("warning: nothing was undone");
+  expect(stderr).not.toContain("--at");
+  expect(await store.bodies("spared")).toEqual({ a: "better", b: "good", new: "better" });
+});
+
+test("a strong bucket that is restored into groups stays strong", async () => {
+  await store.restore(place, ["--bucket", "locks", "--as", "locks:grouped"]);
+  expect(await other.properties("locks:grouped")).toMatchObject({ strong: true });
+  expect(await other.bodies("locks:grouped")).toEqual({ a: "good", b: "good" });
 });
 
 test("--changed-since fails without --exact, and a repeated selection is announced", async () => {

@@ -70,8 +70,7 @@ export function choose(catalogue: Catalogue, shown: string, wanted: Wanted): Cho
   const notes = passed
     .filter(({ state }) => state === "unfinished")
     .map(({ name }) => `skipping ${name}, which is unfinished`);
-  if (newest !== ended[0])
-    notes.push(`skipping ${ended[0]!.place.shown}, which is a backup of another cluster`);
+  if (own.length > 0) notes.push(...skipLaterForeign(ended, chosen));
   const partial = all.filter((one) => hasEnded(one) && !suitable.includes(one));
   notes.push(...skipLaterParts(partial, chosen, wanted));
   const foreign = ended.find(
@@ -146,18 +145,34 @@ function latestOf(candidates: readonly Candidate[], atMs: number): Candidate {
   );
 }
 
-/** A restore has one source, so it cannot use a later state of only some of its buckets. */
+/** A staging cluster that has once saved to production's place would get its own old data unnoticed. */
+function skipLaterForeign(ended: readonly Candidate[], own: Candidate): readonly string[] {
+  const later = ended.find(
+    (one) => !isSameCluster(one, own) && (one.name > own.name || one.untilMs > own.untilMs),
+  );
+  if (later === undefined) return [];
+  return [
+    `hutch: warning: this cluster gets its own data of ${rfc3339(own.untilMs)}, although ` +
+      `${later.place.shown} is a later backup of another cluster; name that folder to restore it instead`,
+  ];
+}
+
+/**
+ * A restore has one source, so it cannot use a later state of only some of its buckets. Only the cluster that has saved
+ * that state would lose writes by it.
+ */
 function skipLaterParts(
   partial: readonly Candidate[],
   chosen: Candidate,
-  { atMs, buckets, isReplacing }: Wanted,
+  { atMs, buckets, clusterId, isReplacing }: Wanted,
 ): readonly string[] {
   const wantedIn = ({ manifest: { only = [] } }: Candidate): readonly string[] =>
     only.filter((name) => buckets.length === 0 || buckets.includes(name));
   const later = partial.filter(
     (one) => isSameCluster(one, chosen) && one.fromMs > chosen.fromMs && wantedIn(one).length > 0,
   );
-  if (later[0] === undefined || isReplacing !== true || chosen.untilMs === atMs)
+  const isForeign = !!clusterId && (chosen.manifest.clusterId ?? clusterId) !== clusterId;
+  if (later[0] === undefined || isReplacing !== true || isForeign || chosen.untilMs === atMs)
     return later.map(({ place }) => `skipping ${place.shown}, which has only some buckets`);
   const names = wantedIn(later[0]).join();
   throw ambiguous(

@@ -84,7 +84,7 @@ export class BucketRestore implements Sink<RestoreLine> {
   readonly #run: BucketRun;
   readonly #route: RestoreRoute;
   readonly #bookmarks: readonly Bookmark[];
-  readonly #byTime: TimeCounts = { selected: 0, earlier: 0, backdated: 0 };
+  readonly #byTime: TimeCounts = { selected: 0, earlier: 0, backdated: 0, suspect: 0 };
   readonly #report = new Report();
   readonly #progress = new Progress();
   #readCount = 0;

@@ -3,9 +3,11 @@
 import { HutchError } from "../../../base/errors.ts";
 import type { RestoreCounts, RestoreMode } from "../../../administration/restore.ts";
 import { counted } from "../../console/table.ts";
+import { note } from "../../console/terminal.ts";
 import { writtenCount } from "../../transfer/report.ts";
 import type { BucketResult } from "./restore-bucket.ts";
 import { listed } from "./plan.ts";
+import type { TimeCounts } from "./rollback.ts";
 
 export interface Result {
   readonly buckets: (BucketResult & { readonly name: string })[];
@@ -49,14 +51,20 @@ export function expectWhole(result: Result, mode: RestoreMode): void {
 
 /** `--changed-since` must not report success for a mistake that it cannot see, or may not undo. */
 function expectUndone({ buckets, counts }: Result, mode: RestoreMode): void {
-  const total = (name: "selected" | "earlier" | "backdated"): number =>
+  const total = (name: keyof TimeCounts): number =>
     buckets.reduce((sum, { byTime }) => sum + (byTime?.[name] ?? 0), 0);
-  const skipped = total(total("selected") === 0 ? "earlier" : "backdated");
+  const skipped = total(total("selected") === 0 ? "suspect" : "backdated");
   if (skipped > 0)
     throw new HutchError(
       "data-refused",
       `Cannot select ${counted(skipped, "changed key")} by --changed-since: the timestamps are earlier, as after ` +
-        "an import of an export; give an earlier time, or use --at TIME --exact instead",
+        "an import of an export; --prefix PREFIX --at TIME --exact undoes such an import, " +
+        "but also all good writes to that prefix since the backup",
+    );
+  if (total("selected") === 0 && total("earlier") > 0)
+    note(
+      "hutch: warning: nothing was undone, because all changes since the backup are older than " +
+        "--changed-since; if some of them are bad, give an earlier time",
     );
   // A repetition finds the keys that the first run has restored unchanged.
   const undone = changedCount(counts) + (mode === "merge" ? 0 : counts.unchanged);

@@ -45,6 +45,8 @@ export interface TimeCounts {
   earlier: number;
   /** Those among them that are older than the backup. They have arrived at an unknown time, as by an import. */
   backdated: number;
+  /** Those among the earlier ones that are backdated or have got a sibling, as an import over a saved value gives. */
+  suspect: number;
 }
 
 export interface Rollback {
@@ -97,7 +99,9 @@ function countSkipped(
   const isRewritten = liveCount > 0 && now.writtenByMs !== writtenByMs;
   if (!isRewritten && now.liveCount <= liveCount) return;
   byTime.earlier++;
-  if (now.isLive && now.writtenByMs < savedFromMs - WRITE_LAG_MS_MAX) byTime.backdated++;
+  const isBackdated = now.isLive && now.writtenByMs < savedFromMs - WRITE_LAG_MS_MAX;
+  if (isBackdated) byTime.backdated++;
+  if (isBackdated || (liveCount > 0 && now.liveCount > liveCount)) byTime.suspect++;
 }
 
 function isSameAndLive({ line }: SavedKey, held: HeldKey | undefined): boolean {
