@@ -1,14 +1,38 @@
 /** What an import has read differently than its user may expect. No record fails because of it. */
 
+const NUMBER = /^(-?)(\d+)(?:\.\d+)?$/;
+
 export class ImportWarnings {
   /** The age of a TTL counts from here. */
   readonly nowMs: number;
   /** The version of a dump that is later than the known ones. */
   laterVersion: number | undefined = undefined;
   ignoredTtlCount = 0;
+  /** For each position in a composite key, the number of digits before the point of its first number. */
+  readonly #digitCounts: number[] = [];
+  readonly #unsortedFields = new Set<string>();
+  readonly #emptyFields = new Set<string>();
+  #incompleteKeyCount = 0;
 
   constructor(nowMs: number) {
     this.nowMs = nowMs;
+  }
+
+  /** @param fields the names of the parts, with commas between them */
+  seeCompositeKey(parts: readonly string[], fields: string): void {
+    const names = fields.split(",");
+    if (parts.includes("")) this.#incompleteKeyCount++;
+    for (const [at, part] of parts.entries()) {
+      if (part === "") this.#emptyFields.add(names[at]!);
+      // The first part is a partition key, which has no order.
+      else if (at > 0 && this.#isUnsorted(part, at)) this.#unsortedFields.add(names[at]!);
+    }
+  }
+
+  #isUnsorted(part: string, at: number): boolean {
+    const [, sign, digits] = NUMBER.exec(part) ?? [];
+    if (digits === undefined) return false;
+    return sign === "-" || (this.#digitCounts[at] ??= digits.length) !== digits.length;
   }
 
   texts(): string[] {
@@ -23,6 +47,21 @@ export class ImportWarnings {
         `kept ${count} ${count === 1 ? "item" : "items"} without an expiry, because DynamoDB ignores ` +
           "a TTL that is no number, or over five years old",
       );
+    if (this.#unsortedFields.size > 0)
+      texts.push(
+        `the numbers in ${quoted(this.#unsortedFields)} sort as text in the keys, so 9 comes after 12; ` +
+          "if their order matters, pad them with zeros to one width, without a sign, and import into an empty bucket",
+      );
+    const incomplete = this.#incompleteKeyCount;
+    if (incomplete > 0)
+      texts.push(
+        `${incomplete} ${incomplete === 1 ? "key has" : "keys have"} an empty part in ${quoted(this.#emptyFields)}; ` +
+          "fill or remove those rows, or name other fields with --key (in a request ?key=)",
+      );
     return texts;
   }
+}
+
+function quoted(fields: ReadonlySet<string>): string {
+  return Array.from(fields, (field) => JSON.stringify(field)).join(", ");
 }

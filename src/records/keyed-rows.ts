@@ -68,7 +68,7 @@ export class KeyedRows {
     const item = dynamoDbItem(given);
     if (item !== undefined) return [this.#ofItem(line, item)];
     const key = keyIn(json, given, this.#fields);
-    if (typeof key === "string") return [this.#record(line, key, json, given)];
+    if (Array.isArray(key)) return [this.#record(line, key, json, given)];
     const items = this.#itemsIn(line, given);
     return items?.map((each) => this.#ofItem(line, each)) ?? [withoutKey(line, key, given)];
   }
@@ -95,13 +95,21 @@ export class KeyedRows {
   #ofItem(line: number, json: string): Row {
     const item: unknown = JSON.parse(json);
     const key = keyIn(json, item, this.#fields);
-    return typeof key === "string"
+    return Array.isArray(key)
       ? this.#record(line, key, json, item, true)
       : withoutKey(line, key, item);
   }
 
-  #record(line: number, key: string, value: string, parsed: unknown, isItem = false): Row {
+  #record(
+    line: number,
+    parts: readonly string[],
+    value: string,
+    parsed: unknown,
+    isItem = false,
+  ): Row {
+    const key = parts.join("/");
     if (!this.#seenKeys.add(key)) return repeated(line, key, this.#fields);
+    if (parts.length > 1) this.#warnings?.seeCompositeKey(parts, this.#fields);
     const field = this.#expiryField;
     const expiry = field === "" ? undefined : pathOf(field, parsed).reduce(memberOf, parsed);
     this.#lastLine = line;
@@ -136,7 +144,7 @@ export class KeyedRows {
   }
 }
 
-function keyIn(json: string, row: unknown, fields: string): string | MissingKey {
+function keyIn(json: string, row: unknown, fields: string): string[] | MissingKey {
   const parts: string[] = [];
   for (const field of namesIn(fields, ",", row)) {
     const path = pathOf(field, row);
@@ -145,7 +153,7 @@ function keyIn(json: string, row: unknown, fields: string): string | MissingKey 
     if (typeof part !== "string") return { field, found };
     parts.push(part);
   }
-  return parts.join("/");
+  return parts;
 }
 
 /** The JSON to append to a record; `undefined` if `expiry` is no time. */
