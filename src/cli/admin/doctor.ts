@@ -11,7 +11,9 @@ import { askFindings, doctorLines } from "./finding-lines.ts";
 export async function doctor(options: Options): Promise<void> {
   const report = await askFindings(connect(options, ANSWER_TIMEOUT_MS));
   printAnswer(report, options, doctorLines);
-  if (report.findings.length > 0) process.exitCode = EXIT.findings;
+  // Advice on the data model is no fault of the cluster, and must not fail a health check.
+  if (report.findings.some(({ code }) => code !== "listings-want-group"))
+    process.exitCode = EXIT.findings;
   const { out } = options;
   if (typeof out !== "string") return;
   const { nodeCount, incompleteCount } = await writeReport(out, report, options);

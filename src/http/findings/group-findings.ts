@@ -5,6 +5,8 @@ import { type CheckedNode, listed } from "./findings.ts";
 
 const LARGE_BYTES_MIN = 256 * 1024 * 1024;
 const LARGE_SHARE_MIN = 0.25;
+/** With the suffix, this is the longest name of a bucket. */
+const GROUPED_STEM_LENGTH_MAX = 55;
 
 /** Only the largest group is named. The next one shows when that is split. */
 export function largeGroupFindings(groups: readonly LargeGroup[]): Finding[] {
@@ -36,7 +38,10 @@ export function listingFindings(checked: readonly CheckedNode[]): Finding[] {
   const buckets = [...new Set(busy.flatMap(({ groupableBuckets = [] }) => groupableBuckets))];
   if (buckets.length === 0) return [];
   const message = `Listings of few keys in ${listed(buckets)} take much time, because each reads all partitions.`;
-  const remedy = `Export and import the keys into ${buckets[0]}${GROUPED_SUFFIX}, where such a listing reads one.`;
+  const grouped = buckets[0]!.slice(0, GROUPED_STEM_LENGTH_MAX) + GROUPED_SUFFIX;
+  const remedy =
+    "In a grouped bucket such a listing reads one. Stop the writers, save a backup, and copy the keys and properties " +
+    `with \`hutch snapshot restore PLACE --bucket ${buckets[0]} --as ${grouped}\`.`;
   return [
     {
       code: "listings-want-group",

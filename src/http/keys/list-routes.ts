@@ -103,9 +103,14 @@ function noteWork(exchange: Exchange, ...work: Parameters<typeof costOfPage>): v
   const { bucket, query, services } = exchange;
   addCost(exchange, costOfPage(...work));
   const isOfOneOwner =
-    partitions > 1 && keys <= OWNED_KEYS_MAX && (query.bytes("prefix")?.length ?? 0) > 0;
+    partitions > 1 && keys <= OWNED_KEYS_MAX && isWholeGroup(query.bytes("prefix"));
   if (isOfOneOwner && !isGroupedName(bucket))
     services.admission.heavy.times.addGroupable(bucket, costOfPage(partitions, 0, 0, 0));
+}
+
+/** `ann/` would be a group. `users/ann/` would share one partition with all users, and `ann:` would read them all. */
+function isWholeGroup(prefix: Uint8Array = EMPTY_BYTES): boolean {
+  return prefix.length > 1 && prefix.indexOf("/".charCodeAt(0)) === prefix.length - 1;
 }
 
 function listRequestOf(exchange: Exchange): ListRequest {

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { withoutKeys } from "../../../src/cli/admin/doctor-report.ts";
 import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
-import { largeGroupFindings } from "../../../src/http/findings/group-findings.ts";
+import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
+import { hutch } from "../../harness/node-process.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { ClusterReport } from "../../../src/cluster/interface/admin/cluster-report.ts";
 
@@ -42,4 +43,29 @@ test("a read-only bucket gets a note, and no finding", () => {
   const report = sim.json(0, "/v1/cluster/findings");
   expect(report).toEqual({ ...before, readOnlyBuckets: ["users"] });
   expect(doctorLines(report, 80).at(-1)).toContain("hutch buckets set users --read-only false");
+});
+
+test("only listings of a whole group get the advice to restore into groups", () => {
+  const cluster = new ScriptedCluster(1, { flags: { partitions: "256" } });
+  const adviceAfter = (...prefixes) => {
+    for (const prefix of prefixes)
+      for (let count = 0; count < 1300; count++)
+        cluster.sim.request(0, `/v1/kv/demo?prefix=${prefix}`);
+    const { findings } = cluster.sim.json(0, "/v1/cluster/findings");
+    return findings.find(({ code }) => code === "listings-want-group")?.remedy;
+  };
+  cluster.nodes[0].put("u1/1", "v");
+  expect(adviceAfter("users/u1/", "u1:")).toBeUndefined();
+  expect(adviceAfter("u1/")).toContain("restore PLACE --bucket demo --as demo:grouped");
+}, 60_000);
+
+test("the advice to group sets no exit code", async () => {
+  const findings = listingFindings([{ name: "n1", groupableBuckets: ["demo"] }]);
+  using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => Response.json({ findings, versions: [] }, { headers: { "X-Node": "n1" } }),
+  });
+  const { exitCode, stdout } = await hutch(["doctor", "--url", node.url.origin]);
+  expect([exitCode, stdout]).toEqual([0, expect.stringContaining("demo:grouped")]);
 });
