@@ -183,20 +183,55 @@ async function collected(stream) {
 }
 
 // src/client/values/known-options.ts
+var CALL = ["signal", "timeoutMs", "consistency"];
+var READ = [...CALL, "maxStalenessMs", "resolve", "writeBack", "touch"];
+var CHANGE = [...CALL, "context", "ifMatch", "ifNoneMatch", "idempotencyKey"];
+var STORED = ["expiresAt", "metadata", "contentType", "contentEncoding"];
+var VALUE = [...STORED, "ttl"];
+var RANGE_OPTIONS = [
+  "start",
+  "end",
+  "cursor",
+  "limit",
+  "take",
+  "delimiter"
+];
+var LIST = [...CALL, ...RANGE_OPTIONS, "prefix", "isReverse"];
+var ENTRY = [...STORED, "kind", "key", "value", "etag", "context"];
+var OF_METHODS = {
+  get: READ,
+  getEntry: READ,
+  has: CALL,
+  touch: [...CALL, "ttl"],
+  getOrSet: [...READ, ...VALUE, "idempotencyKey", "onError"],
+  put: [...CHANGE, ...VALUE],
+  add: [...CHANGE, ...VALUE, "prefix"],
+  upload: [...CHANGE, ...VALUE, "onProgress"],
+  download: [...CALL, "range", "dot", "onProgress"],
+  delete: CHANGE,
+  deletePrefix: [...CALL, "all", "dryRun", ...RANGE_OPTIONS, "prefix"],
+  patch: [...CHANGE, "ttl", "expiresAt"],
+  update: [...READ, ...VALUE, "context", "idempotencyKey"],
+  lease: [...CALL, "ttl", "wait"],
+  list: LIST,
+  keys: LIST,
+  entries: LIST,
+  watch: ["signal", "prefix", "since", "onReady", "onMarker"],
+  batch: [...CALL, "idempotencyKey"],
+  ensure: [...CALL, "resizeCaches"],
+  json: CALL
+};
+var CALL_OPTIONS = new Set([
+  ...Object.values(OF_METHODS).flat(),
+  ...ENTRY
+]);
 var KNOWN_OPTIONS = {
+  ...OF_METHODS,
   client: [
     ...["urls", "token", "ca", "fetch", "timeoutMs", "retries", "concurrency", "coalesce"],
     ...["consistency", "session", "routing", "platform"]
   ],
-  bucket: ["codec", "resolve", "consistency", "maxStalenessMs"],
-  call: [
-    ...["signal", "timeoutMs", "consistency", "maxStalenessMs", "resolve", "writeBack", "context"],
-    ...["ttl", "expiresAt", "touch", "ifMatch", "ifNoneMatch", "idempotencyKey", "metadata"],
-    ...["contentType", "contentEncoding", "range", "dot", "onProgress", "onError", "wait"],
-    ...["prefix", "start", "end", "isReverse", "limit", "cursor", "delimiter", "all", "dryRun"],
-    ...["take", "since", "onReady", "onMarker", "resizeCaches"],
-    ...["kind", "key", "value", "etag"]
-  ]
+  bucket: ["codec", "resolve", "consistency", "maxStalenessMs"]
 };
 var EXPIRY = /^(?:ttl|[ep]x(?:at)?|expiration(?:Ttl)?|expires?(?:In|At))$/i;
 var ADVICE = [
@@ -204,30 +239,42 @@ var ADVICE = [
   [/^nx$/i, '; use ifNoneMatch: "*"'],
   [/^xx$/i, '; use ifMatch: "*"']
 ];
-function warnOfUnknownOptions(options, owner, platform) {
+function warnOfUnknownOptions(options, owner, platform, hasResolver = false) {
   if (typeof options !== "object")
     return;
-  const isBatch = owner === "batch";
-  const known = KNOWN_OPTIONS[isBatch ? "call" : owner];
+  const known = KNOWN_OPTIONS[owner];
   for (const name in options) {
-    if (known.includes(name) && !(isBatch && EXPIRY.test(name)))
+    if (name === "metadata")
+      warnOfLostMetadata(Reflect.get(options, name), platform);
+    if (known.includes(name) || Reflect.get(options, name) === undefined)
       continue;
-    if (Reflect.get(options, name) === undefined)
+    if ("kind" in options && ENTRY.includes(name))
       continue;
-    const where = owner === "call" ? "" : owner === "client" ? " of the client" : ` of ${owner}()`;
+    if (known === READ && VALUE.includes(name) && (hasResolver || ("resolve" in options)))
+      continue;
+    const where = owner === "client" ? "the client" : `${owner}()`;
     const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
-    platform.warn?.(`the option "${name}"${where} has no effect${advice}`);
+    platform.warn?.(`the option "${name}" of ${where} has no effect${advice}`);
   }
+}
+function warnOfLostMetadata(metadata, platform) {
+  for (const [name, value] of Object.entries(metadata ?? {}))
+    if (typeof value !== "string" && (!value?.toString || String(value).includes("[object ")))
+      platform.warn?.(`the metadata "${name}" is no string, and will not be read back as it is; use JSON.stringify, or omit it`);
 }
 
 // src/client/values/arguments.ts
+var NULLABLE = [...RANGE_OPTIONS, "prefix", "since", "dot", "contentType"];
 function takeOptions(options) {
   const taken = { ...options };
   if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype) {
-    for (const name of KNOWN_OPTIONS.call)
+    for (const name of CALL_OPTIONS)
       if (name in options)
         taken[name] = Reflect.get(options, name);
   }
+  for (const name in taken)
+    if (taken[name] === null && NULLABLE.includes(name))
+      delete taken[name];
   const { metadata, range } = taken;
   if (metadata)
     taken["metadata"] = { ...metadata };
@@ -507,7 +554,7 @@ function unsendable(what, wanted) {
 function addressOf(url, { path, query }) {
   if (query === undefined)
     return url + path;
-  const parameters = Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => `${name}=${escaped(value)}`);
+  const parameters = Object.entries(query).filter(([, value]) => (value ?? "") !== "").map(([name, value]) => `${name}=${escaped(value)}`);
   return url + path + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
 }
 function escaped(value) {
@@ -1167,6 +1214,7 @@ var webPlatform = {
   nowMs: () => performance.now(),
   wallMs: () => outsideRender(Date.now),
   random: () => outsideRender(Math.random),
+  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
     return () => clearTimeout(timer);
@@ -1899,6 +1947,9 @@ class KeyWrites {
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }
 }
+function commutes(change, { ifMatch, ifNoneMatch }) {
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
+}
 
 // src/base/text/spellings.ts
 var SECOND_MS = 1000;
@@ -2280,7 +2331,7 @@ function listQuery(options, withValues) {
 var PAGE_KEYS = 1000;
 async function* pagesOf(options, read) {
   const { limit, take } = options;
-  for (let cursor = "", left = take ?? Infinity;left !== 0; ) {
+  for (let cursor = options.cursor ?? "", left = take ?? Infinity;left !== 0; ) {
     const page = await read({
       ...options,
       take: undefined,
@@ -2367,7 +2418,8 @@ class PrefixDeletion {
   }
 }
 async function deleteByPrefix(calls, bucket, prefix, options) {
-  const isDryRun = options.dryRun === true;
+  refuseRange(prefix, { ...options });
+  const isDryRun = !!options.dryRun;
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query };
@@ -2380,6 +2432,13 @@ async function deleteByPrefix(calls, bucket, prefix, options) {
   if (isDryRun)
     return answer;
   return new PrefixDeletion(calls, bucket, answer.id);
+}
+function refuseRange(prefix, options) {
+  const hasOtherPrefix = (options["prefix"] ?? prefix) !== prefix;
+  const name = hasOtherPrefix ? "prefix" : RANGE_OPTIONS.find((each) => (options[each] ?? "") !== "");
+  if (name === undefined)
+    return;
+  throw new RequestError("bad-request", `Cannot delete by prefix with the option "${name}": a job deletes the whole prefix; ` + "list the range with keys(), and delete its keys with batch()");
 }
 function unfinished(status) {
   const { id, state, deleted, failed, problem } = status;
@@ -2399,14 +2458,14 @@ async function changedOf(line, codecOf) {
 // src/client/operations/added-key.ts
 var DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
 var TICKS_PER_MS = 32 ** 2;
-var RANDOM_DIGITS = 7;
+var RANDOM_DIGITS = 14;
 var lastTicks = new WeakMap;
 function addedKey(platform) {
   const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
   const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
   lastTicks.set(platform, tick);
-  const random = () => digitsOf(Math.floor(platform.random() * 32 ** RANDOM_DIGITS), RANDOM_DIGITS);
-  return digitsOf(tick, 12) + random() + random();
+  const random = (platform.randomBytes ?? webPlatform.randomBytes)(RANDOM_DIGITS);
+  return digitsOf(tick, 12) + Array.from(random, (byte) => DIGITS[byte % 32]).join("");
 }
 function digitsOf(number, length) {
   return number.toString(32).padStart(length, "0").replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]);
@@ -2424,13 +2483,13 @@ class Bucket {
   #writes;
   constructor(name, calls, options) {
     const { consistency } = options;
-    this.name = name;
+    this.name = String(name);
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
-    this.#writes = new KeyWrites(name, this.#calls, this.#contexts, options.codec.contentType);
+    this.#writes = new KeyWrites(this.name, this.#calls, this.#contexts, options.codec.contentType);
   }
   async get(key, options = {}) {
-    options = this.#callOptions(options);
+    options = this.#callOptions(options, "get");
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     if (raw.kind === "value")
@@ -2441,7 +2500,7 @@ class Bucket {
     return entry.value;
   }
   async getEntry(key, options = {}) {
-    options = this.#callOptions(options);
+    options = this.#callOptions(options, "getEntry");
     return this.#entry(await this.#read(key, options), key, options);
   }
   #codecOf(key) {
@@ -2476,14 +2535,14 @@ class Bucket {
   async has(key, options = {}) {
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers };
-    return this.#calls.key(this.name, key, request, this.#callOptions(options), readPresence);
+    return this.#calls.key(this.name, key, request, this.#callOptions(options, "has"), readPresence);
   }
   async touch(key, options = {}) {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "touch");
     return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
   async getOrSet(key, compute, options = {}) {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "getOrSet");
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target = {
       bucket: this.name,
@@ -2495,20 +2554,20 @@ class Bucket {
     };
     return new GetOrSet(this.#calls, target, options).run(compute);
   }
-  #writeOptions(options) {
+  #writeOptions(options, method) {
     if (typeof options === "string" || typeof options === "number")
       this.#calls.platform.warn?.(`a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`);
-    return this.#callOptions(options);
+    return this.#callOptions(options, method);
   }
-  #rangeOptions(options) {
-    return typeof options === "string" ? { prefix: options } : this.#callOptions(options);
+  #rangeOptions(options, method) {
+    return typeof options === "string" ? { prefix: options } : this.#callOptions(options, method);
   }
-  #callOptions(options) {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+  #callOptions(options, method) {
+    warnOfUnknownOptions(options, method, this.#calls.platform, !!this.#options.resolve);
     return takeOptions(options);
   }
   async put(key, value, options = {}) {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "put");
     const [body, write] = this.#contentOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
   }
@@ -2526,7 +2585,11 @@ class Bucket {
     return this.#calls.order.run([`${this.name}/${key}`], isCommuting, write);
   }
   async upload(key, source, options = {}) {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = this.#writeOptions(options);
+    const {
+      onProgress,
+      timeoutMs = UPLOAD_SILENT_MS,
+      ...others
+    } = this.#writeOptions(options, "upload");
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -2537,7 +2600,7 @@ class Bucket {
     }
   }
   async download(key, options = {}) {
-    const begun = await this.#calls.download(this.name, key, this.#callOptions(options));
+    const begun = await this.#calls.download(this.name, key, this.#callOptions(options, "download"));
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -2551,13 +2614,13 @@ class Bucket {
     return { key, stream, sizeBytes, ...facts };
   }
   delete(key, options = {}) {
-    return this.#inTurn(key, (turn) => this.#writes.send(key, this.#callOptions(options), undefined, turn));
+    return this.#inTurn(key, (turn) => this.#writes.send(key, this.#callOptions(options, "delete"), undefined, turn));
   }
   deletePrefix(prefix, options = {}) {
-    return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options));
+    return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options, "deletePrefix"));
   }
   async patch(key, change, options = {}) {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -2577,7 +2640,7 @@ class Bucket {
     return entry.value;
   }
   async add(value, options = {}) {
-    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
+    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
     const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
     if (!(idempotencyKey || ifMatch || ifNoneMatch))
@@ -2594,7 +2657,7 @@ class Bucket {
     });
   }
   update(key, change, options = {}) {
-    return this.#inTurn(key, (turn) => this.#update(key, change, this.#writeOptions(options), turn));
+    return this.#inTurn(key, (turn) => this.#update(key, change, this.#writeOptions(options, "update"), turn));
   }
   async #update(key, change, options, turn) {
     const { resolve: _, writeBack: __, ...write } = options;
@@ -2628,13 +2691,13 @@ class Bucket {
       put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
       delete: (_, write) => texts.delete(key, write)
     };
-    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
+    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
   }
   async list(options = {}) {
-    return listedPage(await this.#page(this.#rangeOptions(options), false, false));
+    return listedPage(await this.#page(this.#rangeOptions(options, "list"), false, false));
   }
   keys(options = {}) {
-    return this.#keys(this.#rangeOptions(options));
+    return this.#keys(this.#rangeOptions(options, "keys"));
   }
   async* #keys(options) {
     for await (const page of this.#pages(options, false))
@@ -2642,7 +2705,7 @@ class Bucket {
         yield key;
   }
   entries(options = {}) {
-    return this.#entries(this.#rangeOptions(options));
+    return this.#entries(this.#rangeOptions(options, "entries"));
   }
   async* #entries(options) {
     for await (const page of this.#pages(options, true)) {
@@ -2654,7 +2717,7 @@ class Bucket {
     }
   }
   watch(options = {}) {
-    return this.#watch(this.#rangeOptions(options));
+    return this.#watch(this.#rangeOptions(options, "watch"));
   }
   async* #watch(options) {
     const { since = "", onReady, onMarker } = options;
@@ -2670,8 +2733,7 @@ class Bucket {
     }
   }
   async batch(operations, options = {}) {
-    warnOfUnknownOptions(options, "batch", this.#calls.platform);
-    options = takeOptions(options);
+    options = this.#callOptions(options, "batch");
     operations = operations.map(takeOptions);
     const calls = this.#calls;
     const writes = operations.filter(({ op }) => op !== "get");
@@ -2754,9 +2816,6 @@ class Bucket {
   #pages(options, withValues) {
     return pagesOf(options, (page) => this.#page(page, withValues, true));
   }
-}
-function commutes(change, { ifMatch, ifNoneMatch }) {
-  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
 }
 // src/base/machine/home.ts
 function atHome(path, home) {
@@ -4614,7 +4673,7 @@ class HutchClient {
     return new Bucket(name, this.#calls, { codec: json(), ...options });
   }
   ensure(buckets, options = {}) {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+    warnOfUnknownOptions(options, "ensure", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
   withSession(token = "") {
@@ -4624,7 +4683,7 @@ class HutchClient {
     return this.#calls.sessionToken;
   }
   json(path, options = {}) {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+    warnOfUnknownOptions(options, "json", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }

@@ -23,8 +23,8 @@ import { keeping, keptOf } from "./values/kept.ts";
 import { ContextMemory } from "./operations/context-memory.ts";
 import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
 import { sentKey, takeBytes, takeOptions, takeBody } from "./values/arguments.ts";
-import { warnOfUnknownOptions } from "./values/known-options.ts";
-import { KeyWrites } from "./operations/key-writes.ts";
+import { type Method, warnOfUnknownOptions } from "./values/known-options.ts";
+import { KeyWrites, commutes } from "./operations/key-writes.ts";
 import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import {
@@ -91,9 +91,9 @@ const UPDATE_PAUSE_MS_MAX = 500;
 
 /**
  * `undefined` if a computation may return that. Wrappers cannot implement overloads, and with a constraint in place of
- * this condition, `ReturnType` and `bind` would always see `undefined`.
+ * this condition, `ReturnType` and `bind` would always see `undefined`. The inner one keeps `any` out of the result.
  */
-type Missing<Result> = Result extends undefined ? Result : never;
+type Missing<Result> = Result extends undefined ? (unknown extends Result ? never : Result) : never;
 
 export interface BucketOptions<Value, Input = Value> {
   readonly codec: Codec<Value, Input>;
@@ -113,10 +113,11 @@ export class Bucket<Value, Input = Value> {
 
   constructor(name: string, calls: Calls, options: BucketOptions<Value, Input>) {
     const { consistency } = options;
-    this.name = name;
+    // JavaScript callers may pass a number.
+    this.name = String(name);
     this.#calls = consistency === undefined ? calls : calls.with({ consistency });
     this.#options = options;
-    this.#writes = new KeyWrites(name, this.#calls, this.#contexts, options.codec.contentType);
+    this.#writes = new KeyWrites(this.name, this.#calls, this.#contexts, options.codec.contentType);
   }
 
   /**
@@ -125,7 +126,7 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values and nothing resolves them
    */
   async get(key: string, options: ReadOptions<Value, Input> = {}): Promise<Value | undefined> {
-    options = this.#callOptions(options);
+    options = this.#callOptions(options, "get");
     const reading = this.#read(key, options);
     const raw = "then" in reading ? await reading : reading;
     // Looking through all headers for metadata is a third of what a read costs here.
@@ -137,7 +138,7 @@ export class Bucket<Value, Input = Value> {
 
   /** Returns the value with its metadata, its siblings if nothing resolves them, or an absent entry. */
   async getEntry(key: string, options: ReadOptions<Value, Input> = {}): Promise<Entry<Value>> {
-    options = this.#callOptions(options);
+    options = this.#callOptions(options, "getEntry");
     return this.#entry(await this.#read(key, options), key, options);
   }
 
@@ -203,7 +204,13 @@ export class Bucket<Value, Input = Value> {
     // Node closes its connection after each HEAD.
     const headers = { "If-None-Match": "*" };
     const request = { method: "GET", path: keyPath(this.name, key), headers } as const;
-    return this.#calls.key(this.name, key, request, this.#callOptions(options), readPresence);
+    return this.#calls.key(
+      this.name,
+      key,
+      request,
+      this.#callOptions(options, "has"),
+      readPresence,
+    );
   }
 
   /**
@@ -211,7 +218,7 @@ export class Bucket<Value, Input = Value> {
    * or version, or shortens its life. It writes nothing while nine tenths of `ttl` are left.
    */
   async touch(key: string, options: TouchOptions = {}): Promise<boolean> {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "touch");
     return this.#calls.touch(this.name, key, options.ttl, options, readPresence);
   }
 
@@ -231,7 +238,7 @@ export class Bucket<Value, Input = Value> {
     compute: () => Input | undefined | Promise<Input | undefined>,
     options: GetOrSetOptions = {},
   ): Promise<Value | undefined> {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "getOrSet");
     // The handle's own contexts stay as they are.
     const own = new Bucket(this.name, this.#calls, this.#options);
     const target: CachedKey<Value, Input> = {
@@ -245,27 +252,30 @@ export class Bucket<Value, Input = Value> {
     return new GetOrSet(this.#calls, target, options).run(compute);
   }
 
-  #writeOptions<Options extends object>(options: Options): Options {
+  #writeOptions<Options extends object>(options: Options, method: Method): Options {
     if (typeof options === "string" || typeof options === "number")
       this.#calls.platform.warn?.(
         `a ${typeof options} in place of the options has no effect; pass a TTL as { ttl: "5m" }`,
       );
-    return this.#callOptions(options);
+    return this.#callOptions(options, method);
   }
 
   /** JavaScript callers pass a prefix as it is. */
-  #rangeOptions<Options extends object>(options: Options): Options | { readonly prefix: string } {
-    return typeof options === "string" ? { prefix: options } : this.#callOptions(options);
+  #rangeOptions<Options extends object>(
+    options: Options,
+    method: Method,
+  ): Options | { readonly prefix: string } {
+    return typeof options === "string" ? { prefix: options } : this.#callOptions(options, method);
   }
 
-  #callOptions<Options extends object>(options: Options): Options {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+  #callOptions<Options extends object>(options: Options, method: Method): Options {
+    warnOfUnknownOptions(options, method, this.#calls.platform, !!this.#options.resolve);
     return takeOptions(options);
   }
 
   /** Writes a value that replaces the versions which this handle has read, or those that `context` covers. */
   async put(key: string, value: Input, options: WriteOptions = {}): Promise<Written> {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "put");
     const [body, write] = this.#contentOf(value, options);
     return this.#inTurn(key, (turn) => this.#writes.send(key, write, body, turn));
   }
@@ -298,7 +308,11 @@ export class Bucket<Value, Input = Value> {
    *   await media.upload("video.mp4", file, { onProgress: (done, total) => show(done, total) });
    */
   async upload(key: string, source: UploadSource, options: UploadOptions = {}): Promise<Written> {
-    const { onProgress, timeoutMs = UPLOAD_SILENT_MS, ...others } = this.#writeOptions(options);
+    const {
+      onProgress,
+      timeoutMs = UPLOAD_SILENT_MS,
+      ...others
+    } = this.#writeOptions(options, "upload");
     const body = new Upload(takeBytes(source) ?? source, this.#calls.platform, onProgress);
     const contentType = options.contentType ?? (source instanceof Blob ? source.type : "");
     const write = { ...others, timeoutMs, contentType };
@@ -319,7 +333,11 @@ export class Bucket<Value, Input = Value> {
    * @throws SiblingsError where there are several values; `dot` names one of them
    */
   async download(key: string, options: DownloadOptions = {}): Promise<Download | undefined> {
-    const begun = await this.#calls.download(this.name, key, this.#callOptions(options));
+    const begun = await this.#calls.download(
+      this.name,
+      key,
+      this.#callOptions(options, "download"),
+    );
     if (begun instanceof Response) {
       const entry = await entryOf(await readRawEntry(begun), key, bytes());
       this.#contexts.read(key, entry.context, entry.kind === "absent");
@@ -335,7 +353,7 @@ export class Bucket<Value, Input = Value> {
   /** Deletes a key. An absent key is no error. */
   delete(key: string, options: WriteOptions = {}): Promise<Written> {
     return this.#inTurn(key, (turn) =>
-      this.#writes.send(key, this.#callOptions(options), undefined, turn),
+      this.#writes.send(key, this.#callOptions(options, "delete"), undefined, turn),
     );
   }
 
@@ -355,7 +373,12 @@ export class Bucket<Value, Input = Value> {
     prefix: string,
     options: DeletePrefixOptions = {},
   ): Promise<PrefixDeletion | DeletionPreview> {
-    return deleteByPrefix(this.#calls, this.name, prefix, this.#callOptions(options));
+    return deleteByPrefix(
+      this.#calls,
+      this.name,
+      prefix,
+      this.#callOptions(options, "deletePrefix"),
+    );
   }
 
   /**
@@ -371,7 +394,7 @@ export class Bucket<Value, Input = Value> {
     change: Patch | NoInfer<Given>,
     options: PatchOptions = {},
   ): Promise<Value | undefined> {
-    options = this.#writeOptions(options);
+    options = this.#writeOptions(options, "patch");
     const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     const headers = writeHeaders({ ...options, contentType: "application/json", idempotencyKey });
     const body = JSON.stringify(change);
@@ -393,7 +416,7 @@ export class Bucket<Value, Input = Value> {
   /** Writes a value under a new key, which sorts by time. An own `idempotencyKey` determines the key instead. */
   async add(value: Input, options: AddOptions = {}): Promise<Written> {
     // `values.map(bucket.add, bucket)` passes an index as the options.
-    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options);
+    options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
     const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
     if (!(idempotencyKey || ifMatch || ifNoneMatch))
@@ -434,7 +457,7 @@ export class Bucket<Value, Input = Value> {
     options: UpdateOptions<Value, Input> = {},
   ): Promise<Updated<Value, Input>> {
     return this.#inTurn(key, (turn) =>
-      this.#update(key, change, this.#writeOptions(options), turn),
+      this.#update(key, change, this.#writeOptions(options, "update"), turn),
     );
   }
 
@@ -484,17 +507,17 @@ export class Bucket<Value, Input = Value> {
           : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
       delete: (_, write) => texts.delete(key, write),
     };
-    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options));
+    return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
   }
 
   /** One page of keys in byte order. */
   async list(options: PageOptions = {}): Promise<ListedPage> {
-    return listedPage(await this.#page(this.#rangeOptions(options), false, false));
+    return listedPage(await this.#page(this.#rangeOptions(options, "list"), false, false));
   }
 
   /** All keys in byte order. A key that is not UTF-8 comes as base64url: `entries` and `list` tell which those are. */
   keys(options: ListOptions = {}): AsyncGenerator<string, void, undefined> {
-    return this.#keys(this.#rangeOptions(options));
+    return this.#keys(this.#rangeOptions(options, "keys"));
   }
 
   async *#keys(options: ListOptions): AsyncGenerator<string, void, undefined> {
@@ -509,7 +532,7 @@ export class Bucket<Value, Input = Value> {
   entries(
     options: ListOptions = {},
   ): AsyncGenerator<ListedKey & { readonly entry: Entry<Value> | FailedEntry }, void, undefined> {
-    return this.#entries(this.#rangeOptions(options));
+    return this.#entries(this.#rangeOptions(options, "entries"));
   }
 
   async *#entries(
@@ -531,7 +554,7 @@ export class Bucket<Value, Input = Value> {
    * @throws RequestError `too-old` if `since` is older than the retention of tombstones
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Changed<Value>, void, undefined> {
-    return this.#watch(this.#rangeOptions(options));
+    return this.#watch(this.#rangeOptions(options, "watch"));
   }
 
   async *#watch(options: WatchOptions): AsyncGenerator<Changed<Value>, void, undefined> {
@@ -555,8 +578,7 @@ export class Bucket<Value, Input = Value> {
     operations: readonly BatchOperation<Input>[],
     options: CallOptions & { readonly idempotencyKey?: string } = {},
   ): Promise<BatchResult<Value>[]> {
-    warnOfUnknownOptions(options, "batch", this.#calls.platform);
-    options = takeOptions(options);
+    options = this.#callOptions(options, "batch");
     operations = operations.map(takeOptions);
     const calls = this.#calls;
     const writes = operations.filter(({ op }) => op !== "get");
@@ -672,10 +694,4 @@ export class Bucket<Value, Input = Value> {
   #pages(options: ListOptions, withValues: boolean): AsyncGenerator<PageJson, void, undefined> {
     return pagesOf(options, (page) => this.#page(page, withValues, true));
   }
-}
-
-/** Increments and additions without a condition give the same value in any order. */
-function commutes(change: Patch, { ifMatch, ifNoneMatch }: PatchOptions): boolean {
-  // A JavaScript caller may pass anything, which the node refuses.
-  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
 }

@@ -119,7 +119,7 @@ export class HutchClient {
    * bucket is not empty, or if a cache would be emptied
    */
   ensure(buckets: BucketDeclarations, options: EnsureOptions = {}): Promise<string[]> {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+    warnOfUnknownOptions(options, "ensure", this.#calls.platform);
     return ensureBuckets(this.#calls, buckets, options);
   }
 
@@ -141,7 +141,7 @@ export class HutchClient {
 
   /** Any other JSON response of a node, such as `/v1/cluster`. */
   json(path: string, options: CallOptions = {}): Promise<unknown> {
-    warnOfUnknownOptions(options, "call", this.#calls.platform);
+    warnOfUnknownOptions(options, "json", this.#calls.platform);
     return this.#calls.any({ method: "GET", path }, false, options, readJson);
   }
 }

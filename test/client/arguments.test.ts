@@ -1,5 +1,5 @@
 /** Arguments that only JavaScript can pass. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { Readable } from "node:stream";
 import { type Bucket, HutchClient, ValueError, text } from "../../src/client/index.ts";
 import { hutchDriver } from "../../src/adapters/unstorage.ts";
@@ -141,13 +141,13 @@ const LISTINGS: Readonly<
 
 test.each(Object.entries(LISTINGS))(
   "%s takes a text as its prefix, and warns of an unknown option",
-  async (_, list) => {
+  async (name, list) => {
     const warnings: string[] = [];
     const bucket = clientOf(warnings).bucket("tenants");
     for (const key of ["acme/1", "other/1"]) await bucket.put(key, 1);
     expect(await list(bucket, "acme/" as never)).toEqual(["acme/1"]);
     await list(bucket, { match: "acme/*", limit: 5 } as never);
-    expect(warnings).toEqual(['the option "match" has no effect']);
+    expect(warnings).toEqual([`the option "match" of ${name}() has no effect`]);
   },
 );
 
@@ -232,4 +232,83 @@ test("values that JSON can hold are stored as before", async () => {
     await bucket.put("held", value);
     expect(await bucket.get("held")).toEqual(JSON.parse(JSON.stringify(value)));
   }
+});
+
+test.each(Object.entries(LISTINGS))(
+  "%s obeys a cursor, and takes null for absent",
+  async (_, list) => {
+    const bucket = clientOf().bucket("paged");
+    for (const key of ["a", "m", "z"]) await bucket.put(key, 1);
+    const { cursor } = await bucket.list({ limit: 1 });
+    expect(await list(bucket, { cursor })).toEqual(["m", "z"]);
+    for (const name of ["prefix", "start", "end", "cursor", "limit", "take", "delimiter"])
+      expect(await list(bucket, { [name]: null }), name).toEqual(["a", "m", "z"]);
+  },
+);
+
+test("null is no prefix of add, and lifts no condition", async () => {
+  const bucket = clientOf().bucket("b");
+  const { key } = await bucket.add(1, { prefix: null });
+  expect(key).toHaveLength(26);
+  await expect(bucket.put(key, 2, { ifMatch: null })).rejects.toThrow();
+});
+
+test("a bucket may be named by a number", async () => {
+  const bucket = clientOf().bucket(2026);
+  await bucket.put("k", 1);
+  for (const list of Object.values(LISTINGS)) expect(await list(bucket)).toEqual(["k"]);
+});
+
+test("a deletion refuses a range, in the client and over REST", async () => {
+  const bucket = clientOf().bucket("ranged");
+  await bucket.put("a/5", 1);
+  for (const name of ["start", "end", "cursor", "limit", "delimiter"]) {
+    const url = `${NODE_URL}/v1/deletions/ranged?prefix=a/&${name}=4`;
+    expect((await node.send(url, { method: "POST" })).status).toBe(400);
+    await expect(bucket.deletePrefix("a/", { [name]: "4" })).rejects.toThrow(`"${name}"`);
+  }
+  for (const options of [{ take: 0 }, { prefix: "a/4" }])
+    await expect(bucket.deletePrefix("a/", options)).rejects.toThrow("whole prefix");
+  expect(await bucket.deletePrefix("a/", { end: null, dryRun: 1 })).toMatchObject({ count: 1 });
+});
+
+test("a method warns of the options of other methods, and of metadata without a text", async () => {
+  const warnings = [];
+  const bucket = clientOf(warnings).bucket("warned");
+  for (const [name, call] of Object.entries({
+    prefix: () => bucket.put("k", 1, { prefix: "a/" }),
+    ttl: () => bucket.get("k", { ttl: 5 }),
+    ifMatch: () => bucket.update("k", () => 2, { ifMatch: '"1"' }),
+    since: () => bucket.list({ since: "5m" }),
+    end: () => bucket.watch({ end: "m" }),
+    user: () => bucket.put("k", 1, { metadata: { user: { id: 1 }, at: new Date(), n: 1 } }),
+    unset: () => bucket.add(1, { metadata: { unset: undefined } }),
+  })) {
+    await call();
+    expect(warnings.splice(0)).toEqual([expect.stringContaining(`"${name}"`)]);
+  }
+  await bucket.put("k", 3, await bucket.getEntry("k", { resolve: () => 1, ttl: 5 }));
+  await bucket.delete("k", await bucket.getEntry("k"));
+  expect(warnings).toEqual([]);
+});
+
+test("the keys of add do not depend on Math.random", async () => {
+  using _ = spyOn(Math, "random").mockReturnValue(0.5);
+  const randomPart = async () => (await clientOf().bucket("b").add(1)).key.slice(12);
+  expect(await randomPart()).not.toBe(await randomPart());
+});
+
+test("POST generates its key below a prefix, and a retry finds that key", async () => {
+  const post = (prefix, headers) =>
+    node.send(`${NODE_URL}/v1/kv/posts:grouped?prefix=${prefix}`, {
+      method: "POST",
+      body: "1",
+      headers,
+    });
+  for (const headers of [{}, { "Idempotency-Key": "once" }, { "Idempotency-Key": "once" }])
+    expect((await post("ann/", headers)).headers.get("Location")).toStartWith(
+      "/v1/kv/posts:grouped/ann/",
+    );
+  expect((await clientOf().bucket("posts:grouped").list("ann/")).keys).toHaveLength(2);
+  expect(await (await post("a".repeat(1020))).json()).toMatchObject({ code: "key-too-long" });
 });

@@ -160,6 +160,10 @@ test("wrappers of getOrSet and onReady compile, as in 0.4.0 and in 0.5.0", async
     (await themes.getOrSet("k", async () => ({ theme: "dark" }))).theme;
     (await pages.getOrSet("k", () => JSON.parse(""))).length;
     (await pages.getOrSet("k", async () => JSON.parse(""))).length;
+    // @ts-expect-error
+    (await pages.getOrSet("k", () => JSON.parse(""))).misspelled;
+    // @ts-expect-error
+    (await pages.getOrSet("k", async () => JSON.parse(""))).misspelled;
     (await pages.getOrSet("k", find))?.length;
     (await pages.getOrSet("k", () => undefined))?.length;
     (await pages.getOrSet("k", () => Math.random() ? find() : undefined))?.length;

@@ -11,6 +11,7 @@ export function simulatedPlatform(cluster: SimCluster, prng: Prng, send: Send): 
     nowMs: () => cluster.nowMs,
     wallMs: () => cluster.nowMs,
     random: () => prng.below(1000) / 1000,
+    randomBytes: (count) => prng.bytes(count),
     alarm(ms, ring) {
       let isSet = true;
       cluster.after(ms, () => isSet && ring());

@@ -9,7 +9,7 @@ import { webPlatform } from "../platform/web-platform.ts";
 
 const DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
 const TICKS_PER_MS = 32 ** 2;
-const RANDOM_DIGITS = 7;
+const RANDOM_DIGITS = 14;
 
 const lastTicks = new WeakMap<Platform, number>();
 
@@ -17,9 +17,8 @@ export function addedKey(platform: Platform): string {
   const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
   const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
   lastTicks.set(platform, tick);
-  const random = (): string =>
-    digitsOf(Math.floor(platform.random() * 32 ** RANDOM_DIGITS), RANDOM_DIGITS);
-  return digitsOf(tick, 12) + random() + random();
+  const random = (platform.randomBytes ?? webPlatform.randomBytes)(RANDOM_DIGITS);
+  return digitsOf(tick, 12) + Array.from(random, (byte) => DIGITS[byte % 32]).join("");
 }
 
 function digitsOf(number: number, length: number): string {

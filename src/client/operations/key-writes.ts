@@ -4,7 +4,7 @@ import { attempt } from "../../base/errors.ts";
 import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
 import { RequestError, isRefused } from "../values/errors.ts";
-import type { WriteOptions, Written } from "../values/types.ts";
+import type { Patch, PatchOptions, WriteOptions, Written } from "../values/types.ts";
 import { readWritten } from "../wire/readings.ts";
 import {
   type HeaderFields,
@@ -143,4 +143,10 @@ export class KeyWrites {
       return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
   }
+}
+
+/** Increments and additions without a condition give the same value in any order. */
+export function commutes(change: Patch, { ifMatch, ifNoneMatch }: PatchOptions): boolean {
+  // A JavaScript caller may pass anything, which the node refuses.
+  return !(ifMatch || ifNoneMatch || change?.set || change?.remove || change?.delete);
 }

@@ -4,6 +4,8 @@ import { HutchError } from "../../base/errors.ts";
 import type { Calls } from "./calls.ts";
 import { sleep } from "../platform/platform.ts";
 import { readJson } from "../wire/readings.ts";
+import { RequestError } from "../values/errors.ts";
+import { RANGE_OPTIONS } from "../values/known-options.ts";
 import type { CallOptions } from "../values/types.ts";
 import { bucketPath } from "../wire/wire.ts";
 
@@ -89,7 +91,8 @@ export async function deleteByPrefix(
   prefix: string,
   options: DeletePrefixOptions & { readonly dryRun?: boolean | undefined },
 ): Promise<PrefixDeletion | DeletionPreview> {
-  const isDryRun = options.dryRun === true;
+  refuseRange(prefix, { ...options });
+  const isDryRun = !!options.dryRun;
   const all = options.all === true ? 1 : undefined;
   const query = { prefix, all, "dry-run": isDryRun ? 1 : undefined };
   const request = { method: "POST", path: bucketPath("deletions", bucket), query } as const;
@@ -100,6 +103,20 @@ export async function deleteByPrefix(
   // The route responds with these two shapes.
   if (isDryRun) return answer as DeletionPreview;
   return new PrefixDeletion(calls, bucket, (answer as DeletionStatus).id);
+}
+
+/** The options of a listing may select fewer keys than the job would delete. */
+function refuseRange(prefix: string, options: Readonly<Record<string, unknown>>): void {
+  const hasOtherPrefix = (options["prefix"] ?? prefix) !== prefix;
+  const name = hasOtherPrefix
+    ? "prefix"
+    : RANGE_OPTIONS.find((each) => (options[each] ?? "") !== "");
+  if (name === undefined) return;
+  throw new RequestError(
+    "bad-request",
+    `Cannot delete by prefix with the option "${name}": a job deletes the whole prefix; ` +
+      "list the range with keys(), and delete its keys with batch()",
+  );
 }
 
 /** The error for a job that has ended without deleting all its keys. */

@@ -18,7 +18,10 @@ const WARNINGS_MAX = 16;
  */
 export const IS_WORKERD: boolean = "WebSocketPair" in globalThis;
 
-export const webPlatform: Platform & { readonly wallMs: () => number } = {
+export const webPlatform: Platform & {
+  readonly wallMs: () => number;
+  readonly randomBytes: (count: number) => Uint8Array;
+} = {
   // Called without a receiver: some runtimes refuse `fetch` as a method of another object.
   send: (url, request) =>
     fetch(url, { ...request, ...pastProxy(url), ...pastNextCache(request, newIdempotencyKey) }),
@@ -29,6 +32,7 @@ export const webPlatform: Platform & { readonly wallMs: () => number } = {
   nowMs: () => performance.now(),
   wallMs: () => outsideRender(Date.now),
   random: () => outsideRender(Math.random),
+  randomBytes: (count) => outsideRender(() => crypto.getRandomValues(new Uint8Array(count))),
   alarm: (ms, ring) => {
     const timer = setTimeout(ring, ms);
     return () => clearTimeout(timer);

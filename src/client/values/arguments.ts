@@ -5,15 +5,18 @@
  */
 
 import { RequestError, ValueError } from "./errors.ts";
-import { KNOWN_OPTIONS } from "./known-options.ts";
+import { CALL_OPTIONS, RANGE_OPTIONS } from "./known-options.ts";
+
+/** For these, `null` means absent, as from `URLSearchParams.get`. A condition or a TTL must not vanish that way. */
+const NULLABLE = [...RANGE_OPTIONS, "prefix", "since", "dot", "contentType"];
 
 /** A spread alone would miss inherited options, such as the getters of a class. */
 export function takeOptions<Options extends object>(options: Options): Options {
   const taken = { ...options } as Record<string, unknown>;
   // `keys.map(bucket.get, bucket)` passes an index as the options.
   if (options === Object(options) && Object.getPrototypeOf(options) !== Object.prototype)
-    for (const name of KNOWN_OPTIONS.call)
-      if (name in options) taken[name] = Reflect.get(options, name);
+    for (const name of CALL_OPTIONS) if (name in options) taken[name] = Reflect.get(options, name);
+  for (const name in taken) if (taken[name] === null && NULLABLE.includes(name)) delete taken[name];
   const { metadata, range } = taken;
   if (metadata) taken["metadata"] = { ...metadata };
   if (Array.isArray(range)) taken["range"] = [...range];

@@ -55,7 +55,7 @@ export async function* pagesOf(
 ): AsyncGenerator<PageJson, void, undefined> {
   const { limit, take } = options;
   // A node refuses any other `take` than a whole number, as the `limit` that it becomes.
-  for (let cursor = "", left = take ?? Infinity; left !== 0;) {
+  for (let cursor = options.cursor ?? "", left = take ?? Infinity; left !== 0;) {
     const page = await read({
       ...options,
       take: undefined,

@@ -138,7 +138,7 @@ function unsendable(what: string, wanted: string): RequestError {
 export function addressOf(url: string, { path, query }: WireRequest): string {
   if (query === undefined) return url + path;
   const parameters = Object.entries(query)
-    .filter(([, value]) => value !== undefined && value !== "")
+    .filter(([, value]) => (value ?? "") !== "")
     .map(([name, value]) => `${name}=${escaped(value!)}`);
   return url + path + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
 }

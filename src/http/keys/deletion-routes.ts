@@ -25,6 +25,8 @@ import { spelledSwitch } from "../text/spelled.ts";
 
 const PATH = "/v1/deletions/";
 const JOB_ID = /^[0-9a-f]{16}\.(.+)$/;
+/** These narrow a listing. A deletion that ignored them would take more keys than that listing has shown. */
+const RANGE_PARAMETERS: readonly string[] = ["start", "end", "cursor", "limit", "delimiter"];
 const KEYS = z.array(z.object({ key: z.string().optional(), keyB64: z.string().optional() }));
 
 export const DELETION = z.object({
@@ -112,6 +114,7 @@ function deletionsOf({ services }: Exchange): PrefixDeletionApi {
 
 async function beginDeletion(exchange: Exchange): Promise<Response> {
   const bucket = bucketOf(exchange, PATH);
+  refuseRange(exchange);
   const prefix = prefixOf(exchange);
   exchange.grant?.requirePrefix(bucket, prefix);
   const deletions = deletionsOf(exchange);
@@ -123,6 +126,16 @@ async function beginDeletion(exchange: Exchange): Promise<Response> {
   }
   const job = await deletions.begin(bucket, prefix);
   return jsonAnswer(exchange, jobJson(job), 202, { Location: `${PATH}${bucket}/${job.id}` });
+}
+
+function refuseRange({ query }: Exchange): void {
+  const name = RANGE_PARAMETERS.find((each) => query.bytes(each)?.length);
+  if (name === undefined) return;
+  throw new HutchError(
+    "bad-request",
+    `Cannot delete by prefix with "${name}": a job deletes the whole prefix; ` +
+      "list the range, and delete its keys in batches",
+  );
 }
 
 /** An empty prefix is often an unset variable, so it counts only as `all`. */

@@ -272,10 +272,14 @@ async function writeIdempotentKey(exchange: Exchange, request: WriteRequest): Pr
 
 async function writeServerKey(
   exchange: Exchange,
-  key: string,
+  generated: string,
   request: WriteRequest,
 ): Promise<WrittenKey> {
+  const prefix = exchange.query.text("prefix") ?? "";
+  const key = prefix + generated;
   const allowed = allowedKey(exchange, utf8(key));
+  if (prefix !== "" && allowed.length > exchange.services.limits.keyBytesMax)
+    await refuseNewKey(exchange, exchange.bucket, allowed);
   return [key, await exchange.services.kv.keys.write(exchange.bucket, allowed, request)];
 }
 

@@ -7,9 +7,9 @@ import { type DeletePrefixOptions, type DeletionPreview, type PrefixDeletion } f
 export declare const UPDATE_ATTEMPTS_MAX = 10;
 /**
 * `undefined` if a computation may return that. Wrappers cannot implement overloads, and with a constraint in place of
-* this condition, `ReturnType` and `bind` would always see `undefined`.
+* this condition, `ReturnType` and `bind` would always see `undefined`. The inner one keeps `any` out of the result.
 */
-type Missing<Result> = Result extends undefined ? Result : never;
+type Missing<Result> = Result extends undefined ? (unknown extends Result ? never : Result) : never;
 export interface BucketOptions<
 	Value,
 	Input = Value

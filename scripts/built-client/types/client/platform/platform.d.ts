@@ -40,6 +40,8 @@ export interface Platform {
 	readonly nowMs: () => number;
 	/** Evenly in [0, 1). */
 	readonly random: () => number;
+	/** Unpredictable bytes, for the keys of `add`. Default: those of `crypto`. */
+	readonly randomBytes?: (count: number) => Uint8Array;
 	/** Calls `ring` once after `ms`, unless the returned function is called first. */
 	readonly alarm: (ms: number, ring: () => void) => () => void;
 	/** A fresh value for each write: at most 64 characters, never used twice. */

@@ -207,6 +207,8 @@ export interface ListOptions extends CallOptions {
 	readonly start?: string | undefined;
 	/** Exclusive. */
 	readonly end?: string | undefined;
+	/** Continues after the page of `list` that has returned it. */
+	readonly cursor?: string | undefined;
 	readonly isReverse?: boolean | undefined;
 	/** Keys of one page, 1 to 10,000; of the iterators: how many are fetched at a time. */
 	readonly limit?: number | undefined;
@@ -218,7 +220,6 @@ export interface AddOptions extends WriteOptions {
 	readonly prefix?: string | undefined;
 }
 export interface PageOptions extends ListOptions {
-	readonly cursor?: string | undefined;
 	/** Groups keys into `prefixes` by the part before this delimiter. */
 	readonly delimiter?: string | undefined;
 }
