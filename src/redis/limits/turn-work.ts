@@ -4,6 +4,9 @@
  * turn. The newest call goes first in every second turn, so a client with one command does not wait behind a long
  * pipeline. The oldest goes first in the other turns, so none waits for ever.
  *
+ * `Turns` does not fit here: it serves a bucket's tasks in order of arrival, so a command would wait for the whole
+ * pipeline before it.
+ *
  * Each waiting call is an unanswered command of a client, so the limits on those bound their number.
  */
 import type { Clock } from "../../ports/clock.ts";

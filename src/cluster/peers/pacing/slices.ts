@@ -1,6 +1,9 @@
 /**
  * Cuts work on many entries into slices of about a millisecond, with a rest after each, so that no request waits long
  * for the event loop.
+ *
+ * These slices are not those of `Turns`. The pace already limits background work, and the scans of clients would use up
+ * a shared slice, which leaves repair about a ninth of its speed.
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { BackgroundPace } from "./background-pace.ts";
