@@ -71,6 +71,18 @@ test("a pool of 64 connections is not refused while a slow node serves each requ
   expect(statuses).toEqual(new Set([204]));
 });
 
+test("callers that return at once after a refusal are held back", () => {
+  const { cluster, put } = busyCluster("loops", 4);
+  const untilMs = cluster.nowMs + 5000;
+  const loop = async (_: unknown, at: number) => {
+    for (; cluster.nowMs < untilMs; await cluster.sleep(100)) await put(`loud/k${at}`);
+  };
+  const loops = Promise.all(Array.from({ length: 1500 }, loop));
+  cluster.world.run(5000);
+  expect(cluster.request(0, "/metrics").text).toMatch(/^hutch_admission_refusals_held \d{3}/m);
+  cluster.world.runUntil(loops);
+});
+
 test("requests that cannot wait overtake a burst together, and a standing queue one at a time", async () => {
   let nowMs = 0;
   const admission = new Admission({ monoMs: () => nowMs } as Clock);
@@ -91,7 +103,6 @@ test("every interface of keys is refused alike, and health and administration ar
   const { cluster, put } = busyCluster("doors");
   for (let at = 0; at < 8000; at++) cluster.after(at / 4, () => void put(`loud/k${at}`));
   cluster.world.run(1200);
-  expect(cluster.request(0, "/metrics").text).toMatch(/^hutch_admission_refusals_held [1-9]/m);
   const doors = [
     ["GET", "/v1/kv/loud/a"],
     ["PUT", "/v1/kv64/loud/YQ", "x"],

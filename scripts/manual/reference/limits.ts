@@ -214,7 +214,7 @@ const WAITS = [
   ["CPU time, if the call is [expensive](decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
   ["a slot of [admission control](decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
   ["memory for a page of a listing", `an eighth of the memory limit, at most ${size(SCAN_BYTES_MAX)}`, "the admitted listings", `${duration(HEAVY_PATIENCE_MS)} for the first page under \`/v1/kv\`; otherwise no limit`, "`hutch_scans_waiting`"],
-  [`its refusal, above ${held.FLOOD_REFUSALS} refusals a second`, "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
+  [`its refusal, once a second has had over ${held.FLOOD_REFUSALS} refusals, and ${held.FLOOD_RATIO} for each admission`, "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
 ];
 
 const WAITING = [

@@ -16,6 +16,8 @@ export class Lane<Waiter> {
   due = 0;
   readonly token: string;
   readonly bucket: string;
+  /** A new iterator skips the deleted entries of a set one by one, so the first waiter is remembered. */
+  #first: Waiter | undefined;
 
   constructor(token: string, bucket: string) {
     this.token = token;
@@ -23,7 +25,12 @@ export class Lane<Waiter> {
   }
 
   get first(): Waiter {
-    return this.waiters.values().next().value!; // an empty lane is removed
+    return (this.#first ??= this.waiters.values().next().value!); // an empty lane is removed
+  }
+
+  delete(waiter: Waiter): boolean {
+    if (waiter === this.#first) this.#first = undefined;
+    return this.waiters.delete(waiter);
   }
 }
 
@@ -93,7 +100,7 @@ export class FairQueue<Waiter> {
   }
 
   remove(lane: Lane<Waiter>, waiter: Waiter): void {
-    if (!lane.waiters.delete(waiter)) return;
+    if (!lane.delete(waiter)) return;
     this.size--;
     if (lane.waiters.size > 0) return;
     const lanes = this.#tokens.byName.get(lane.token)!.byName; // it had this lane

@@ -38,10 +38,14 @@ export function claimOf(
 ): Claim {
   return {
     bytes: Math.max(0, exchange.head.contentLength),
-    deadlineMs: Math.min(exchange.services.clock.monoMs() + patienceMs, beginByMsOf(exchange)),
+    deadlineMs: deadlineMsOf(exchange, patienceMs),
     signal: exchange.signal,
     refuse: () => respond(refusal(exchange)),
   };
+}
+
+function deadlineMsOf(exchange: Exchange, patienceMs: number): number {
+  return Math.min(exchange.services.clock.monoMs() + patienceMs, beginByMsOf(exchange));
 }
 
 /** All waits of a request share this deadline. It is `Infinity` unless the caller has named a time. */
@@ -70,15 +74,15 @@ export function whenAdmitted(
   const { contentLength, isChunked } = exchange.head;
   if (isChunked || contentLength > WAITING_BODY_BYTES_MAX)
     return (isRefused ? undefined : admission.overtake(run)) ?? refusal(exchange);
+  if (isRefused) return heldRefusal(exchange, patienceMs);
   return new Promise((resolve) => {
-    const claim = claimOf(exchange, patienceMs, resolve);
-    if (isRefused) return admission.heldRefusals.refuse(claim);
+    const { bytes, deadlineMs, signal, refuse } = claimOf(exchange, patienceMs, resolve);
     const begin = (waitedMs: number): void => {
       exchange.queuedMs += waitedMs;
       exchange.waited("admission", waitedMs, "");
       resolve(run());
     };
-    admission.wait({ ...claim, token, bucket, begin });
+    admission.wait({ token, bucket, bytes, deadlineMs, signal, begin, refuse });
   });
 }
 
@@ -97,6 +101,17 @@ export async function asOperations<Result>(
   } finally {
     load.end(slots, generation);
   }
+}
+
+/** Refuses a request that has not waited. The response is made first, so that the exchange is not kept. */
+export function heldRefusal(exchange: Exchange, patienceMs: number): Response | Promise<Response> {
+  const response = refusal(exchange);
+  const bytes = Math.max(0, exchange.head.contentLength);
+  const held = exchange.services.admission.heldRefusals.hold(
+    bytes,
+    deadlineMsOf(exchange, patienceMs),
+  );
+  return held?.then(() => response) ?? response;
 }
 
 /** There may be several for each request that is served, so it makes no `Error` and no line in the log. */

@@ -1,7 +1,12 @@
 /** A request of HTTP that may be expensive (`gate/heavy-calls.ts`): it waits in its lane, and reports its cost. */
 import { costOfBytes } from "../../quorum/call-cost.ts";
 import { type CallLane, HEAVY_MS, type HeavyCall, UNKNOWN_COST } from "../gate/heavy-calls.ts";
-import { WAITING_BODY_BYTES_MAX, admissionOffsetOf, claimOf } from "./admitted-request.ts";
+import {
+  WAITING_BODY_BYTES_MAX,
+  admissionOffsetOf,
+  claimOf,
+  heldRefusal,
+} from "./admitted-request.ts";
 import type { CallRule, Exchange } from "./exchange.ts";
 import { hasOwnTimeout } from "./headers.ts";
 import { rawBucketOf } from "./request-cost.ts";
@@ -79,6 +84,6 @@ export function inLane(
   };
   const costMs = rule.inFlightMs ?? uploadCostOf(exchange, rule);
   if (!admission.heavy.enter({ ...claim, lane, costMs, begin }))
-    admission.heldRefusals.refuse(claim);
+    resolve(heldRefusal(exchange, HEAVY_PATIENCE_MS));
   return promise;
 }

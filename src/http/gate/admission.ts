@@ -154,6 +154,7 @@ export class Admission implements Permits<Applicant> {
   }
 
   grant(applicant: Applicant, waitedMs: number): void {
+    this.heldRefusals.admittedCount++;
     applicant.begin(waitedMs);
   }
 }

@@ -1,50 +1,86 @@
 /**
  * Delays refusals during a flood. A refused connection of a closed loop returns at once, so thousands of them would
- * keep a node busy with refusing. The refusals wait in a semaphore without permits, until their deadline or abort.
+ * keep a node busy with refusing. The delay grows with the number of held refusals, which limits their rate.
+ *
+ * A refusal has nothing left to begin, so it needs no queue and no abort signal. Those of one tick share a timer.
  */
-import { type Claim, FairSemaphore, type Permits } from "../../base/concurrency/fair-semaphore.ts";
 import type { Clock } from "../../ports/clock.ts";
 
-/** With more refusals than this in a second, that second and the next one are a flood. */
+/** A flood lasts while each second has more refusals than this. */
 export const FLOOD_REFUSALS = 200;
-/** The delays are spread over this range, so that the callers do not return together. */
-export const HELD_MS = { min: 500, max: 1000 };
-const SPREAD_STEP_MS = 191;
+/**
+ * It begins after a second with this many refusals for each admission. Callers that keep their own pace stay below
+ * that, and a delay would only make them open more connections.
+ */
+export const FLOOD_RATIO = 10;
+/** Each refusal that is already held adds a millisecond to the minimum. */
+export const HELD_MS = { min: 500, max: 1500 };
 /** Further refusals are sent at once. */
 export const HELD_MAX = { refusals: 16_384, bytes: 16 * 1024 * 1024 };
+const TICK_MS = 25;
 
-const NO_PERMITS: Permits<Claim> = {
-  weightOf: () => 1,
-  hasRoomFor: () => false,
-  grant: (claim) => claim.refuse(),
-};
+interface Tick {
+  count: number;
+  bytes: number;
+  readonly over: Promise<void>;
+}
 
 export class HeldRefusals {
+  count = 0;
+  /** The requests that have left the queue for a slot in this second. */
+  admittedCount = 0;
   readonly #clock: Clock;
-  readonly #held: FairSemaphore<Claim>;
+  /** By the time at which they are due. */
+  readonly #ticks = new Map<number, Tick>();
+  #bytes = 0;
   #secondEndsMs = -Infinity;
   #countInSecond = 0;
-  #floodEndsMs = -Infinity;
+  #isFlood = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#held = new FairSemaphore(clock, NO_PERMITS);
   }
 
-  get count(): number {
-    return this.#held.waitingCount;
-  }
-
-  /** Refuses the claim, at once or by its deadline. */
-  refuse({ bytes, deadlineMs, signal, refuse }: Claim): void {
+  /**
+   * Resolves by `deadlineMs`. Returns `undefined` if the refusal is to be sent at once.
+   *
+   * @param bytes of the request's body
+   */
+  hold(bytes: number, deadlineMs: number): Promise<void> | undefined {
     const nowMs = this.#clock.monoMs();
-    if (nowMs >= this.#secondEndsMs) [this.#secondEndsMs, this.#countInSecond] = [nowMs + 1000, 0];
-    if (++this.#countInSecond > FLOOD_REFUSALS) this.#floodEndsMs = this.#secondEndsMs + 1000;
-    const isFull =
-      this.count >= HELD_MAX.refusals || this.#held.waitingBytes + bytes > HELD_MAX.bytes;
-    if (nowMs >= this.#floodEndsMs || isFull) return refuse();
-    const spreadMs = (this.#countInSecond * SPREAD_STEP_MS) % (HELD_MS.max - HELD_MS.min);
-    const dueMs = Math.min(deadlineMs, nowMs + HELD_MS.min + spreadMs);
-    this.#held.wait("", "", { bytes, deadlineMs: dueMs, signal, refuse });
+    if (nowMs >= this.#secondEndsMs) this.#beginSecond(nowMs);
+    this.#countInSecond++;
+    const isFull = this.count >= HELD_MAX.refusals || this.#bytes + bytes > HELD_MAX.bytes;
+    const wantedMs = Math.min(deadlineMs, nowMs + Math.min(HELD_MS.min + this.count, HELD_MS.max));
+    const dueMs = Math.floor(wantedMs / TICK_MS) * TICK_MS;
+    if (!this.#isFlood || isFull || dueMs <= nowMs) return undefined;
+    const tick = this.#ticks.get(dueMs) ?? this.#addTick(dueMs, nowMs);
+    tick.count++;
+    tick.bytes += bytes;
+    this.count++;
+    this.#bytes += bytes;
+    return tick.over;
+  }
+
+  /** Held callers send nothing, so a flood also lasts while many are held. */
+  #beginSecond(nowMs: number): void {
+    const refusedCount = nowMs < this.#secondEndsMs + 1000 ? this.#countInSecond : 0;
+    this.#isFlood =
+      Math.max(refusedCount, this.count) > FLOOD_REFUSALS &&
+      (this.#isFlood || refusedCount > FLOOD_RATIO * this.admittedCount);
+    [this.#secondEndsMs, this.#countInSecond, this.admittedCount] = [nowMs + 1000, 0, 0];
+  }
+
+  #addTick(dueMs: number, nowMs: number): Tick {
+    const { promise: over, resolve } = Promise.withResolvers<void>();
+    const tick = { count: 0, bytes: 0, over };
+    this.#ticks.set(dueMs, tick);
+    this.#clock.after(dueMs - nowMs, () => {
+      this.#ticks.delete(dueMs);
+      this.count -= tick.count;
+      this.#bytes -= tick.bytes;
+      resolve();
+    });
+    return tick;
   }
 }

@@ -179,22 +179,23 @@ export const WAITING_SCENES = {
   "refusals are held only during a flood, within their deadline, and in bounded memory"() {
     const clock = new ManualClock();
     const held = new HeldRefusals(clock);
-    let sentCount = 0;
-    const refuse = (count: number, claim = {}) =>
-      times(count, () =>
-        held.refuse({ bytes: 0, deadlineMs: Infinity, refuse: () => sentCount++, ...claim }),
-      );
-    refuse(FLOOD_REFUSALS);
-    same(held.count, 0);
+    const refuse = (count: number, { bytes = 0, deadlineMs = Infinity } = {}) =>
+      times(count, () => held.hold(bytes, deadlineMs));
+    for (const admittedCount of [FLOOD_REFUSALS, 1]) {
+      refuse(2 * FLOOD_REFUSALS);
+      same(held.count, 0);
+      held.admittedCount = admittedCount;
+      clock.advance(1000);
+    }
     refuse(3, { bytes: HELD_MAX.bytes / 2, deadlineMs: clock.monoMs() + 50 });
     same(held.count, 2);
     clock.advance(50);
     same(held.count, 0);
     refuse(HELD_MAX.refusals + 1);
-    clock.advance(499);
+    clock.advance(470);
     same(held.count, HELD_MAX.refusals);
-    clock.advance(501);
-    same(sentCount, FLOOD_REFUSALS + HELD_MAX.refusals + 4);
+    clock.advance(1030);
+    same(held.count, 0);
     clock.advance(1000);
     refuse(1);
     same(held.count, 0);
