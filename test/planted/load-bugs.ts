@@ -227,7 +227,7 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "timeouts",
     edits: [
       {
-        file: "cluster/peers/peer-breaker.ts",
+        file: "cluster/peers/health/peer-breaker.ts",
         find: "FIRST_OPEN_MS = 100;",
         replace: "FIRST_OPEN_MS = 1000;",
       },

@@ -27,7 +27,7 @@ import type { PeerClient } from "../peers/peer-client.ts";
 import { VERSIONS } from "../peers/peer-protocol.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../local/view/cluster-view.ts";
-import { BrokenLinks } from "./broken-links.ts";
+import { BrokenLinks } from "../peers/health/broken-links.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import { SeedSearch } from "./seed-search.ts";
 

@@ -23,7 +23,7 @@ import { GossipService } from "./gossip-service.ts";
 import { MemberLives } from "./member-lives.ts";
 import { PauseGuard } from "./pause-guard.ts";
 import { Syncing } from "./syncing.ts";
-import { OwnDelay } from "./own-delay.ts";
+import { OwnDelay } from "../peers/health/own-delay.ts";
 import { SlowNodes } from "./slow-nodes.ts";
 
 /** The cap on the reported phi. Above it a node is certainly silent, and infinity cannot be plotted. */

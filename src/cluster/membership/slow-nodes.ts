@@ -2,7 +2,7 @@
  * Asks a slow node to stand aside, and handles that request (docs/decisions/failures.md#slow-nodes).
  *
  *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
- *   its delay is much longer       it finishes its coordinated writes and grants a lease (`peers/stand-aside.ts`)
+ *   its delay is much longer       it finishes its coordinated writes and grants a lease (`health/stand-aside.ts`)
  *   while it stays slow            the caller renews the lease
  *
  * Several nodes may stand aside. If all replicas of a key do, the first one coordinates
@@ -17,7 +17,7 @@ import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
-import type { OwnDelay } from "./own-delay.ts";
+import type { OwnDelay } from "../peers/health/own-delay.ts";
 
 /** A node is slow if its delay is at least `SLOW_MS` and at least `SLOW_RATIO` times the caller's. */
 export const SLOW_MS = 20;

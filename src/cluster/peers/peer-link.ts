@@ -18,11 +18,11 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
-import { Breaker } from "./peer-breaker.ts";
+import { Breaker } from "./health/peer-breaker.ts";
 import { type ConnectionEvents, type ConnectionPorts, PeerConnection } from "./peer-connection.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
 import { FrameQueue } from "./peer-frames.ts";
-import { PeerLatency } from "./peer-latency.ts";
+import { PeerLatency } from "./health/peer-latency.ts";
 import { REQUEST_CODES } from "./peer-codec-requests.ts";
 import {
   type FrequentRequest,

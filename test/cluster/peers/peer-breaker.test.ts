@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Breaker, FIRST_OPEN_MS, OPEN_MS } from "../../../src/cluster/peers/peer-breaker.ts";
+import { Breaker, FIRST_OPEN_MS, OPEN_MS } from "../../../src/cluster/peers/health/peer-breaker.ts";
 
 /** `f` a failure, `s` a success, at time 0. */
 function after(outcomes: string): Breaker {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { OPEN_MS } from "../../../src/cluster/peers/peer-breaker.ts";
+import { OPEN_MS } from "../../../src/cluster/peers/health/peer-breaker.ts";
 import {
   IN_FLIGHT_MAX,
   WAITING_BYTES_MAX,

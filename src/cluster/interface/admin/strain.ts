@@ -1,6 +1,6 @@
 /**
  * Finds the nodes that are slow or refuse requests, for the list of nodes. Each node reports its own figures and the
- * leases that it holds (`peers/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
+ * leases that it holds (`health/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
  * node of version `1f0a7ed` does not know the request, and is shown as neither.
  */
 import { LastMinute } from "../../../base/telemetry/last-minute.ts";
@@ -13,7 +13,7 @@ import {
 } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeStrain } from "../../../administration/reports.ts";
-import type { OwnDelay } from "../../membership/own-delay.ts";
+import type { OwnDelay } from "../../peers/health/own-delay.ts";
 import { SLOW_MS } from "../../membership/slow-nodes.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";

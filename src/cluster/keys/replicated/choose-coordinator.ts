@@ -29,7 +29,7 @@ import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { type StandAside, isPassedOn, standingAside } from "../../peers/stand-aside.ts";
+import { type StandAside, isPassedOn, standingAside } from "../../peers/health/stand-aside.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";

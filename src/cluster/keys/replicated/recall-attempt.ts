@@ -14,7 +14,7 @@ import { WriteBatch } from "../../../storage/store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { PAUSE_MS_MAX } from "../../local/node/steadiness.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
-import { type AsideLease, RENEWED_MS } from "../../peers/stand-aside.ts";
+import { type AsideLease, RENEWED_MS } from "../../peers/health/stand-aside.ts";
 import { unavailable } from "../request/errors.ts";
 import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
 import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts";

@@ -8,7 +8,7 @@
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { RENEWED_MS } from "../../peers/stand-aside.ts";
+import { RENEWED_MS } from "../../peers/health/stand-aside.ts";
 import { ask, isExpected } from "../../peers/topics.ts";
 import { type PendingWrite, inTime } from "../request/pending-write.ts";
 

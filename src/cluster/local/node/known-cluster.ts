@@ -4,7 +4,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Logger } from "../../../ports/logger.ts";
 import type { Store } from "../../../storage/store.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import { StandAside } from "../../peers/stand-aside.ts";
+import { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Buckets, KeyPlace } from "../buckets/bucket-properties.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
 import { ReplicaSets } from "../view/replica-sets.ts";

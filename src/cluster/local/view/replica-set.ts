@@ -20,7 +20,7 @@ import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import type { StandAside } from "../../peers/stand-aside.ts";
+import type { StandAside } from "../../peers/health/stand-aside.ts";
 
 export interface ActingReplica {
   readonly node: NodeId;

@@ -5,10 +5,10 @@
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
  * its lease in a restart, so the lease ends here with the generation that granted it.
  */
-import { HutchError } from "../../base/errors.ts";
-import type { NodeId } from "../../gossip/member.ts";
-import type { Clock } from "../../ports/clock.ts";
-import { type WriteRequest, dependsOnStored } from "../../quorum/operation.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 
 export interface AsideLease {
   /** Monotonic. */

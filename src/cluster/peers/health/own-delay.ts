@@ -1,6 +1,6 @@
 /** How long this node keeps work waiting: for its event loop, and for its disk. */
-import type { Clock } from "../../ports/clock.ts";
-import type { Store } from "../../storage/store.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Store } from "../../../storage/store.ts";
 
 /** The window of seconds. A single long pause, such as a garbage collection, does not count as slowness. */
 const SECONDS_KEPT = 10;
