@@ -148,6 +148,7 @@ class BenchNode {
       versionsOf: () => undefined,
       latencyP95Ms: () => undefined,
       latencyMeanMs: () => 0,
+      delayOf: () => undefined,
     };
   }
 

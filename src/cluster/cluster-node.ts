@@ -157,6 +157,8 @@ export class ClusterNode {
   /** As in `PeerHandler`. */
   handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
     this.ring.admit(request, sender.node);
+    if (request.kind === "relay")
+      return this.local.cluster.relay.receive(request.body, budgetMs, this, waiter);
     this.handler.handle(request, sender, budgetMs, this.ring.fenced(request, sender.node, waiter));
   }
 }

@@ -40,7 +40,7 @@ export class SimDatagrams implements Datagrams {
     const copy = bytes.slice();
     if (isCorrupt) path.corrupt(copy);
     const nowUs = network.scheduler.nowUs();
-    if (delaysUs.length === 0 || path.isFull(nowUs)) return;
+    if (delaysUs.length === 0 || path.isFull(nowUs) || path.isTooLong(bytes)) return;
     const transferUs = path.transferUs(nowUs, bytes.length);
     for (const delayUs of delaysUs) this.carry(to, target, copy, transferUs + delayUs);
   }

@@ -120,7 +120,9 @@ class SimDirection {
   }
 
   private arrive(): void {
-    if (this.parcels.length > 0 && this.isCut()) return this.retryLater();
+    const head = this.parcels[0];
+    if (head !== undefined && (this.isCut() || this.path().isTooLong(head.bytes)))
+      return this.retryLater();
     this.giveUpUs = -1;
     this.retryUs = RETRY_US_MIN;
     this.hand();

@@ -13,6 +13,8 @@ const REORDER_US_MAX = 20_000;
 const DUPLICATE_US_MAX = 50_000;
 /** The cost of a lost segment on a link, which retransmits it. */
 const RETRANSMIT_US = 200_000;
+/** Each further loss of the segment doubles that wait, as in TCP. After this many, it gets through. */
+const LOSSES_MAX = 5;
 /** A datagram that would wait longer for a narrow path is dropped. */
 const QUEUE_US_MAX = 1_000_000;
 
@@ -27,6 +29,8 @@ export interface PathFaults {
   readonly reorderChance?: number;
   /** One byte of it is changed. Datagrams only: links have checksums. */
   readonly corruptChance?: number;
+  /** A longer datagram is dropped, and a longer message stalls its link, as with a wrong MTU. */
+  readonly packetBytesMax?: number;
   /** The bandwidth for datagrams and links together; 0 or omitted for unlimited. */
   readonly bytesPerSecond?: number;
 }
@@ -79,8 +83,17 @@ export class SimPath {
 
   /** How long one message of a link takes. */
   messageDelayUs(): number {
-    const isLost = this.happens("link-loss", this.faults.lossChance ?? 0);
-    return this.latencyUs("link-latency") + this.extraUs("link-") + (isLost ? RETRANSMIT_US : 0);
+    const { lossChance = 0 } = this.faults;
+    let losses = Number(this.happens("link-loss", lossChance));
+    while (losses > 0 && losses < LOSSES_MAX && this.happens("link-loss-again", lossChance))
+      losses++;
+    return (
+      this.latencyUs("link-latency") + this.extraUs("link-") + RETRANSMIT_US * (2 ** losses - 1)
+    );
+  }
+
+  isTooLong(bytes: Uint8Array): boolean {
+    return bytes.length > (this.faults.packetBytesMax ?? Infinity);
   }
 
   /** A message's queueing and transmission time on a bandwidth-limited path. */

@@ -11,6 +11,7 @@ import { PEER_DECODERS } from "./peer-decoders.ts";
 import { REPAIR_DECODERS } from "./repair-decoders.ts";
 import { RING_DECODERS } from "./ring-decoders.ts";
 import { SCALE_DECODERS } from "./scale-decoders.ts";
+import { NETWORK_DECODERS } from "./network-decoders.ts";
 import { SEALED_DECODERS } from "./sealed-decoders.ts";
 import { LINK_DECODERS } from "./link-decoders.ts";
 import { CACHE_DECODERS } from "./cache-decoders.ts";
@@ -42,6 +43,7 @@ export const DECODERS: readonly Decoder[] = [
   ...HORIZON_DECODERS,
   ...STRONG_DECODERS,
   ...SCALE_DECODERS,
+  ...NETWORK_DECODERS,
   ...LINK_DECODERS,
   ...LARGE_DECODERS,
   ...COMMAND_DECODERS,

@@ -17,7 +17,7 @@ import {
   CHANNEL_QUESTION,
 } from "../../src/cluster/whole-buckets/broadcast/shared-channels.ts";
 import { STRAIN_ANSWER } from "../../src/cluster/interface/admin/strain.ts";
-import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/slow-nodes.ts";
+import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
 
 const part = fc.nat(1000).map((thousandths) => thousandths / 1000);
 const span = fc.record({ busy: part, requests: fc.nat(100_000), memory: part });
@@ -146,7 +146,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "question to a slow node",
-    covers: ["cluster/membership/slow-nodes.ts ASIDE_QUESTION"],
+    covers: ["cluster/membership/aside-messages.ts ASIDE_QUESTION"],
     valid: fc.record({ delayMs: fc.nat() }).map(ASIDE_QUESTION.encode),
     ...ASIDE_QUESTION,
     refusals: ["decode"],
@@ -182,7 +182,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
   }),
   decoder({
     name: "answer of a slow node",
-    covers: ["cluster/membership/slow-nodes.ts ASIDE_ANSWER"],
+    covers: ["cluster/membership/aside-messages.ts ASIDE_ANSWER"],
     valid: fc.record({ leaseMs: fc.nat(), hasDoubts: fc.boolean() }).map(ASIDE_ANSWER.encode),
     ...ASIDE_ANSWER,
     refusals: ["decode"],

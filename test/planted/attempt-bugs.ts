@@ -57,8 +57,8 @@ export const ATTEMPTS: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/membership/slow-nodes.ts",
-        find: "answer.hasDoubts || this.#revoked.has(peer)",
-        replace: "answer.hasDoubts",
+        find: "hasDoubts || asked.hasRevoked",
+        replace: "hasDoubts",
       },
     ],
   },

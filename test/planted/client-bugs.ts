@@ -90,8 +90,8 @@ export const CLIENT: readonly PlantedBug[] = [
     "condition-at-any-replica",
     "Each replica decides the conditional writes of its own clients.",
     "cluster/keys/replicated/choose-coordinator.ts",
-    'request.context !== "" && !dependsOnStored(request)',
-    'request.context !== ""',
+    'request.context === "" || dependsOnStored(request)',
+    'request.context === ""',
   ),
   raceBug(
     "get-or-set-overwrites",

@@ -119,9 +119,9 @@ export const LOAD: readonly PlantedBug[] = [
     foundBy: "slow node",
     edits: [
       {
-        file: "cluster/local/view/replica-set.ts",
-        find: "aside?.has(node) === true",
-        replace: "aside?.has(node) === null",
+        file: "cluster/local/view/peer-health.ts",
+        find: "isAside = this.#aside.has(node)",
+        replace: "isAside = false",
       },
     ],
   },

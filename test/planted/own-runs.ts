@@ -64,6 +64,8 @@ import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runMoving } from "../support/scenarios/moving-scenarios.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
+import { runSickNode } from "../support/scenarios/sick-node-run.ts";
+import { runSickNodeScenes } from "../support/scenarios/sick-node-scenes.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
 import { runStaleness } from "../support/scenarios/staleness-run.ts";
@@ -165,6 +167,8 @@ export const OWN_RUNS = {
   timeouts: (seed) => runTimeouts(seed),
   "first attempts": (seed) => runFirstAttempts(seed),
   "catch-up": (seed) => runCatchUp(seed),
+  "sick node": (seed) => runSickNode(seed),
+  "sick node scenes": (seed) => runSickNodeScenes(seed),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),
   "hot values": (seed) => runHotValues(seed),

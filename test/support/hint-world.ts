@@ -128,6 +128,8 @@ export class OtherNodes implements Peers {
     return undefined;
   }
 
+  delayOf(): undefined {}
+
   latencyMeanMs(): number {
     return 1;
   }

@@ -28,6 +28,7 @@ import { VERSIONS } from "../peers/peer-protocol.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../local/view/cluster-view.ts";
 import { BrokenLinks } from "../peers/health/broken-links.ts";
+import { DatagramCalls } from "./datagram-calls.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import { SeedSearch } from "./seed-search.ts";
 
@@ -45,6 +46,7 @@ export class GossipService {
   readonly #guard: PauseGuard;
   /** Exposed for reading. Only this class calls the methods that have effects. */
   readonly membership: Membership;
+  readonly calls: DatagramCalls;
   readonly #pulls = new Set<NodeId>();
   readonly #search: SeedSearch;
   readonly #links: BrokenLinks;
@@ -71,6 +73,7 @@ export class GossipService {
     this.#peers = peers;
     this.#datagrams = datagrams;
     this.#guard = guard;
+    this.calls = new DatagramCalls(node, datagrams);
     this.#layouts = state.layouts;
     this.#links = new BrokenLinks(intervalMs);
     const left = [...state.removed.keys()];
@@ -174,6 +177,7 @@ export class GossipService {
   #receive(bytes: Uint8Array, from: PeerAddress): void {
     if (this.#life !== "running") return;
     this.#guard.check();
+    if (this.calls.receive(bytes)) return;
     const effects = this.membership.receive(bytes, from, this.#nowMs());
     this.#carryOut(effects);
     if (effects.sender !== undefined) this.#checkLinks(effects.sender);

@@ -67,9 +67,9 @@ export class NodeMembership implements Mechanism {
         node.cluster.steadiness.beat(node.view);
       },
     );
-    this.slowNodes = new SlowNodes(node, this.delay);
-    peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.gossip = new GossipService(node, peers, datagrams, this.guard);
+    this.slowNodes = new SlowNodes(node, this.delay, this.gossip.calls);
+    peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.syncing = new Syncing(node, peers, antiEntropy, this.gossip, clocks);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
     this.lives = new MemberLives(node);

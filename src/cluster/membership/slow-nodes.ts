@@ -1,64 +1,83 @@
 /**
- * Asks a slow node to stand aside, and handles that request (docs/decisions/failures.md#slow-nodes).
+ * Asks a node that is slow, far or lossy to stand aside (docs/decisions/failures.md#slow-nodes).
  *
- *   a reply to a write is late     ask that node, with this node's own delay (`own-delay.ts`)
- *   its delay is much longer       it finishes its coordinated writes and grants a lease (`health/stand-aside.ts`)
- *   while it stays slow            the caller renews the lease
+ *   a reply to a write is late     ask that node, with this node's own delay and that of its network
+ *   that node is much worse        it finishes its coordinated writes and grants a lease (`own-lease.ts`)
+ *   while it stays so              the caller renews the lease
  *
  * Several nodes may stand aside. If all replicas of a key do, the first one coordinates
  * (`replicated/coordinate-put.ts`).
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
-import { flag, message, struct, varint } from "../../base/encoding/message-table.ts";
-import type { NodeId } from "../../gossip/member.ts";
+import { type NodeId, generationOf } from "../../gossip/member.ts";
 import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
-import { type Topics, hear } from "../peers/topics.ts";
-import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
+import { has } from "../peers/capabilities.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
+import { type Topics, hear } from "../peers/topics.ts";
+import {
+  ASIDE_ANSWER,
+  ASIDE_QUESTION,
+  LEASE_ANSWER,
+  LEASE_QUESTION,
+  type LeaseAnswer,
+} from "./aside-messages.ts";
+import type { DatagramCalls } from "./datagram-calls.ts";
+import { OwnLease } from "./own-lease.ts";
+import { OwnNetwork } from "./own-network.ts";
 
-/** A node is slow if its delay is at least `SLOW_MS` and at least `SLOW_RATIO` times the caller's. */
-export const SLOW_MS = 20;
-const SLOW_RATIO = 4;
-const LEASE_MS = 15_000;
 /** The interval between two requests to one node. */
 const ASK_EVERY_MS = 1000;
+/** The lease of a node that is only far is renewed when this much of it is left, because a whole zone may have one. */
+const FAR_RENEWAL_MS = 10_000;
 const ASK_TIMEOUT_MS = 3000;
-/**
- * A very slow node often has its circuit breaker open. The request is then retried, this often and at this interval.
- */
-const TRIES_MAX = 30;
+/** A very slow node often has its circuit breaker open. A request on the link then waits, in steps of this length. */
 const RETRY_MS = 100;
-/** Nodes that are being asked, or have been within `ASK_EVERY_MS`. A further one waits for its next late reply. */
-const ASKED_MAX = 16;
-const DRAIN_MS_MAX = 1000;
+/** The nodes without a lease that are asked at a time. A further one waits for its next late reply. */
+export const ASKED_MAX = 16;
+/** The network is a reason for a lease for this long after a late write. */
+const LATE_FOR_MS = 10_000;
 /** The caller shortens its lease by more than two clocks drift apart. */
 const MARGIN_MS = 50;
-const FORMAT = 1;
 
-export const ASIDE_QUESTION = message(struct({ delayMs: varint }), FORMAT);
-/** `leaseMs` is 0 for a node that does not stand aside. */
-export const ASIDE_ANSWER = message(struct({ leaseMs: varint, hasDoubts: flag }), FORMAT);
+interface Asked {
+  /** When its reply to a write was last late. */
+  lateMs: number;
+  /** It has sent a revocation since the last request, which may have overtaken the response. */
+  hasRevoked: boolean;
+}
+
+type Granted = Pick<LeaseAnswer, "leaseMs" | "hasDoubts"> & Partial<LeaseAnswer>;
 
 export class SlowNodes implements Mechanism {
   readonly topics: Topics = {
-    aside: (body, from) => this.#answer(from, ASIDE_QUESTION.decode(body).delayMs),
+    aside: async (body, from) => {
+      const ownMs = ASIDE_QUESTION.decode(body).delayMs;
+      const question = { ownMs, network: undefined, link: undefined };
+      return ASIDE_ANSWER.encode(await this.#lease.grant(from, question));
+    },
     revoke: async (_, from) => this.#stopSparing(from),
   };
   readonly #node: LocalNode;
   readonly #delay: OwnDelay;
-  readonly #asked = new Set<NodeId>();
-  /** Those of them that have sent a revocation since the last request. It may have overtaken the response. */
-  readonly #revoked = new Set<NodeId>();
+  readonly #calls: DatagramCalls;
+  readonly #network: OwnNetwork;
+  readonly #lease: OwnLease;
+  /** At most one for each member. */
+  readonly #asked = new Map<NodeId, Asked>();
+  #firstRequestCount = 0;
   #isStopped = false;
 
-  constructor(node: LocalNode, delay: OwnDelay) {
+  constructor(node: LocalNode, delay: OwnDelay, calls: DatagramCalls) {
     this.#node = node;
     this.#delay = delay;
-    // The store remembers the attempts from before a restart, but not how they ended.
-    if (!node.store.isNew) node.cluster.aside.noteDoubt();
+    this.#calls = calls;
+    this.#network = new OwnNetwork(node, calls);
+    this.#lease = new OwnLease(node, delay, this.#network);
+    calls.answer = async (body, from) =>
+      LEASE_ANSWER.encode(await this.#lease.grant(from, LEASE_QUESTION.decode(body)));
   }
 
   stop(): void {
@@ -76,87 +95,89 @@ export class SlowNodes implements Mechanism {
     metrics.gauge(
       "hutch_standing_aside",
       "1 while this node is so much slower than others that they coordinate its writes and lead its keys",
-      () => Number(aside.has(id)),
+      () => Number(aside.isFaulty(id)),
     );
   }
 
   /** The peer's reply to a write was late or missing. */
   wasLate(peer: NodeId): void {
-    if (this.#isStopped || this.#asked.has(peer) || this.#asked.size >= ASKED_MAX) return;
-    this.#asked.add(peer);
-    void unattended(this.#node.logger, "slow_node_not_asked", async () => {
-      try {
-        let isAside = true;
-        while (isAside && !this.#isStopped) {
-          isAside = await this.#ask(peer);
-          await this.#node.clock.sleep(ASK_EVERY_MS);
-        }
-      } finally {
-        this.#asked.delete(peer);
-        this.#revoked.delete(peer);
-      }
+    const { clock, logger, view } = this.#node;
+    const known = this.#asked.get(peer);
+    if (known !== undefined) return void (known.lateMs = clock.monoMs());
+    if (this.#isStopped || this.#firstRequestCount >= ASKED_MAX || !view.isUp(peer)) return;
+    const asked = { lateMs: clock.monoMs(), hasRevoked: false };
+    this.#asked.set(peer, asked);
+    void unattended(logger, "slow_node_not_asked", () =>
+      this.#holdLease(peer, asked).finally(() => this.#asked.delete(peer)),
+    );
+  }
+
+  async #holdLease(peer: NodeId, asked: Asked): Promise<void> {
+    const { clock, cluster } = this.#node;
+    this.#firstRequestCount++;
+    try {
+      await this.#ask(peer, asked);
+      await clock.sleep(ASK_EVERY_MS);
+    } finally {
+      this.#firstRequestCount--;
+    }
+    for (; !this.#isStopped; await clock.sleep(ASK_EVERY_MS)) {
+      const lease = cluster.aside.leaseOf(peer);
+      if (lease === undefined) return;
+      const isFresh = lease.untilMs - clock.monoMs() > FAR_RENEWAL_MS;
+      if (lease.cause !== "far" || lease.hasDoubts || !isFresh) await this.#ask(peer, asked);
+    }
+  }
+
+  async #ask(peer: NodeId, asked: Asked): Promise<void> {
+    const { clock, cluster } = this.#node;
+    const generation = (): number => generationOf(this.#node.view.incarnationOf(peer));
+    const askedGeneration = generation();
+    const sentMs = clock.monoMs();
+    asked.hasRevoked = false;
+    const granted = has(cluster.versions.of(peer), "networkLeases")
+      ? await this.#askByDatagram(peer, sentMs - asked.lateMs < LATE_FOR_MS)
+      : await this.#askOnLink(peer);
+    if (granted === undefined || generation() !== askedGeneration) return;
+    const { leaseMs, hasDoubts, ...verdict } = granted;
+    cluster.aside.set(peer, {
+      ...verdict,
+      untilMs: sentMs + leaseMs - MARGIN_MS,
+      hasDoubts: hasDoubts || asked.hasRevoked,
+      askedMs: sentMs,
     });
   }
 
-  /** Returns whether the peer stands aside. */
-  async #ask(peer: NodeId): Promise<boolean> {
-    const { clock, peers, view } = this.#node;
-    const { aside } = this.#node.cluster;
-    for (let tries = 0; tries < TRIES_MAX && view.isUp(peer) && !this.#isStopped; tries++) {
-      if (tries > 0) await clock.sleep(RETRY_MS);
-      if (!peers.isReachable(peer)) continue;
-      this.#revoked.delete(peer);
-      const sentMs = clock.monoMs();
-      const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#delay.recentMs) });
-      const answer = await hear(
-        peers,
-        peer,
-        { topic: "aside", body },
-        ASIDE_ANSWER,
-        ASK_TIMEOUT_MS,
-        "client",
-      );
-      if (answer !== undefined)
-        aside.set(peer, {
-          untilMs: sentMs + answer.leaseMs - MARGIN_MS,
-          hasDoubts: answer.hasDoubts || this.#revoked.has(peer),
-          askedMs: sentMs,
-        });
-      break;
+  async #askByDatagram(peer: NodeId, isLate: boolean): Promise<Granted | undefined> {
+    const network = isLate ? await this.#network.possibleWithout(peer) : undefined;
+    const link = this.#node.peers.delayOf(peer)?.proven;
+    const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, link });
+    const answer = await this.#calls.call(peer, question, ASK_TIMEOUT_MS);
+    return answer && LEASE_ANSWER.decode(answer);
+  }
+
+  async #askOnLink(peer: NodeId): Promise<Granted | undefined> {
+    const { clock, peers } = this.#node;
+    for (let waitedMs = 0; !peers.isReachable(peer); waitedMs += RETRY_MS) {
+      if (waitedMs >= ASK_TIMEOUT_MS || this.#isStopped) return undefined;
+      await clock.sleep(RETRY_MS);
     }
-    return aside.has(peer);
+    const body = ASIDE_QUESTION.encode({ delayMs: Math.round(this.#ownMs) });
+    return hear(peers, peer, { topic: "aside", body }, ASIDE_ANSWER, ASK_TIMEOUT_MS, "client");
+  }
+
+  /** A node that stands aside for its network has little to do, and would make the busy ones look slow. */
+  get #ownMs(): number {
+    const lease = this.#node.cluster.aside.leaseOf(this.#node.id);
+    return Math.max(this.#delay.recentMs, lease?.cause === "slow" ? 0 : (lease?.delayMs ?? 0));
   }
 
   #stopSparing(peer: NodeId): Uint8Array {
     const { aside } = this.#node.cluster;
     const lease = aside.leaseOf(peer);
+    const asked = this.#asked.get(peer);
     if (lease !== undefined) aside.set(peer, { ...lease, hasDoubts: true });
-    if (this.#asked.has(peer)) this.#revoked.add(peer);
+    if (asked !== undefined) asked.hasRevoked = true;
     return EMPTY_BYTES;
-  }
-
-  /** A caller that is not much faster gets the remainder of the lease that another node obtained. */
-  async #answer(caller: NodeId, callerDelayMs: number): Promise<Uint8Array> {
-    const { clock, id } = this.#node;
-    const { aside } = this.#node.cluster;
-    const isSlow = this.#delay.ms >= Math.max(SLOW_MS, SLOW_RATIO * callerDelayMs);
-    if (isSlow) {
-      if (!aside.has(id)) this.#stepAside();
-      aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, hasDoubts: false });
-    }
-    await aside.draining;
-    const nowMs = clock.monoMs();
-    const untilMs = aside.leaseOf(id)?.untilMs ?? nowMs;
-    const hasDoubts = aside.hasDoubtsWithin(IDEMPOTENCY_WINDOW_MS);
-    if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
-    return ASIDE_ANSWER.encode({ leaseMs: Math.floor(untilMs - nowMs), hasDoubts });
-  }
-
-  #stepAside(): void {
-    const { clock, logger } = this.#node;
-    const { aside } = this.#node.cluster;
-    const { writes } = this.#node.work;
-    logger.warn("standing_aside", { delayMs: Math.round(this.#delay.ms) });
-    aside.drainUntil(Promise.race([writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]));
   }
 }

@@ -20,6 +20,7 @@ import type { Timer } from "../../ports/clock.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
 import type { ClockRefusal, ConnectionPorts } from "./peer-connection.ts";
+import type { DelayRange } from "./health/link-delay.ts";
 import { FlushTurn } from "./peer-flush.ts";
 import { knock, type KnockAnswer } from "./peer-knock.ts";
 import {
@@ -233,6 +234,10 @@ export class PeerClient implements Peers {
     return this.links.get(node)?.latency.meanMs(nowMs) ?? 0;
   }
 
+  delayOf(node: NodeId, nowMs = this.options.clock.monoMs()): DelayRange | undefined {
+    return this.links.get(node)?.delay.rangeAt(nowMs);
+  }
+
   /**
    * Asks a node, of which only the address is known, for admission to its cluster. The request uses its own link, which
    * ends with the response.
@@ -260,9 +265,10 @@ export class PeerClient implements Peers {
 
   /** After a pause of this node, requests in flight have unknown outcomes, and their timeouts are no peer's fault. */
   dropAllLinks(): void {
-    for (const { connection, breaker } of this.links.values()) {
+    for (const { connection, breaker, delay } of this.links.values()) {
       connection.drop("this node was paused");
       breaker.reset();
+      delay.reset();
     }
   }
 

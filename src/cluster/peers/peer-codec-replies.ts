@@ -75,6 +75,7 @@ export const REPLY_CODES = {
   revoke: 161,
   page: 162,
   partitions: 166,
+  relay: 167,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -77,6 +77,7 @@ export const REQUEST_CODES = {
   resume: 38,
   range: 41,
   partitions: 42,
+  relay: 43,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -18,6 +18,7 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
+import { LinkDelay } from "./health/link-delay.ts";
 import { Breaker } from "./health/peer-breaker.ts";
 import { type ConnectionEvents, type ConnectionPorts, PeerConnection } from "./peer-connection.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
@@ -87,6 +88,9 @@ export class PeerCounters {
 }
 
 const LATE_MS = 20;
+/** A message of this size is a transfer, which may delay the calls of the next second on a narrow link. */
+const TRANSFER_BYTES = 64 * 1024;
+const TRANSFER_MS = 1000;
 
 /** The time from a request to its reply or timeout. */
 export type PeerTimes = Readonly<Record<PeerRequest["kind"], Histogram>>;
@@ -111,6 +115,8 @@ interface Call {
   readonly startMs: number;
   readonly deadlineMs: number;
   readonly isProbe: boolean;
+  /** The peer responds without waiting for a third node or for news, so the call measures the link. */
+  readonly isMeasured: boolean;
   readonly times: Histogram;
   readonly waiter: Waiter<PeerReply>;
   isSent: boolean;
@@ -129,6 +135,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   lastCallMs = 0;
   lastHeardMs = -1;
   readonly latency = new PeerLatency();
+  readonly delay = new LinkDelay();
   readonly breaker = new Breaker();
   readonly connection: PeerConnection;
   private readonly node: NodeId;
@@ -140,6 +147,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private readonly queues = [this.replica, this.client, this.repair] as const;
   private readonly calls = new CallTable<Call>();
   private inFlightCount = 0;
+  /** When a transfer was last sent or received. */
+  private transferMs = -Infinity;
   /** A call with more than `BYTES_PER_TIMEOUT`; the next one replaces it once it is settled. */
   private largeCall: Call | undefined;
   /** This link's part of `counters.waitingBytes`. */
@@ -175,14 +184,18 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.lastCallMs = nowMs;
     if (timeoutMs <= 0) throw this.notSent("timeout");
     if (this.isFull(SHARES[priority])) throw this.refusal("overloaded");
-    if (!this.breaker.allows(nowMs) || !this.connection.poke(nowMs))
+    if (!this.breaker.allows(nowMs) || !this.connection.poke(nowMs)) {
+      if (!this.connection.isRefused) this.delay.lost(nowMs);
+      this.noteLate(this.context.times[request.kind]);
       throw this.refusal("unreachable");
+    }
     const call: Call = {
       id: this.calls.nextId(),
       wanted: replyKindOf(request),
       startMs: nowMs,
       deadlineMs: nowMs + timeoutMs,
       isProbe: !this.breaker.isClosed,
+      isMeasured: priority === "replica" && isOnKey(request),
       times: this.context.times[request.kind],
       waiter,
       isSent: false,
@@ -286,6 +299,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     if (batch.length === BATCH_HEAD_BYTES) return;
     counters.batches++;
     counters.bytesOut += batch.length;
+    if (batch.length >= TRANSFER_BYTES) this.transferMs = nowMs;
     this.connection.send(sealBatch(batch, nowMs - this.connection.dialedMs));
   }
 
@@ -293,6 +307,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
     const nowMs = this.context.clock.monoMs();
     this.lastHeardMs = nowMs;
     this.context.counters.bytesIn += bytes.length;
+    if (bytes.length >= TRANSFER_BYTES) this.transferMs = nowMs;
     try {
       const frames = new FrameReader(bytes, this.connection.version);
       while (frames.next()) this.match(frames, nowMs);
@@ -317,6 +332,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
     call.times.record(nowMs - call.startMs);
     this.noteIfLate(call, nowMs);
     if (reply.kind === "record") this.latency.record(nowMs - call.startMs, nowMs);
+    if (call.isMeasured)
+      this.delay.replied(nowMs - call.startMs, nowMs, call.startMs < this.transferMs + TRANSFER_MS);
     call.reply = reply;
     this.context.replied.add(call);
   }
@@ -355,10 +372,18 @@ export class PeerLink implements ConnectionEvents, Flushable {
       !this.isBehindLarge(call);
     if (isTelling) this.breaker.failed(nowMs);
     else if (call.isProbe) this.breaker.probeAbandoned();
+    if (this.isLost(call)) this.delay.lost(nowMs);
     this.context.counters.timeouts++;
     this.noteIfLate(call, nowMs);
     call.times.record(nowMs - call.startMs);
     this.fail(call, "timeout");
+  }
+
+  /** Any other call may have waited at the peer, unless the link was silent all the time. */
+  private isLost(call: Call): boolean {
+    const { startMs, deadlineMs, isMeasured } = call;
+    if (deadlineMs - startMs < TELLING_TIMEOUT_MS || this.isBehindLarge(call)) return false;
+    return isMeasured || this.lastHeardMs < startMs;
   }
 
   /**
@@ -370,9 +395,12 @@ export class PeerLink implements ConnectionEvents, Flushable {
   }
 
   private noteIfLate({ startMs, times }: Call, nowMs: number): void {
-    if (nowMs - startMs < LATE_MS) return;
-    const { merge, coordinate, strong } = this.context.times;
-    if (times === merge || times === coordinate || times === strong)
+    if (nowMs - startMs >= LATE_MS) this.noteLate(times);
+  }
+
+  private noteLate(times: Histogram): void {
+    const { merge, coordinate, first, strong } = this.context.times;
+    if (times === merge || times === coordinate || times === first || times === strong)
       this.context.onLate?.(this.node);
   }
 
@@ -413,6 +441,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   retryNow(): void {
     this.connection.retryNow();
     this.breaker.reset();
+    this.delay.reset();
   }
 
   /** Fails all calls and closes the link. */
@@ -420,6 +449,10 @@ export class PeerLink implements ConnectionEvents, Flushable {
     this.rejectAll("closed");
     this.connection.drop("closed");
   }
+}
+
+function isOnKey({ kind }: PeerRequest): boolean {
+  return kind === "merge" || kind === "read" || kind === "strong";
 }
 
 function replyKindOf(request: PeerRequest): PeerReply["kind"] {

@@ -24,6 +24,7 @@ import {
 import type { Waiter } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { WriteResult, WriteRequest } from "../../quorum/operation.ts";
+import type { DelayRange } from "./health/link-delay.ts";
 
 /** A small entry that is stored beside the record, for an `Idempotency-Key` (`idempotency.ts`). */
 export interface SideEntry {
@@ -171,6 +172,8 @@ export const TOPIC_KINDS = {
   revoke: BODY,
   /** Which partitions of the receiver are much larger than its others (`node/large-partitions.ts`)? */
   partitions: BODY,
+  /** Another request, on its way around a broken link (`relay-messages.ts`). */
+  relay: BODY,
 };
 
 const SCAN_FIELDS = {
@@ -351,7 +354,7 @@ export class PeerError extends Error {
 }
 
 /** Sends requests to other nodes. */
-export interface Peers {
+export interface Caller {
   /**
    * Tells the waiter of the reply, which may be `failed`, or of a `PeerError` if there is none. It does not throw, and
    * tells the waiter only after it has returned.
@@ -370,6 +373,10 @@ export interface Peers {
     timeoutMs: number,
     priority: PeerPriority,
   ): Promise<PeerReply>;
+}
+
+/** The direct links to other nodes. */
+export interface Peers extends Caller {
   /**
    * False while the circuit breaker is open or the last connection attempt failed. No request should wait for the node
    * then.
@@ -383,4 +390,6 @@ export interface Peers {
   latencyP95Ms(node: NodeId): number | undefined;
   /** Exponentially weighted mean of its replies, ms; for the order of reads. */
   latencyMeanMs(node: NodeId, nowMs?: number): number;
+  /** `undefined` unless the link is in use. */
+  delayOf(node: NodeId, nowMs?: number): DelayRange | undefined;
 }

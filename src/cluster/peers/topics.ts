@@ -8,12 +8,12 @@ import type { Message } from "../../base/encoding/message-table.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { errorOfReply } from "./peer-failure.ts";
 import {
+  type Caller,
   EXCHANGE_TOPICS,
   PeerError,
   type PeerPriority,
   type PeerReply,
   type PeerRequest,
-  type Peers,
   REPAIR_TOPICS,
   type TOPIC_KINDS,
 } from "./peer-messages.ts";
@@ -34,7 +34,7 @@ export type Topics = Readonly<Partial<Record<Topic, Answerer>>>;
  * Returns the body of the response. Rejects with `PeerError` if there is none, or with the other node's `HutchError`.
  */
 export async function ask(
-  peers: Peers,
+  peers: Caller,
   node: NodeId,
   question: Question,
   timeoutMs: number,
@@ -58,7 +58,7 @@ export function refusalOf(cause: unknown): unknown {
 
 /** Like `ask`, but returns `undefined` for a missing response, a refusal, or a malformed response. */
 export async function hear<Answer>(
-  peers: Peers,
+  peers: Caller,
   node: NodeId,
   question: Question,
   answer: Message<Answer>,

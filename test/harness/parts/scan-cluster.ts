@@ -291,6 +291,8 @@ export class ScanCluster implements Peers {
     return undefined;
   }
 
+  delayOf(): undefined {}
+
   latencyMeanMs(): number {
     return 1;
   }

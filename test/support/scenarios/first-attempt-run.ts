@@ -130,15 +130,16 @@ type LeaseFault = "none" | "lost renewals" | "late renewal" | "lost revocation" 
 /** Keeps the holder of a lease from learning that the slow node coordinates again. Lookups still get through. */
 function disturbLease(cluster: SimCluster, slow: number, holder: number, fault: LeaseFault): void {
   if (fault === "none") return;
-  const { peers, id } = cluster.clusterOf(holder).local;
+  const { id } = cluster.clusterOf(holder).local;
+  const { calls } = cluster.clusterOf(holder).membership.gossip;
   const granter = cluster.clusterOf(slow).local;
-  const call = peers.call.bind(peers);
+  const call = calls.call.bind(calls);
   const { counters } = granter.data.replica;
   const { minted } = counters;
-  peers.call = async (node, request, ...rest) => {
-    const reply = await call(node, request, ...rest);
-    if (request.kind !== "aside") return reply;
-    if (fault !== "late renewal") return LOST;
+  calls.call = async (node, ...rest) => {
+    const reply = await call(node, ...rest);
+    if (node !== granter.id) return reply;
+    if (fault !== "late renewal") return undefined;
     while (counters.minted === minted) await cluster.sleep(0.5);
     return reply;
   };

@@ -14,7 +14,7 @@ import {
 import type { NodeId } from "../../../gossip/member.ts";
 import type { NodeStrain } from "../../../administration/reports.ts";
 import type { OwnDelay } from "../../peers/health/own-delay.ts";
-import { SLOW_MS } from "../../membership/slow-nodes.ts";
+import { SLOW_MS } from "../../peers/health/aside-verdict.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 
@@ -79,7 +79,9 @@ export class Strain {
     return {
       delayMs: Math.round(this.#delay?.ms ?? 0),
       refusedLastMinute: this.refusals.count(clock.monoMs()),
-      slowNodes: aside.has(id) ? [id] : aside.all.slice(0, NAMED_MAX),
+      slowNodes: aside.isFaulty(id)
+        ? [id]
+        : aside.all.filter((node) => aside.isFaulty(node)).slice(0, NAMED_MAX),
     };
   }
 }

@@ -102,11 +102,11 @@ export class CacheKeys implements KeyProtocol {
     const { trace, waits } = request;
     const message = { kind: "read", internalKey, knownDigest: EMPTY_BYTES, trace } as const;
     const timeoutMs = Math.min(request.timeoutMs, this.node.config.replicaTimeoutMs);
-    const { clock, peers, view } = this.node;
+    const { clock, cluster, view } = this.node;
     return this.atFirst(place, clock.monoMs() + timeoutMs, 1, async (first, leftMs) => {
       if (first === this.node.id) return this.answer(place, this.caches.read(place)?.single);
       const startedMs = clock.monoMs();
-      const reply = await peers.call(first, message, leftMs, "client");
+      const reply = await cluster.relay.call(first, message, leftMs, "client");
       waits?.waited("replicas", clock.monoMs() - startedMs, view.nameOf(first));
       if (reply.kind === "failed") throw errorOfReply(reply);
       const isThere = reply.kind === "record" && reply.state === "present";

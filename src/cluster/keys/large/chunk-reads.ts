@@ -47,7 +47,7 @@ export class ChunkReads {
     const place = chunkPlace(this.node, { bucketName, uploadId: large.uploadId }, index);
     const wantedBytes = Math.min(large.chunkBytes, large.sizeBytes - index * large.chunkBytes);
     for (let round = 1; ; round++) {
-      for (const owner of this.node.cluster.quickestFirst(this.node.view.holdersOf(place))) {
+      for (const owner of this.node.cluster.health.quickestFirst(this.node.view.holdersOf(place))) {
         const bytes = await this.readAt(owner, place);
         if (bytes?.length === wantedBytes) return bytes;
       }
@@ -73,7 +73,7 @@ export class ChunkReads {
   }
 
   private async recordAt(owner: NodeId, place: KeyPlace): Promise<Uint8Array | undefined> {
-    const { peers, config, clock, id } = this.node;
+    const { cluster, config, clock, id } = this.node;
     if (owner === id) {
       // Yields to the event loop, because a local value could otherwise be read in one turn.
       await (this.node.store.whenCached(place.internalKey) ?? clock.sleep(0));
@@ -83,7 +83,7 @@ export class ChunkReads {
     }
     const { internalKey } = place;
     const message = { kind: "read", internalKey, knownDigest: EMPTY_BYTES } as const;
-    const reply = await peers.call(owner, message, config.replicaTimeoutMs, "client");
+    const reply = await cluster.relay.call(owner, message, config.replicaTimeoutMs, "client");
     return reply.kind === "record" && reply.state === "present" ? reply.record : undefined;
   }
 }

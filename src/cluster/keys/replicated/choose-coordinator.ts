@@ -13,6 +13,8 @@
  * one. A conditional write is not retried, because its condition could fail on its own first attempt. Neither is a
  * PATCH, which would be applied twice.
  *
+ * A coordinator whose link is broken is reached through a third node (`view/relay.ts`).
+ *
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
  * the same counts. It waits for the link instead, as does any write that could reach no coordinator.
  *
@@ -29,7 +31,7 @@ import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { type StandAside, isPassedOn, standingAside } from "../../peers/health/stand-aside.ts";
+import { isPassedOn, standingAside } from "../../peers/health/stand-aside.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
@@ -38,6 +40,7 @@ import {
   type CoordinatedWrite,
   type PendingWrite,
   mayBeMintedTwice,
+  mayCauseDoubt,
   inTime,
 } from "../request/pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -94,7 +97,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   }
 
   #choose(): void {
-    this.#minters = mintersOf(this.#set, this.#node.cluster.aside, this.#write.request);
+    this.#minters = mintersOf(this.#node, this.#set, this.#write.request);
     this.#offer();
   }
 
@@ -124,6 +127,9 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const { request } = this.#write;
     const minter = this.#minters[this.#attempt++]!;
     if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
+      const wouldDisturb = dependsOnStored(request) || mayCauseDoubt(request);
+      if (wouldDisturb && this.#node.cluster.health.isOwnFault(set, minter))
+        return this.#awaitLink(unavailable("write", 0, request.consistency.w));
       if (!set.isAliveForOthers(minter)) return this.#offer();
       if (request.condition.kind === "command")
         return this.#awaitLink(minterUnreachable(set, minter));
@@ -155,7 +161,8 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   #insist(): void {
     if (this.#isInsisting || this.#passing.length === 0) return this.#fail(this.#refusal);
     this.#write = { ...this.#write, isLastResort: true };
-    this.#minters = this.#set.owners.filter((node) => this.#passing.includes(node));
+    const passing = this.#set.owners.filter((node) => this.#passing.includes(node));
+    this.#minters = this.#node.cluster.aside.byCause(passing);
     this.#attempt = 0;
     this.#offer();
   }
@@ -183,16 +190,17 @@ export function coordinateForwarded(
   const set = node.cluster.replicaSets.of(write.place);
   const isMinter = set.hasSelf
     ? set.view.isServing(set.view.self)
-    : write.request.consistency.isSloppy && set.minters().length === 0;
+    : write.request.consistency.isSloppy && node.cluster.health.coordinators(set).length === 0;
   if (!isMinter) throw unavailable("write", 0, write.request.consistency.w);
   if (isPassingOn(node, set, write)) return passOn(node, write, waiter);
   refuseHopeless(set, write.request);
   here.coordinate(write, set, waiter);
 }
 
-function isPassingOn({ id, cluster }: LocalNode, set: ReplicaSet, write: PendingWrite): boolean {
+function isPassingOn(node: LocalNode, set: ReplicaSet, write: PendingWrite): boolean {
+  const { id, cluster } = node;
   if (write.isLastResort === true || !cluster.aside.has(id)) return false;
-  return (set.minters(cluster.aside)[0] ?? id) !== id;
+  return !mayStayHere(node, write.request) && (cluster.health.coordinators(set)[0] ?? id) !== id;
 }
 
 /** Sends the waiter to the next replica. */
@@ -219,23 +227,19 @@ function refuseHopeless(set: ReplicaSet, { consistency }: WriteRequest): void {
   }
 }
 
-function mintersOf(set: ReplicaSet, aside: StandAside, request: WriteRequest): readonly NodeId[] {
-  if (request.condition.kind === "command") return commandMinters(set, aside);
-  const { self } = set.view;
-  const minters = set.minters(aside);
-  const mayStayHere = request.context !== "" && !dependsOnStored(request);
-  if (mayStayHere && minters.includes(self) && !aside.has(self))
-    return [self, ...minters.toSpliced(minters.indexOf(self), 1)];
+function mintersOf(node: LocalNode, set: ReplicaSet, request: WriteRequest): readonly NodeId[] {
+  const isCommand = request.condition.kind === "command";
+  const minters = node.cluster.health.coordinators(set, isCommand);
+  if (isCommand) return minters;
+  if (mayStayHere(node, request) && minters.includes(node.id))
+    return [node.id, ...minters.toSpliced(minters.indexOf(node.id), 1)];
   return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
 }
 
-/** The coordinators as for other writes, except that a replica which only this node cannot reach keeps its position. */
-function commandMinters(set: ReplicaSet, aside: StandAside): readonly NodeId[] {
-  const minters = set.minters(aside);
-  const isFit = (node: NodeId): boolean =>
-    !aside.has(node) && (set.isAliveForOthers(node) || set.isReachable(node));
-  const first = set.owners.filter((node) => minters.includes(node) && isFit(node));
-  return [...new Set([...first, ...minters])];
+/** A far node is the best coordinator for its own clients, unless that would revoke a promise of its lease. */
+function mayStayHere({ id, cluster }: LocalNode, request: WriteRequest): boolean {
+  if (request.context === "" || dependsOnStored(request)) return false;
+  return !cluster.aside.has(id) || !(cluster.aside.isFaulty(id) || mayCauseDoubt(request));
 }
 
 function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {

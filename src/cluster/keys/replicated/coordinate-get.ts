@@ -131,40 +131,12 @@ export class ReadOperation implements Expiring {
     this.set = shared.node.cluster.replicaSets.of(place);
     const consistency = neededOf(options.consistency, this.set.owners.length, true);
     this.options = consistency === options.consistency ? options : { ...options, consistency };
-    this.candidates = this.inOrder(this.set.acting(consistency.isSloppy));
+    const acting = this.set.acting(consistency.isSloppy);
+    this.candidates = shared.node.cluster.health.readOrder(acting, this.startedMs);
     let primaries = 0;
     for (const { role } of this.candidates) if (role === "primary") primaries++;
     const fallbacks = this.candidates.length - primaries;
     this.quorum = new ReadQuorum(consistency, primaries, fallbacks);
-  }
-
-  /**
-   * Orders the replicas: the local one, then serving replicas by latency, and last those that are unlikely to respond
-   * or count.
-   */
-  private inOrder(acting: ActingReplica[]): ActingReplica[] {
-    // An insertion sort, because there are only a few.
-    const costs: number[] = [];
-    for (let next = 0; next < acting.length; next++) {
-      const replica = acting[next]!;
-      const cost = this.costOf(replica);
-      let at = costs.push(cost) - 1;
-      for (; at > 0 && costs[at - 1]! > cost; at--) {
-        costs[at] = costs[at - 1]!;
-        acting[at] = acting[at - 1]!;
-      }
-      costs[at] = cost;
-      acting[at] = replica;
-    }
-    return acting;
-  }
-
-  private costOf({ node, role, isSelf, isServing }: ActingReplica): number {
-    if (!isServing) return 3_000_000;
-    if (isSelf) return role === "primary" ? -1 : 1_000_000;
-    if (!this.node.peers.isReachable(node)) return 2_000_000;
-    const rank = role === "fallback" ? 1_000_000 : this.node.cluster.aside.has(node) ? 500_000 : 0;
-    return this.node.peers.latencyMeanMs(node, this.startedMs) + rank;
   }
 
   /** Fails with `unavailable`, `absence-unproven`, `session-unsatisfied`, `read-timeout` or `data-corrupt`. */
@@ -245,7 +217,7 @@ export class ReadOperation implements Expiring {
       leftMs,
     );
     const remote = new RemoteRead(this, replica, own);
-    node.peers.send(replica.node, message, timeoutMs, "replica", remote);
+    node.cluster.relay.send(replica.node, message, timeoutMs, "replica", remote);
     if (timeoutMs > replicaTimeoutMs) this.askNextUnless(remote, nowMs + replicaTimeoutMs);
   }
 

@@ -14,6 +14,7 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { IDEMPOTENCY_WINDOW_MS, idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -23,6 +24,7 @@ import {
   type PendingWrite,
   inTime,
   mayBeMintedTwice,
+  mayCauseDoubt,
 } from "../request/pending-write.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
@@ -124,19 +126,19 @@ class LocalWrite implements Decision, Waiter<void> {
     const plan = this.#plan!;
     const refusal = outcome.kind === "replayed" ? undefined : plan.shared?.refusal;
     if (refusal !== undefined) return this.#waiter.reject(refusal);
-    if (this.#hasIdempotencyKey) this.#node.cluster.aside.beginReplicating();
+    if (mayCauseDoubt(this.#write.request)) this.#node.cluster.aside.doubts.inFlightCount++;
     const replication = new Replication(this.#node, plan, outcome, this);
     this.#sent = replication.record;
     replication.start();
   }
 
   resolve(): void {
-    if (this.#hasIdempotencyKey) this.#node.cluster.aside.endReplicating(true);
+    if (mayCauseDoubt(this.#write.request)) this.#node.cluster.aside.doubts.inFlightCount--;
     this.#respond();
   }
 
   reject(thrown: unknown): void {
-    if (this.#hasIdempotencyKey) this.#node.cluster.aside.endReplicating(false);
+    if (mayCauseDoubt(this.#write.request)) this.#leaveDoubt();
     this.#waiter.reject(thrown);
   }
 
@@ -191,8 +193,12 @@ class LocalWrite implements Decision, Waiter<void> {
     }
   }
 
-  get #hasIdempotencyKey(): boolean {
-    return this.#write.request.idempotencyKey !== "";
+  #leaveDoubt(): void {
+    const { doubts } = this.#node.cluster.aside;
+    const { internalKey } = this.#write.place;
+    const entryKey = idempotencyKeyOf(internalKey, this.#write.request.idempotencyKey);
+    doubts.note(internalKey, entryKey, IDEMPOTENCY_WINDOW_MS);
+    doubts.inFlightCount--;
   }
 
   /** A write that has changed nothing responds when the state that it has read is durable. */

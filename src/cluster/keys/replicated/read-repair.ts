@@ -91,7 +91,7 @@ export class ReadRepair {
     { node, owner }: ActingReplica,
     record: Uint8Array,
   ): Promise<boolean> {
-    const { peers, config, view } = this.node;
+    const { cluster, config, view } = this.node;
     const side = undefined;
     const message: PeerRequest =
       node === owner
@@ -105,7 +105,7 @@ export class ReadRepair {
             side,
           };
     const timeoutMs = timeoutForBytes(config.replicaTimeoutMs, record.length);
-    const reply = await peers.call(node, message, timeoutMs, "repair");
+    const reply = await cluster.relay.call(node, message, timeoutMs, "repair");
     return reply.kind === "stored";
   }
 }

@@ -34,7 +34,7 @@ export const FIRST_ATTEMPT_TIMEOUT_MS_MIN = 4 * PAUSE_MS_MAX;
  */
 export function isTakenAsNew(node: LocalNode, request: WriteRequest): boolean {
   if (request.isFirstAttempt !== true || !mayBeMintedTwice(request)) return false;
-  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.cluster.aside.has(node.id))
+  if (request.timeoutMs < FIRST_ATTEMPT_TIMEOUT_MS_MIN || node.cluster.aside.isFaulty(node.id))
     return false;
   return node.cluster.steadiness.isSteady(node.view);
 }
@@ -100,7 +100,7 @@ function askFor(
   replicas: readonly ActingReplica[],
   unaware: Unaware,
 ): Promise<Uint8Array | undefined> {
-  const { peers, config, clock } = node;
+  const { cluster, config, clock } = node;
   const message = {
     kind: "read",
     internalKey: key,
@@ -109,7 +109,7 @@ function askFor(
   } as const;
   const timeoutMs = Math.max(1, Math.min(config.replicaTimeoutMs, deadlineMonoMs - clock.monoMs()));
   const asking = replicas.map(async ({ node: replica, role }) => {
-    const reply = await peers.call(replica, message, timeoutMs, "replica");
+    const reply = await cluster.relay.call(replica, message, timeoutMs, "replica");
     if (reply.kind !== "record") throw NOTHING;
     if (reply.state === "present" && !isIdempotencyOver(reply.record, node.nowMs()))
       return reply.record;

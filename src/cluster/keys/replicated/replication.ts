@@ -28,7 +28,7 @@ import { unavailable, writeIndeterminate } from "../request/errors.ts";
 import type { ReplicationPlan } from "./replication-plan.ts";
 
 type NodeParts = NodeWith<
-  "config" | "clock" | "time" | "peers" | "events" | "data" | "work" | "view"
+  "config" | "clock" | "time" | "peers" | "events" | "data" | "work" | "view" | "cluster"
 >;
 
 /** `overloaded` means that the local queue for the node is full, which is temporary. */
@@ -60,6 +60,8 @@ class Share implements Waiter<PeerReply> {
   /** Doubles with each timeout: a late reply is discarded, so equal attempts would all fail alike. */
   patience = 1;
   wasResent = false;
+  /** The write has outlasted the first attempt. */
+  isNeeded = false;
   readonly #replication: Replication;
 
   constructor(replication: Replication, replica: ActingReplica) {
@@ -193,13 +195,16 @@ export class Replication implements Expiring {
   // The other recipients.
 
   #send(share: Share, nowMs = this.#node.clock.monoMs()): void {
-    const { config, peers } = this.#node;
+    const { config, peers, cluster } = this.#node;
     const { replica, patience } = share;
     const leftMs = this.deadlineMonoMs - nowMs;
     const attemptMs = timeoutForBytes(config.replicaTimeoutMs, this.record.length);
     const timeoutMs = Math.min(patience * attemptMs, Math.max(1, leftMs));
     this.#unrepliedCount++;
-    peers.send(replica.node, this.#messageFor(replica), timeoutMs, "replica", share);
+    // A quorum seldom needs the way around a broken link, and the direct attempts show when that link has healed.
+    const { n, w } = this.#plan.write.request.consistency;
+    const way = w >= n || share.isNeeded ? cluster.relay : peers;
+    way.send(replica.node, this.#messageFor(replica), timeoutMs, "replica", share);
   }
 
   #messageFor({ owner, role }: ActingReplica): PeerRequest {
@@ -281,6 +286,7 @@ export class Replication implements Expiring {
   }
 
   #tryAgain(share: Share): void {
+    share.isNeeded = true;
     if (!this.#isSettled && !this.#isDownNow(share.replica.owner)) this.#send(share);
     else this.#missed(share.replica, "timeout");
   }

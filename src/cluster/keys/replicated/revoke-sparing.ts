@@ -27,8 +27,8 @@ export class SparingRevoker {
   /** The wait until a retry of the write at another node would ask this one; `undefined` for none. */
   revoke(write: PendingWrite): Promise<void> | undefined {
     const { aside } = this.#node.cluster;
-    // Further leases do not repeat the promise.
-    aside.noteDoubt();
+    // Further leases do not repeat the promise until the write has its outcome.
+    aside.doubts.noteFor(write.request.timeoutMs);
     const holders = aside.sparedBy;
     if (holders.length === 0) return undefined;
     this.#round ??= Promise.all(
@@ -38,10 +38,10 @@ export class SparingRevoker {
   }
 
   async #revokeAt(holder: NodeId, grantedMs: number): Promise<void> {
-    const { clock, cluster, config, peers, view } = this.#node;
+    const { clock, cluster, config, view } = this.#node;
     const isGone = !view.isUp(holder) && clock.monoMs() - grantedMs > RENEWED_MS;
     try {
-      if (!isGone) await ask(peers, holder, REVOCATION, config.replicaTimeoutMs, "replica");
+      if (!isGone) await ask(cluster.relay, holder, REVOCATION, config.replicaTimeoutMs, "replica");
       cluster.aside.endSparing(holder);
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;

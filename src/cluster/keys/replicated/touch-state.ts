@@ -30,8 +30,8 @@ export async function forwardTouch(
   { node }: Coordination,
   write: PendingWrite,
 ): Promise<CoordinatedWrite | undefined> {
-  const { replicaSets, aside, versions } = node.cluster;
-  const [first = node.id] = replicaSets.of(write.place).minters(aside);
+  const { replicaSets, health, versions } = node.cluster;
+  const [first = node.id] = health.coordinators(replicaSets.of(write.place));
   if (first === node.id || !has(versions.of(first), "forwardedTouches")) return undefined;
   const halfMs = Math.max(1, (write.deadlineMonoMs - node.clock.monoMs()) / 2);
   try {

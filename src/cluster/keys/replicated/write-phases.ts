@@ -14,7 +14,7 @@ import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
-import { type PendingWrite, inTime, mayBeMintedTwice } from "../request/pending-write.ts";
+import { type PendingWrite, inTime, mayCauseDoubt } from "../request/pending-write.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
@@ -74,10 +74,8 @@ export function awaitLookups(
   set: ReplicaSet,
 ): Wait {
   const { aside } = node.cluster;
-  const { request } = write;
   if (!aside.has(node.id) || set.holders.length === 1) return undefined;
-  if (request.idempotencyKey === "" || mayBeMintedTwice(request)) return undefined;
-  return sparing.revoke(write);
+  return mayCauseDoubt(write.request) ? sparing.revoke(write) : undefined;
 }
 
 /** Raises the store's format. A fallback node cannot remove parts of a CRDT, because it does not know the state. */

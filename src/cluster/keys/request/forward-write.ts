@@ -108,7 +108,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
 
   #send(nowMs: number): void {
     const timeoutMs = Math.max(1, this.#untilMs - nowMs);
-    this.#node.peers.send(this.#target, this.#message!, timeoutMs, "client", this);
+    this.#node.cluster.relay.send(this.#target, this.#message!, timeoutMs, "client", this);
   }
 
   resolve(reply: PeerReply): void {

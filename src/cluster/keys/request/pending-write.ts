@@ -79,3 +79,8 @@ export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
 export function mayBeMintedTwice(request: WriteRequest): boolean {
   return !dependsOnStored(request) && request.kind !== "patch";
 }
+
+/** The retry of such a write has to find its first attempt, even if only one node knows it (`health/doubts.ts`). */
+export function mayCauseDoubt(request: WriteRequest): boolean {
+  return request.idempotencyKey !== "" && !mayBeMintedTwice(request);
+}

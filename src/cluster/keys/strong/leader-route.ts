@@ -32,6 +32,7 @@ export class LeaderRoute {
   private readonly candidates: NodeId[];
   private refusal: HutchError | undefined;
   private isInDoubt = false;
+  private asked: NodeId | undefined;
 
   /** @param request absent for a read */
   constructor(
@@ -55,7 +56,7 @@ export class LeaderRoute {
     const promised = source === "owner" ? undefined : copies.leaderElsewhere(place);
     const others =
       source === "client"
-        ? node.cluster.replicaSets.of(place).minters(node.cluster.aside)
+        ? node.cluster.health.coordinators(node.cluster.replicaSets.of(place))
         : [node.id];
     const isFirst = promised === undefined || promised === others[0];
     const all = isFirst ? others : [promised, ...others.filter((other) => other !== promised)];
@@ -75,7 +76,7 @@ export class LeaderRoute {
 
   /** Returns `undefined` if no candidate or no time is left. */
   next(): NodeId | undefined {
-    return this.timeoutMs > 0 ? this.candidates.shift() : undefined;
+    return (this.asked = this.timeoutMs > 0 ? this.candidates.shift() : undefined);
   }
 
   /** True if the next candidate has to lead. After a silent one, it would only wait for the same leader again. */
@@ -90,13 +91,13 @@ export class LeaderRoute {
   /** The timeout of one attempt. */
   get timeoutMs(): number {
     const leftMs = this.deadlineMonoMs - this.node.clock.monoMs();
-    const mayGoOn = this.isRetryable && this.candidates.length > 0;
+    const mayGoOn = this.isRetryable && this.candidates.length > 0 && !this.isOwnFault;
     return mayGoOn ? Math.min(leftMs, this.attemptMs) : leftMs;
   }
 
   /** Rethrows an error that every other node would return too, or after which the request must not be retried. */
   failed(thrown: unknown): void {
-    if (thrown instanceof PeerError) this.isInDoubt ||= thrown.outcome === "unknown";
+    if (thrown instanceof PeerError) this.unanswered(thrown);
     else if (!(thrown instanceof HutchError)) throw thrown;
     else if (thrown.code === "write-indeterminate") this.isInDoubt = true;
     else if (isRefusal(thrown)) this.refused(thrown);
@@ -104,6 +105,16 @@ export class LeaderRoute {
     else if (this.isInDoubt && this.request !== undefined) throw this.failure;
     else throw thrown;
     if (this.isInDoubt && !this.isRetryable) throw this.failure;
+  }
+
+  private unanswered({ outcome }: PeerError): void {
+    this.isInDoubt ||= outcome === "unknown";
+    if (this.isOwnFault) this.candidates.length = 0;
+  }
+
+  private get isOwnFault(): boolean {
+    const { health, replicaSets } = this.node.cluster;
+    return this.asked !== undefined && health.isOwnFault(replicaSets.of(this.place), this.asked);
   }
 
   private refused(refusal: HutchError): void {

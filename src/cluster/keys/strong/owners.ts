@@ -3,6 +3,7 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { OwnerSets } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import type { PeerPriority } from "../../peers/peer-messages.ts";
 import { ask } from "../../peers/topics.ts";
 import { type Heard, ROUND_MS_MAX, Round } from "./round.ts";
 import {
@@ -40,8 +41,13 @@ export class StrongOwners {
   }
 
   /** Rejects if there is no response, or a refusal. */
-  call(owner: NodeId, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return ask(this.node.peers, owner, { topic: "strong", body }, timeoutMs, "replica");
+  call(
+    owner: NodeId,
+    body: Uint8Array,
+    timeoutMs: number,
+    priority: PeerPriority = "replica",
+  ): Promise<Uint8Array> {
+    return ask(this.node.cluster.relay, owner, { topic: "strong", body }, timeoutMs, priority);
   }
 
   async termsOf(owner: NodeId, question: StrongQuestion): Promise<KeptTerms> {

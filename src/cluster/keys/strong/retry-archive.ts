@@ -105,7 +105,7 @@ export class RetryArchive {
     const read = { kind: "read", internalKey, knownDigest: EMPTY_BYTES } as const;
     let found: Retry | undefined;
     await this.#atMajority(key, async (owner, timeoutMs) => {
-      const reply = await this.#node.peers.call(owner, read, timeoutMs, "replica");
+      const reply = await this.#node.cluster.relay.call(owner, read, timeoutMs, "replica");
       if (reply.kind === "failed") throw errorOfReply(reply);
       if (reply.kind === "record" && reply.state === "present")
         found ??= this.#retryIn(reply.record);

@@ -21,7 +21,9 @@ import {
   STRONG_QUESTION,
 } from "./strong-messages.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "events" | "buckets" | "work">;
+type NodeParts = NodeWith<
+  "id" | "config" | "clock" | "peers" | "events" | "buckets" | "work" | "cluster"
+>;
 
 /**
  * A replica's response is valid for this long. A replica that has lost its promises waits longer than this before it
@@ -65,7 +67,7 @@ export class Round implements Expiring {
    * @param own this node's response, which counts if it is among the `owners`
    */
   begin(question: StrongQuestion, owners: readonly NodeId[], own: DurableReply | undefined): void {
-    const { id, peers } = this.#node;
+    const { id, peers, cluster } = this.#node;
     const { deadlines, storing } = this.#node.work;
     const timeoutMs = Math.min(this.#attemptMsOf(question), this.deadlineMonoMs - this.#startedMs);
     const isOwnAsked = own !== undefined && timeoutMs > 0 && owners.includes(id);
@@ -73,11 +75,13 @@ export class Round implements Expiring {
     if (timeoutMs <= 0) return this.#end();
     if (question.kind === "accept") this.#writtenKey = question.internalKey;
     const request = { kind: "strong", body: STRONG_QUESTION.encode(question) } as const;
+    // A majority of three or more replicas does without one whose link is broken.
+    const way = owners.length > 2 ? peers : cluster.relay;
     // No reply arrives before `send` has returned.
     for (const owner of owners) {
       if (owner === id) continue;
       this.#openCount++;
-      peers.send(owner, request, timeoutMs, "replica", new PeerVote(this, owner));
+      way.send(owner, request, timeoutMs, "replica", new PeerVote(this, owner));
     }
     // The local disk may be slow or hang. A read then continues with the remaining replicas.
     if (question.kind === "look" && owners.length > 1)

@@ -67,7 +67,7 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
 
   #offer(route: LeaderRoute): void {
     const { copies } = this.#writes;
-    const { id, peers } = copies.node;
+    const { id, cluster } = copies.node;
     const { deciding } = copies.node.work;
     const write = this.#write;
     const leader = route.next();
@@ -76,7 +76,7 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
     const { timeoutMs, isPassedOn } = route;
     const body = STRONG_QUESTION.encode(this.#questionWithin(Math.ceil(timeoutMs), isPassedOn));
     const reply = new LeaderReply(copies, write, this);
-    peers.send(leader, { kind: "strong", body }, timeoutMs, "replica", reply);
+    cluster.relay.send(leader, { kind: "strong", body }, timeoutMs, "client", reply);
   }
 
   #giveUp(route: LeaderRoute): void {

@@ -104,12 +104,13 @@ export class StrongCopy {
   /** The other node to which this replica has promised the term, if it is reachable and does not stand aside. */
   leaderElsewhere(place: KeyPlace): NodeId | undefined {
     const { view, peers, id } = this.node;
-    const { aside } = this.node.cluster;
+    const { aside, relay } = this.node.cluster;
     if (!this.node.cluster.isOwner(place)) return undefined;
     // A lost promise names no leader, and the request goes to the replicas in ring order.
     const node = attempt(CorruptionError, () => this.node.data.terms.of(this.groupOf(place)))?.node;
     if (node === undefined) return undefined;
-    const isFit = view.isServing(node) && peers.isReachable(node) && !aside.has(node);
+    const isFit =
+      view.isServing(node) && (peers.isReachable(node) || relay.hasWayTo(node)) && !aside.has(node);
     return node !== id && isFit ? node : undefined;
   }
 

@@ -78,7 +78,9 @@ export class StrongReads {
   ): Promise<Dotted | undefined> {
     const { internalKey } = place;
     const question = STRONG_QUESTION.encode({ kind: "settle", isPassedOn, internalKey });
-    const { record } = REPLICA_REPLY.decode(await this.owners.call(node, question, timeoutMs));
+    const { record } = REPLICA_REPLY.decode(
+      await this.owners.call(node, question, timeoutMs, "client"),
+    );
     return record && this.copies.versionIn(place, record);
   }
 
@@ -107,7 +109,7 @@ export class StrongReads {
     const { clock } = this.node;
     const { aside } = this.node.cluster;
     const startedMs = clock.monoMs();
-    const candidates = this.node.cluster.quickestFirst(holdersOf(sets));
+    const candidates = this.node.cluster.health.quickestFirst(holdersOf(sets));
     const firstCount = sets.length > 1 ? candidates.length : (candidates.length >> 1) + 1;
     const answers: Shown[] = [];
     for (const asked of [candidates.slice(0, firstCount), candidates.slice(firstCount)]) {

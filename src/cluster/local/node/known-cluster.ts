@@ -7,6 +7,8 @@ import type { Peers } from "../../peers/peer-messages.ts";
 import { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Buckets, KeyPlace } from "../buckets/bucket-properties.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
+import { PeerHealth } from "../view/peer-health.ts";
+import { Relay } from "../view/relay.ts";
 import { ReplicaSets } from "../view/replica-sets.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { AnnouncedVersions } from "./announced-versions.ts";
@@ -32,13 +34,14 @@ export class KnownCluster {
   /** The protocol versions of the members. */
   readonly versions: AnnouncedVersions;
   readonly aside: StandAside;
+  /** Sends the requests that need one certain node. */
+  readonly relay: Relay;
+  readonly health: PeerHealth;
   readonly steadiness: Steadiness;
   readonly #id: NodeId;
-  readonly #peers: Peers;
 
   constructor({ id, clock, logger, store, peers, events, buckets }: Parts, views: ViewHolder) {
     this.#id = id;
-    this.#peers = peers;
     this.views = views;
     this.copies = new BucketCopies(buckets, views);
     this.replicaSets = new ReplicaSets(views, peers);
@@ -46,6 +49,8 @@ export class KnownCluster {
     this.aside = new StandAside(clock, (node) =>
       generationOf(views.view.members.get(node)?.record.incarnation ?? 0),
     );
+    this.relay = new Relay(clock, peers, this);
+    this.health = new PeerHealth(views, peers, this.aside, this.relay);
     this.steadiness = new Steadiness(clock);
   }
 
@@ -67,19 +72,5 @@ export class KnownCluster {
       view.holdersOf(place).some((id) => removed.has(id)) &&
       view.isForeignUpTo(trackers.of(this.#id).ack, place.partition, view.copiesOf(place.bucket))
     );
-  }
-
-  /** Sorts nodes for reads: this node first, then the reachable serving nodes by latency, then the rest. */
-  quickestFirst(nodes: readonly NodeId[]): readonly NodeId[] {
-    const { view } = this.views;
-    const peers = this.#peers;
-    const costOf = (node: NodeId): number => {
-      if (node === this.#id) return -1;
-      if (!view.isServing(node) || !peers.isReachable(node))
-        return 1_000_000 + peers.latencyMeanMs(node);
-      return peers.latencyMeanMs(node) + (this.aside.has(node) ? 500_000 : 0);
-    };
-    const costs = new Map(nodes.map((node) => [node, costOf(node)]));
-    return nodes.toSorted((a, b) => costs.get(a)! - costs.get(b)!);
   }
 }

@@ -35,4 +35,5 @@ export const NO_PEERS: Peers = {
   versionsOf: () => undefined,
   latencyP95Ms: () => undefined,
   latencyMeanMs: () => 0,
+  delayOf: () => undefined,
 };

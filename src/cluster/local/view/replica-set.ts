@@ -10,8 +10,8 @@
  * hints used. A node is *unreachable* if there is any reason not to wait for it now, such as an open circuit breaker.
  * That only changes the order in which nodes are asked.
  *
- * The fields follow from the view, and all requests of a partition share them (`replica-sets.ts`). Connections and
- * leases change without a new view, so the methods check them at each call.
+ * The fields follow from the view, and all requests of a partition share them (`replica-sets.ts`). Connections
+ * change without a new view, so the methods check them at each call.
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import type { ReplicaRole } from "../../../quorum/read-quorum.ts";
@@ -20,7 +20,6 @@ import type { ReplicaCount } from "../buckets/replica-count.ts";
 import type { ClusterView } from "./cluster-view.ts";
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import type { StandAside } from "../../peers/health/stand-aside.ts";
 
 export interface ActingReplica {
   readonly node: NodeId;
@@ -107,24 +106,6 @@ export class ReplicaSet {
 
   isReachable(node: NodeId): boolean {
     return node === this.view.self || (!this.isDown(node) && this.peers.isReachable(node));
-  }
-
-  /** The replicas that may coordinate, in ring order. Those that stand aside come later, and unreachable ones last. */
-  minters(aside?: StandAside): NodeId[] {
-    const minters: NodeId[] = [];
-    let slow: NodeId[] | undefined;
-    let unreachable: NodeId[] | undefined;
-    for (let rank = 0; rank < this.owners.length; rank++) {
-      const { node, isSelf, isServing } = this.primaries[rank]!;
-      if (!isServing) continue;
-      if (!isSelf && !this.peers.isReachable(node)) {
-        if (!this.peers.isConnectionRefused(node)) (unreachable ??= []).push(node);
-      } else if (aside?.has(node) === true) (slow ??= []).push(node);
-      else minters.push(node);
-    }
-    if (slow !== undefined) minters.push(...slow);
-    if (unreachable !== undefined) minters.push(...unreachable);
-    return minters;
   }
 
   /**

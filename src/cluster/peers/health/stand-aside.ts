@@ -1,5 +1,5 @@
 /**
- * The nodes that stand aside because they are slow, as far as this node knows, including itself
+ * The nodes that stand aside because they are slow, far or lossy, as far as this node knows, including itself
  * (docs/decisions/failures.md#slow-nodes). Such a node stays a replica, but coordinates no writes and leads no keys.
  *
  * Invariant: another node's entry is a lease from that node, and ends here before it ends there. A node forgets
@@ -9,8 +9,11 @@ import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
+import { ASIDE_CAUSES, type AsideCause, type AsideVerdict } from "./aside-verdict.ts";
+import { Doubts } from "./doubts.ts";
 
-export interface AsideLease {
+/** The lease of an older node has no verdict, and means that it is slow. */
+export interface AsideLease extends Partial<AsideVerdict> {
   /** Monotonic. */
   readonly untilMs: number;
   /** It may be the only node that knows the first attempt of a write with an `Idempotency-Key`. */
@@ -31,11 +34,8 @@ export const RENEWED_MS = 1500;
 const RETURN_MS = 200;
 
 export class StandAside {
+  readonly doubts: Doubts;
   #draining: Promise<void> | undefined;
-  /** The monotonic time at which a write with an `Idempotency-Key`, coordinated here, last had an unknown outcome. */
-  #lastDoubtMs = -Infinity;
-  /** The number of such writes that are still in flight. */
-  #unsettledCount = 0;
   /**
    * These members may skip this node when they look for an earlier attempt, so it coordinates no write that
    * must not be applied twice.
@@ -49,10 +49,29 @@ export class StandAside {
   constructor(clock: Clock, generationOf: (node: NodeId) => number) {
     this.#generationOf = generationOf;
     this.#clock = clock;
+    this.doubts = new Doubts(clock);
   }
 
   has(node: NodeId): boolean {
     return this.leaseOf(node) !== undefined;
+  }
+
+  /** `undefined` for a node that does not stand aside. */
+  causeOf(node: NodeId): AsideCause | undefined {
+    const lease = this.leaseOf(node);
+    return lease && (lease.cause ?? "slow");
+  }
+
+  /** A steady distance is no fault. */
+  isFaulty(node: NodeId): boolean {
+    return (this.causeOf(node) ?? "far") !== "far";
+  }
+
+  /** The order in which nodes that stand aside coordinate if no other one does. */
+  byCause(nodes: readonly NodeId[]): readonly NodeId[] {
+    if (nodes.length === 1) return nodes;
+    const rankOf = (node: NodeId): number => ASIDE_CAUSES.indexOf(this.causeOf(node) ?? "slow");
+    return nodes.toSorted((a, b) => rankOf(a) - rankOf(b));
   }
 
   leaseOf(node: NodeId): AsideLease | undefined {
@@ -88,26 +107,6 @@ export class StandAside {
 
   drainUntil(drained: Promise<unknown>): void {
     this.#draining = drained.then(() => void (this.#draining = undefined));
-  }
-
-  /** This node may be the only one that knows the first attempt of a write with an `Idempotency-Key`. */
-  noteDoubt(): void {
-    this.#lastDoubtMs = this.#clock.monoMs();
-  }
-
-  /** The replication of such a write has begun. */
-  beginReplicating(): void {
-    this.#unsettledCount++;
-  }
-
-  /** The retry of a write that was not acknowledged has to ask this node, however slow it is. */
-  endReplicating(isAcknowledged: boolean): void {
-    this.#unsettledCount--;
-    if (!isAcknowledged) this.noteDoubt();
-  }
-
-  hasDoubtsWithin(windowMs: number): boolean {
-    return this.#unsettledCount > 0 || this.#clock.monoMs() - this.#lastDoubtMs < windowMs;
   }
 
   /** Promises the holder that no retry needs to ask this node before that monotonic time. */

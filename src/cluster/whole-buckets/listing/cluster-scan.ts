@@ -123,7 +123,7 @@ export class ClusterScan implements KeyScan {
 
   private coverPartition(partition: number, range: KeyRange): void {
     const partitions = PartitionSet.only(partition);
-    const nodes = this.plan.local.cluster
+    const nodes = this.plan.local.cluster.health
       .quickestFirst(this.replicasOf(partition))
       .slice(0, this.quorum);
     this.hasGap ||= nodes.length < this.quorum;

@@ -13,6 +13,7 @@ import { NO_PEERS } from "../../../../src/cluster/local/view/alone.ts";
 import type { Peers } from "../../../../src/cluster/peers/peer-messages.ts";
 import { ReplicaSet } from "../../../../src/cluster/local/view/replica-set.ts";
 import type { Liveness, Member, MemberRecord } from "../../../../src/gossip/member.ts";
+import { PeerHealth } from "../../../../src/cluster/local/view/peer-health.ts";
 import { assignLayout } from "../../../../src/ring/assignment.ts";
 
 const IDS = ["a", "b", "c", "d", "e"].map((letter) => letter.repeat(16));
@@ -66,7 +67,10 @@ function worldOf({ self = 0, liveness = {}, phase = {}, refused = [], broken = [
       const [share, place] = at([owner, node]);
       return role === "primary" ? `${place}` : `${place} for ${share}`;
     });
-  return { set, at, acting };
+  const aside = { has: () => false, causeOf: () => undefined };
+  const coordinators = (hasWay = false) =>
+    at(new PeerHealth(set, peers, aside, { hasWayTo: () => hasWay }).coordinators(set));
+  return { set, at, acting, coordinators };
 }
 
 test("owners are the first n of the walk, down or not", () => {
@@ -99,9 +103,10 @@ test("acting() can be asked again: the answer takes no fallback away", () => {
 
 test("coordinators are replicas that serve, in ring order, those behind a breaker last", () => {
   const all = worldOf({});
-  expect(all.at(all.set.minters())).toEqual([0, 1, 2]);
+  expect(all.coordinators()).toEqual([0, 1, 2]);
   const some = worldOf({ phase: { 1: "syncing" }, broken: [0], self: 3 });
-  expect(some.at(some.set.minters())).toEqual([2, 0]);
+  expect(some.coordinators()).toEqual([2, 0]);
+  expect(some.coordinators(true)).toEqual([0, 2]);
 });
 
 test("what a write can hope for counts fallbacks only where it is sloppy", () => {

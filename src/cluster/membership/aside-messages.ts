@@ -1,0 +1,40 @@
+/** The request to stand aside, and the lease in its response (`slow-nodes.ts`). */
+import {
+  type ValueOf,
+  choice,
+  flag,
+  message,
+  optional,
+  struct,
+  varint,
+  whole,
+} from "../../base/encoding/message-table.ts";
+import { ASIDE_CAUSES } from "../peers/health/aside-verdict.ts";
+import { DELAY } from "../peers/health/link-delay.ts";
+
+const FORMAT = 1;
+
+const question = struct({
+  /** The caller's `Condition`. It omits its network if no write of its own has been late lately. */
+  ownMs: whole,
+  network: optional(DELAY),
+  /** What the caller has proven of its link to the receiver. */
+  link: optional(DELAY),
+});
+const answer = struct({
+  /** 0 for a node that does not stand aside. */
+  leaseMs: varint,
+  hasDoubts: flag,
+  cause: choice(ASIDE_CAUSES, "cause"),
+  delayMs: whole,
+});
+export type LeaseQuestion = ValueOf<typeof question>;
+export type LeaseAnswer = ValueOf<typeof answer>;
+
+/** These travel in datagrams. */
+export const LEASE_QUESTION = message(question, FORMAT);
+export const LEASE_ANSWER = message(answer, FORMAT);
+
+/** A node without `networkLeases` knows only these, which travel on the link. */
+export const ASIDE_QUESTION = message(struct({ delayMs: varint }), FORMAT);
+export const ASIDE_ANSWER = message(struct({ leaseMs: varint, hasDoubts: flag }), FORMAT);

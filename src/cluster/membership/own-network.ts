@@ -1,0 +1,100 @@
+/**
+ * The delay of this node's network: that of its best link to its *neighbours*, the other replicas of its keys. Nodes of
+ * one host or zone usually share no keys, so a far zone is far as a whole. One broken link makes neither end worse.
+ */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { NodeId } from "../../gossip/member.ts";
+import type { Layout } from "../../ring/layout.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import { has } from "../peers/capabilities.ts";
+import { WORSE_RATIO } from "../peers/health/aside-verdict.ts";
+import {
+  type Delay,
+  FAILING_TAIL_MS,
+  IN_USE_MS,
+  bestOf,
+  worseOf,
+} from "../peers/health/link-delay.ts";
+import type { DatagramCalls } from "./datagram-calls.ts";
+
+/** A sample of this many links in use stands for all of them. */
+const LINKS_MAX = 32;
+const ECHO_TIMEOUT_MS = 200;
+
+export class OwnNetwork {
+  readonly #node: LocalNode;
+  readonly #calls: DatagramCalls;
+  /** What each neighbour has last reported of its link to this node. */
+  #reports = new Map<NodeId, { readonly delay: Delay; readonly atMs: number } | undefined>();
+  #layout: Layout | undefined;
+  #echoCount = 0;
+  /** When this node was last judged during its join, whose transfers fill all of its links. */
+  #joiningMs = -Infinity;
+
+  constructor(node: LocalNode, calls: DatagramCalls) {
+    this.#node = node;
+    this.#calls = calls;
+  }
+
+  noteReport(from: NodeId, delay: Delay): void {
+    this.#followLayout();
+    if (this.#reports.has(from))
+      this.#reports.set(from, { delay, atMs: this.#node.clock.monoMs() });
+  }
+
+  /** The network is at least this bad; `undefined` without a link in use. */
+  get proven(): Delay | undefined {
+    const { clock, peers, view } = this.#node;
+    if (view.isChanging && !view.readLayout.members.some(({ id }) => id === view.self))
+      this.#joiningMs = clock.monoMs();
+    if (clock.monoMs() - this.#joiningMs < IN_USE_MS) return undefined;
+    return this.#best((node) => {
+      const own = peers.delayOf(node)?.proven;
+      const report = this.#reports.get(node);
+      if (report === undefined || clock.monoMs() - report.atMs > IN_USE_MS) return own;
+      return worseOf(own ?? report.delay, report.delay);
+    });
+  }
+
+  /** The network is at most this bad without `peer`; `undefined` if no other neighbour responds. */
+  async possibleWithout(peer: NodeId): Promise<Delay | undefined> {
+    const { peers } = this.#node;
+    const known = this.#best((node) => (node === peer ? undefined : peers.delayOf(node)?.possible));
+    return known ?? this.#echoWithout(peer);
+  }
+
+  /** A node whose few keys all have one coordinator uses no other link. One echo shows a distance, but no rare loss. */
+  async #echoWithout(peer: NodeId): Promise<Delay | undefined> {
+    const { clock, cluster } = this.#node;
+    const others = this.#neighbours()
+      .filter((node) => node !== peer && has(cluster.versions.of(node), "networkLeases"))
+      .toArray();
+    const other = others[this.#echoCount++ % others.length];
+    if (other === undefined) return undefined;
+    const sentMs = clock.monoMs();
+    const echo = await this.#calls.call(other, EMPTY_BYTES, ECHO_TIMEOUT_MS);
+    return echo && { distanceMs: clock.monoMs() - sentMs, tailMs: FAILING_TAIL_MS / WORSE_RATIO };
+  }
+
+  #best(delayOf: (node: NodeId) => Delay | undefined): Delay | undefined {
+    const inUse = this.#neighbours()
+      .map(delayOf)
+      .filter((delay) => delay !== undefined);
+    return bestOf(inUse.take(LINKS_MAX).toArray());
+  }
+
+  #neighbours(): IteratorObject<NodeId> {
+    this.#followLayout();
+    return this.#reports.keys().filter((node) => this.#node.view.isUp(node));
+  }
+
+  #followLayout(): void {
+    const { view } = this.#node;
+    const layout = view.readLayout;
+    if (layout === this.#layout) return;
+    const owners = view.held(layout.n).flatMap((partition) => view.owners(partition, layout.n));
+    const others = owners.filter((node) => node !== view.self);
+    this.#reports = new Map(others.map((node) => [node, this.#reports.get(node)]));
+    this.#layout = layout;
+  }
+}

@@ -1,0 +1,96 @@
+/** The messages beside a sick node, and around a broken link. */
+import fc from "fast-check";
+import { LEASE_ANSWER, LEASE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
+import { CALL_CONTENT, CALL_DATAGRAM } from "../../src/cluster/membership/datagram-calls.ts";
+import { ASIDE_CAUSES } from "../../src/cluster/peers/health/aside-verdict.ts";
+import {
+  RELAYED_REPLY,
+  RELAYED_REQUEST,
+  RELAY_ANSWER,
+  RELAY_QUESTION,
+} from "../../src/cluster/peers/relay-messages.ts";
+import type { Message } from "../../src/base/encoding/message-table.ts";
+import { arbitraryReply, arbitraryRequest } from "../support/models/arbitrary-peer-message.ts";
+import { decoder } from "./decoder.ts";
+
+const node = fc.stringMatching(/^[0-9a-f]{16}$/);
+const bytes = fc.uint8Array({ maxLength: 20 });
+const delay = fc.option(fc.record({ distanceMs: fc.nat(), tailMs: fc.nat() }), { nil: undefined });
+
+const row = <Value>(
+  name: string,
+  covered: string,
+  message: Message<Value>,
+  values: fc.Arbitrary<NoInfer<Value>>,
+) =>
+  decoder({
+    name,
+    covers: [`cluster/${covered}`],
+    valid: values.map(message.encode),
+    ...message,
+    refusals: ["decode"],
+  });
+
+export const NETWORK_DECODERS = [
+  row(
+    "request for a lease",
+    "membership/aside-messages.ts LEASE_QUESTION",
+    LEASE_QUESTION,
+    fc.record({ ownMs: fc.nat(), network: delay, link: delay }),
+  ),
+  row(
+    "granted lease",
+    "membership/aside-messages.ts LEASE_ANSWER",
+    LEASE_ANSWER,
+    fc.record({
+      leaseMs: fc.nat(),
+      hasDoubts: fc.boolean(),
+      cause: fc.constantFrom(...ASIDE_CAUSES),
+      delayMs: fc.nat(),
+    }),
+  ),
+  row(
+    "datagram of a call",
+    "membership/datagram-calls.ts CALL_DATAGRAM",
+    CALL_DATAGRAM,
+    fc.record({ crc: fc.nat(), content: bytes }),
+  ),
+  row(
+    "call in a datagram",
+    "membership/datagram-calls.ts CALL_CONTENT",
+    CALL_CONTENT,
+    fc.record({
+      clusterId: fc.uint8Array({ minLength: 16, maxLength: 16 }),
+      isResponse: fc.boolean(),
+      sender: node,
+      receiver: node,
+      id: fc.nat(),
+      body: bytes,
+    }),
+  ),
+  row(
+    "envelope of a request",
+    "peers/relay-messages.ts RELAY_QUESTION",
+    RELAY_QUESTION,
+    fc.record({
+      origin: node,
+      target: node,
+      generation: fc.nat(),
+      version: fc.nat(255),
+      request: bytes,
+    }),
+  ),
+  row(
+    "envelope of a reply",
+    "peers/relay-messages.ts RELAY_ANSWER",
+    RELAY_ANSWER,
+    fc.record({ outcome: fc.constantFrom("replied", "not-sent", "unknown"), reply: bytes }),
+  ),
+  row(
+    "relayed request",
+    "peers/relay-messages.ts RELAYED_REQUEST",
+    RELAYED_REQUEST,
+    arbitraryRequest,
+  ),
+  row("relayed reply", "peers/relay-messages.ts RELAYED_REPLY", RELAYED_REPLY, arbitraryReply),
+];

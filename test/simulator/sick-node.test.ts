@@ -1,0 +1,32 @@
+import { expect, test } from "bun:test";
+import { sliced } from "../support/long-run.ts";
+import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/scenarios/sick-cluster.ts";
+import {
+  PAIR_FAULTS,
+  runBesideSick,
+  runBrokenPair,
+  runChangingFaults,
+  runPlanBesideFaults,
+} from "../support/scenarios/sick-node-run.ts";
+import { SICK_NODE_SCENES } from "../support/scenarios/sick-node-scenes.ts";
+
+test.each(sliced(GRAY_FAILURES, Object.keys(NETWORK_FAULTS)))(
+  "two nodes serve as usual beside a third: %s",
+  (failure) => expect(runBesideSick(1, failure)).toBe(""),
+);
+
+test.each(sliced(GRAY_FAILURES, ["25 % loss"]))(
+  "two zones serve as usual beside a third: %s",
+  (failure) => expect(runBesideSick(2, failure, 6)).toBe(""),
+);
+
+test.each(sliced([...PAIR_FAULTS], ["all packets"]))(
+  "no call fails at a broken pair: %s",
+  (fault) => expect(runBrokenPair(1, fault)).toBe(""),
+);
+
+test.each([1, 2])("the checkers hold while faults come and go, seed %d", (seed) => {
+  expect(runChangingFaults(seed) + runPlanBesideFaults(seed)).toBe("");
+});
+
+test.each(Object.keys(SICK_NODE_SCENES))("%s", (name) => SICK_NODE_SCENES[name](1));
