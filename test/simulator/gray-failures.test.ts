@@ -54,7 +54,9 @@ test("a cut link parts two nodes, and no others", () => {
   cluster.world.run(100);
   const readAll = (node: number): number =>
     cluster.request(node, "/v1/kv/app/k", { headers: { "X-Consistency": "ALL" } }).status;
-  expect([0, 1, 2].map((node) => readAll(node) === 404)).toEqual([true, false, false]);
+  const hasRelayed = (node: number) => cluster.clusterOf(node).local.cluster.relay.sentCount > 0;
+  expect([0, 1, 2].map(readAll)).toEqual([404, 404, 404]);
+  expect([0, 1, 2].map(hasRelayed)).toEqual([false, true, true]);
 });
 
 test.each(freshSeeds(1))("safety, progress and recovery hold under all of them: seed %d", (seed) =>
