@@ -13,6 +13,11 @@ const UNDECLARED: readonly Row[] = [
     "",
     "The format of the response. `application/vnd.hutch.siblings+json` or `multipart/mixed` returns all siblings of a key, and `application/x-ndjson` streams a listing or a watch.",
   ],
+  [
+    "`X-Patience`",
+    "",
+    "In a [coalesced call](decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only the [waits](limits.md#where-a-request-waits).",
+  ],
   ["`traceparent`, `tracestate`", "", "The W3C trace context, for the setting `traces-url`."],
 ];
 
@@ -29,7 +34,8 @@ const EXPLAINED: Readonly<Record<string, readonly [sentenceCount: number, link: 
 };
 
 /** Headers that few applications send or read end their table. */
-const RARE = /^`(If-(Unmodified|Modified)-Since|X-(Attempt|Batch|Send-Alone)|traceparent)`/;
+const RARE =
+  /^`(If-(Unmodified|Modified)-Since|X-(Attempt|Batch|Patience|Send-Alone)|traceparent)`/;
 
 function commonFirst(rows: readonly Row[]): Row[] {
   return rows.toSorted(([a], [b]) => Number(RARE.test(a!)) - Number(RARE.test(b!)));
