@@ -19,6 +19,7 @@ const FILES = {
   "catch-up": "catch-up",
   recovery: "recovery",
   churn: "churn",
+  network: "network",
   "slow-node": "slow-node",
   availability: "availability",
   growth: "growth",

@@ -2,7 +2,7 @@
  * What a bench leaves behind is nothing: processes and directories are registered, and removed when the bench ends, however it ends (SIGKILL of the bench
  * itself excepted). Removal is synchronous, so that it also works in the last moments of the process.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -44,7 +44,8 @@ export function removeDirectory(directory: string): void {
 
 /** A child process that does not outlive this one. Its output goes to a file. */
 export function spawnServer(command: readonly string[], logFile: string): Bun.Subprocess {
-  const log = Bun.file(logFile);
+  // With a descriptor each, the two streams would overwrite each other.
+  const log = openSync(logFile, "w");
   const child = Bun.spawn([...command], {
     stdin: "ignore",
     stdout: log,
@@ -53,6 +54,7 @@ export function spawnServer(command: readonly string[], logFile: string): Bun.Su
     // Its own process group: a Ctrl-C is for the bench, which then ends its children.
     detached: true,
   });
+  closeSync(log);
   killAtExit(child);
   return child;
 }

@@ -120,7 +120,7 @@ async function whyNoTrafficControl(): Promise<WhyNot> {
 }
 
 /** `netem` is not asked for: our own relay does the same on every kernel. */
-async function whyNoPacketRelay(): Promise<WhyNot> {
+export async function whyNoPacketRelay(): Promise<WhyNot> {
   try {
     closeSync(openSync("/dev/net/tun", "r+"));
   } catch (thrown) {
