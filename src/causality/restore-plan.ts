@@ -184,9 +184,14 @@ function planMerge(held: Record, saved: Record, setting: RestoreSetting): Restor
   const hasLost = isHeldLive && isLater && looksSame(held, joined, nowMs);
   if (hasLost || (isBeside && entryOf(saved, UNVERSIONED) !== undefined))
     return { outcome: "newer" };
+  // The timestamp of a slow command is older than its dot.
+  const savedHlc = newestFirst(saved).reduce(
+    (max, { counter }) => Math.max(max, counter),
+    maxHlc(saved),
+  );
   // An old tombstone proves nothing: an earlier backup may have brought it after the key was collected.
   const isUnbroken =
-    isHeldLive && (isStrong || held.some(({ counterMax }) => counterMax <= maxHlc(saved)));
+    isHeldLive && (isStrong || held.some(({ counterMax }) => counterMax <= savedHlc));
   return {
     outcome: isBeside ? "siblings" : "restored",
     write: joined,

@@ -130,6 +130,13 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     '=== "lossy" && false &&',
   ),
   bug(
+    "stale-command-wins",
+    "A refused command hides the acknowledged ones of the next coordinator.",
+    "local/replica/command-write",
+    "readAgeMs < STALE_READ_MS",
+    "true",
+  ),
+  bug(
     "relay-renews-deadline",
     "A relayed write is applied after its sender has given up.",
     RELAY,

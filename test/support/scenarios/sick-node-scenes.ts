@@ -79,7 +79,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
   "a join over narrow links is not taken for a bad network": (seed) =>
     expectNoneAside(seed, ({ sim, prng }) => {
       for (let at = 0; at < 48; at++) {
-        const body = Uint8Array.from({ length: 100_000 }, () => prng.below(256));
+        const body = prng.bytes(100_000);
         sim.request(0, `/v1/kv/plain/large${at}`, { method: "PUT", body });
       }
       disturb(sim, [sim.add()], { ...NEAR, bytesPerSecond: 300_000 });
@@ -210,6 +210,26 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     const healthy = () => calls.filter(({ node }) => node !== "n3");
     same([...cluster.end(), ...checkNoFailures(healthy())], []);
     same([counters.minted, p99Of(healthy()) < FAR_MS], [minted, true]);
+  },
+  "a coordinator whose read was slow does not undo the counts of its successor"(seed) {
+    const cluster = new SickCluster(seed);
+    const { sim } = cluster;
+    const [first, second] = sim.ownersOf("plain", "n");
+    const incr = ["/redis/plain", { method: "POST", body: `["INCR","n"]` }];
+    const count = () => JSON.parse(sim.request(second, ...incr).text).result;
+    same(count(), 1);
+    sim.world.run(100);
+    for (const name of sim.names)
+      sim.world.network.path(name, sim.names[first]).faults = { delayMs: 400 };
+    const stale = sim.send(first, ...incr);
+    sim.world.run(150);
+    // Only the second replica believes that it has to take over.
+    const lease = { untilMs: Infinity, hasDoubts: false };
+    cluster.local(second).cluster.aside.set(cluster.local(first).id, lease);
+    same([count(), count(), count()], [2, 3, 4]);
+    same(sim.world.runUntil(stale).status, 504);
+    sim.request(second, "/v1/kv/plain/n", { headers: { "X-Consistency": "ALL" } });
+    same(count(), 5);
   },
   "requests go around one link that loses its large packets"(seed) {
     const cluster = new SickCluster(seed);

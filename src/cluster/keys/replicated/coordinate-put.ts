@@ -182,9 +182,11 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   #assignVersion(plan: ReplicationPlan): MintOutcome {
-    const { time, data } = this.#node;
+    const { clock, time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
+    if (request.condition.kind === "command")
+      plan.readAgeMs = clock.monoMs() - (this.#write.deadlineMonoMs - request.timeoutMs);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {

@@ -43,6 +43,7 @@ export class ReplicationPlan implements MintPlan {
   readonly actor: Actor | undefined;
   readonly before: Record | undefined;
   readonly shared: SharedBatch | undefined;
+  readAgeMs = 0;
   readonly #hints: HintStore;
   #own: ActingReplica | undefined = undefined;
   #hintsInBatch = 0;

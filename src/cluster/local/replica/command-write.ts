@@ -11,6 +11,11 @@ import { mayDropOthers, visibleOf } from "../../../redis/values/stored-entry.ts"
 import type { TurnWork } from "../../../redis/limits/turn-work.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../../quorum/whole-value.ts";
+import { hlcOfWallMs } from "../../../causality/hlc.ts";
+import type { WriteSetting } from "./write-decision.ts";
+
+/** A more recent read counts as current, which spares the value a timestamp besides its dot. */
+export const STALE_READ_MS = 20;
 
 export interface CommandWrite {
   /** The write to apply, or `undefined` if nothing changes. */
@@ -58,4 +63,18 @@ export function runCommand(
   const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };
   const { contentEncoding, meta } = traits ?? request;
   return { change: { ...request, value, contentType, contentEncoding, meta, expiry }, result };
+}
+
+/**
+ * A command's value is as old as the read on which it rests. Another coordinator may have taken over during a slow read.
+ * The replicas then refuse this value, but it remains as a sibling, and as the newest one it would undo the commands
+ * that the other coordinator has acknowledged since.
+ */
+export function datedByRead(
+  setting: WriteSetting,
+  change: WriteRequest,
+  readAgeMs = 0,
+): WriteSetting {
+  if (readAgeMs < STALE_READ_MS || change.kind === "delete") return setting;
+  return { ...setting, hlc: hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs)) };
 }

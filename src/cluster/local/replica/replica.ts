@@ -60,7 +60,7 @@ import { expectStorable, untilStorable } from "./merging-format.ts";
 import type { ReplicaName } from "./replica-name.ts";
 import { decideChange } from "./change-decision.ts";
 import type { TurnWork } from "../../../redis/limits/turn-work.ts";
-import { runCommand } from "./command-write.ts";
+import { datedByRead, runCommand } from "./command-write.ts";
 import { LargeCollections, collectionBytes } from "./large-collections.ts";
 import type { WritePlan, RecordWriter } from "./record-writer.ts";
 import {
@@ -86,6 +86,8 @@ const SIBLINGS_WARN = 10;
 
 /** A `WritePlan` with the choice of a batch. */
 export interface MintPlan extends WritePlan {
+  /** How long ago the quorum read before the write began. */
+  readonly readAgeMs?: number;
   /** The batch that the write shares with others. The plan then adds nothing to it. */
   readonly shared?: SharedBatch | undefined;
 }
@@ -263,7 +265,7 @@ export class Replica {
     this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
-    const decision = decideWrite(before, change, setting);
+    const decision = decideWrite(before, change, datedByRead(setting, change, plan.readAgeMs));
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);
     return write.kind === "minted" ? { ...write, result } : write;
   }

@@ -49,6 +49,8 @@ export interface WriteSetting extends Settlement {
   /** The new dot's counter; above all that `before` knows of `actor`. */
   readonly counter: number;
   readonly nowMs: number;
+  /** The value's timestamp if it is earlier than `counter`. It still follows those of the stored values. */
+  readonly hlc?: number;
 }
 
 export interface WriteDecision {
@@ -94,7 +96,7 @@ function isOnlyOwn(
 /** The fast path of `decideAny`. */
 function replaceOwn(before: Record, request: WriteRequest, setting: WriteSetting): WriteDecision {
   const { actor, counter, nowMs } = setting;
-  const hlc = Math.max(counter, maxHlc(before) + 1);
+  const hlc = Math.max(setting.hlc ?? counter, maxHlc(before) + 1);
   const payload = payloadOf(before, EMPTY_CONTEXT, request, setting, hlc);
   const own = { actor, counterMax: counter, values: [{ counter, payload }] };
   const after = before.length <= 1 ? [own] : withOnly(own, before);
@@ -124,7 +126,7 @@ export function decideAny(
   const { actor, context } = setting;
   const superseded = supersededBy(before, request, setting);
   const kept = supersede(before, superseded);
-  const hlc = Math.max(setting.counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1);
+  const hlc = Math.max(setting.hlc ?? setting.counter, maxHlc(before) + 1, (context?.hlc ?? 0) + 1);
   const payload = payloadOf(before, superseded, request, setting, hlc);
   const memo = memoOfReplaced(before, kept, hlc, setting);
   const counter = setting.counter + (memo.length === 0 ? 0 : 1);
