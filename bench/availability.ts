@@ -3,13 +3,13 @@
  *
  *   --only hutch,etcd    the stores, one after the other
  *   --side-by-side       both stores at once, through the same faults
- *   --minutes 10         of all faults together; each time is scaled to it
+ *   --minutes 11.5       of all faults together; each time is scaled to it
  *   --rate 350           calls a second to each store
  *   --faults kill,join   only these
  *   --loopback           without network namespaces, as on a machine that has none
  *   --out DIR            for the logs of the nodes
  *
- * `availability/faults.ts` has the faults. The full disk needs root, and the two network faults also need `iproute2`
+ * `availability/faults.ts` has the faults. The full disk needs root, and the network faults also need `iproute2`
  * and `nftables`. A fault that the bench cannot cause is reported as skipped, with the reason.
  *
  * Like the nemesis, it measures from inside the router's namespace, beside a janitor. It exits with 1 if an
@@ -32,7 +32,7 @@ const { values: options } = parseArgs({
   options: {
     only: { type: "string" },
     "side-by-side": { type: "boolean", default: false },
-    minutes: { type: "string", default: "10" },
+    minutes: { type: "string", default: "11.5" },
     rate: { type: "string", default: "350" },
     faults: { type: "string" },
     loopback: { type: "boolean", default: false },

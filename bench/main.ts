@@ -20,7 +20,7 @@ const FILES = {
   recovery: "recovery",
   churn: "churn",
   network: "network",
-  "slow-node": "slow-node",
+  "slow-node": "network",
   availability: "availability",
   growth: "growth",
   strong: "strong",
@@ -43,6 +43,13 @@ const FILES = {
   backup: "backup",
   import: "import",
 } as const;
+
+/** These names stand for another bench with these options. */
+const PRESETS: Readonly<Record<string, string>> = {
+  "slow-node":
+    "--faults pauses --only hutch,etcd --kinds get,put,put-keyed,patch,incr,strong-put " +
+    "--round-trips 0 --rate 60 --onset 5 --seconds 5 --rounds 5",
+};
 
 /** `bun run bench headline` runs those that the README cites, with these options. */
 const HEADLINE: Readonly<Record<string, string>> = {
@@ -77,7 +84,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const)
 for (const [name, file] of Object.entries(FILES)) {
   if (isEnding || (wanted.length > 0 && !wanted.includes(name))) continue;
   console.log(`\n=== ${name}`);
-  const preset = (isHeadline && HEADLINE[name]?.match(/\S+/g)) || [];
+  const preset = (isHeadline ? HEADLINE : PRESETS)[name]?.match(/\S+/g) ?? [];
   current = Bun.spawn([process.execPath, `${import.meta.dir}/${file}.ts`, ...preset, ...options], {
     stdout: "inherit",
     stderr: "inherit",

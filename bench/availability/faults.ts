@@ -4,15 +4,18 @@ import type { Operator } from "./operators.ts";
 
 /** A node may free some space by itself. */
 const FILL_EVERY_MS = 250;
-/** The duration of a fault that the bench ends, in a run of ten minutes. */
+const LOSS_PERCENT = 25;
+/** The duration of a fault that the bench ends, in a run of the default length. */
 export const HOLD_SECONDS = 60;
 
 export interface Fault {
   readonly name: string;
-  /** With the time to recover, in a run of ten minutes. */
+  /** With the time to recover, in a run of the default length. */
   readonly seconds: number;
   readonly victim: number | "all";
   readonly needs?: keyof Site["whyNot"];
+  /** The victim may look healthy during this fault. */
+  readonly mayPassCheck?: boolean;
   /** Begins the fault and ends it. `hold` waits for its duration. */
   act(operator: Operator, victim: Machine, hold: () => Promise<void>): Promise<void>;
 }
@@ -35,6 +38,14 @@ export const FAULTS: readonly Fault[] = [
     act: (_, victim, hold) => victim.withoutTcp(hold),
   },
   { name: "full-disk", seconds: 85, victim: SMALL_DISK_INDEX, needs: "smallDisk", act: fillDisk },
+  {
+    name: "packet-loss",
+    seconds: 90,
+    victim: 0,
+    needs: "namespaces",
+    mayPassCheck: true,
+    act: (_, victim, hold) => victim.losingPackets(LOSS_PERCENT, hold),
+  },
   {
     name: "rolling-restart",
     seconds: 85,

@@ -120,6 +120,14 @@ export class Machine {
     );
   }
 
+  /** The loss hits both directions, and clients as well as peers. */
+  losingPackets(percent: number, work: () => Promise<void>): Promise<void> {
+    const chance = `numgen random mod 100 < ${percent}`;
+    return this.#dropping(this.#hub, `ip saddr ${this.#host} ${chance}`, () =>
+      this.#dropping(this.#namespace!, `iifname eth0 ${chance}`, work),
+    );
+  }
+
   /** Accepted connections fall silent too. Datagrams and the node's own connections still work. */
   withoutTcp(work: () => Promise<void>): Promise<void> {
     const match = `iifname eth0 tcp dport { ${CLIENT_PORT}, ${PEER_PORT} }`;

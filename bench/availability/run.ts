@@ -81,6 +81,7 @@ async function strike({ store, operator, input, courses }: Side, fault: Fault): 
   let sinceMs = performance.now();
   // The look at the victim shows whether the fault has had an effect.
   const look = async (): Promise<void> => {
+    if (fault.mayPassCheck) return;
     await wait(HOLD_SECONDS * 0.9);
     tell(
       `  ${store}: ${await operator.check(victim).then(() => `${victim.name} shows NO EFFECT`, messageOf)}`,

@@ -67,6 +67,7 @@ for (const [, kind] of kinds) await kind.prepare?.(firstIndex + callCount);
 await times(firstIndex, async (index) => {
   for (const [name, kind] of kinds) note(`warm-up of ${name}`, await failureOf(kind.call(index)));
 });
+if (store instanceof HutchStore) await store.untilRested();
 const idleMs = (): number => cpus().reduce((sum, core) => sum + core.times.idle, 0);
 const [startMs, idleBeforeMs] = [performance.now(), idleMs()];
 const faultEpochMs = Date.now() + faultAtMs;

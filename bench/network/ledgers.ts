@@ -10,7 +10,7 @@ const LARGE_EVERY = 7;
 /** After each such write its key is left alone, so that no later write hides a loss. */
 const RETIRE_EVERY = 4;
 /** Of the set-up and the check. A larger burst makes nodes stand aside before the run. */
-const CONCURRENCY = 16;
+const CONCURRENCY = 8;
 
 export interface Kind {
   prepare?(callCount: number): Promise<void>;

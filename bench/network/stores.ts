@@ -25,6 +25,9 @@ import {
   zoneOf,
 } from "./plan.ts";
 
+const REST_MS_MAX = 60_000;
+const REST_POLL_MS = 500;
+
 export const ETCD_KINDS: readonly KindName[] = ["get", "put", "delete", "put-if"];
 
 export abstract class Store {
@@ -98,6 +101,23 @@ export class HutchStore extends Store {
     await this.untilWell();
     await this.clientOf("operator").ensure(BUCKETS);
     return this.hosts.at(-1)!;
+  }
+
+  /** A node that still stood aside after the warm-up would hide the onset of its fault. */
+  async untilRested(): Promise<void> {
+    const headers = { Authorization: `Bearer ${this.#tokenOf("metrics")}` };
+    const isBack = async (host: number): Promise<boolean> => {
+      const response = await fetch(`${urlOf(host)}/metrics`, { headers });
+      return /^hutch_standing_aside\S* 0$/m.test(await response.text());
+    };
+    for (const host of this.hosts)
+      await until(
+        `n${host} stands aside no longer`,
+        () => isBack(host),
+        Boolean,
+        REST_MS_MAX,
+        REST_POLL_MS,
+      );
   }
 
   startNode(host: number): void {
