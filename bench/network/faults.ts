@@ -57,8 +57,7 @@ async function stutter(store: Store, victim: number, over: AbortSignal): Promise
 async function addNode(store: Store): Promise<string> {
   assert(store instanceof HutchStore, "only hutch gets a new node");
   const [host, startMs] = [store.hosts.length + 1, performance.now()];
-  store.startNode(host);
-  await store.untilWell([host]);
+  await store.join(host);
   return `n${host} had joined after ${Math.round(performance.now() - startMs)} ms`;
 }
 

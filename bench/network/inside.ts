@@ -36,7 +36,12 @@ async function strike(): Promise<void> {
   await Bun.sleep(faultAtMs);
   const fate = { ...healthy, ...fault.fate };
   if (fault.scope === "all") await network.between(allHosts, allHosts, fate);
-  else await network.between(sick, fault.scope === "pair" ? others.slice(0, 1) : others, fate);
+  else
+    await network.between(
+      sick,
+      fault.scope === "pair" ? [(victim % plan.nodeCount) + 1] : others,
+      fate,
+    );
   if (fault.hitsClients) await network.between(sick, [CLIENTS], { ...fault.fate });
   const over = new AbortController();
   setTimeout(() => over.abort(), endMs - faultAtMs);

@@ -25,8 +25,8 @@ import {
   zoneOf,
 } from "./plan.ts";
 
-const REST_MS_MAX = 60_000;
-const REST_POLL_MS = 500;
+const WAIT_MS_MAX = 60_000;
+const POLL_MS = 500;
 
 export const ETCD_KINDS: readonly KindName[] = ["get", "put", "delete", "put-if"];
 
@@ -97,7 +97,7 @@ export class HutchStore extends Store {
   }
 
   async start(): Promise<number> {
-    for (const host of this.hosts) this.startNode(host);
+    for (const host of this.hosts) this.#startNode(host);
     await this.untilWell();
     await this.clientOf("operator").ensure(BUCKETS);
     return this.hosts.at(-1)!;
@@ -115,12 +115,25 @@ export class HutchStore extends Store {
         `n${host} stands aside no longer`,
         () => isBack(host),
         Boolean,
-        REST_MS_MAX,
-        REST_POLL_MS,
+        WAIT_MS_MAX,
+        POLL_MS,
       );
   }
 
-  startNode(host: number): void {
+  /** Settles when the new node has its partitions. */
+  async join(host: number): Promise<void> {
+    this.#startNode(host);
+    await this.untilWell([host]);
+    const headers = { Authorization: `Bearer ${this.#tokenOf("operator")}` };
+    const hasJoined = async (): Promise<boolean> => {
+      const response = await fetch(`${urlOf(host)}/v1/cluster/layout`, { headers });
+      const { change, nodes } = JSON.parse(await response.text());
+      return change === null && nodes.length === host;
+    };
+    await until(`n${host} joins`, hasJoined, Boolean, WAIT_MS_MAX, POLL_MS);
+  }
+
+  #startNode(host: number): void {
     const checkout = this.plan.checkouts[host - 1] ?? CHECKOUT;
     const [own, bound] = [join(this.directory, `n${host}`), boundAddressOf(host)];
     this.spawn(host, [
@@ -177,9 +190,8 @@ export class EtcdStore extends Store {
     }
     await this.untilWell();
     const leader = this.hosts[await etcdLeaderOf(this.hosts.map(targetOf))]!;
-    return this.plan.store === "etcd"
-      ? leader
-      : this.hosts.find((host) => zoneOf(host) !== zoneOf(leader))!;
+    // A broken pair is the victim and the next host, which for this follower is the leader.
+    return this.plan.store === "etcd" ? leader : this.hosts.at(leader - 2)!;
   }
 
   async kind(name: KindName, through: readonly number[]): Promise<Kind> {
