@@ -123,6 +123,9 @@ export const SETTINGS = {
   redisPort: setting("node", count(0, 65_535), 0,
     "The port for Redis clients (RESP), usually 6379. It uses the host, tokens and certificate of listen. 0 turns " +
     "it off."),
+  redisFailover: setting("node", toggle(), false,
+    "Closes the Redis port while the node starts or is cut off from most others, so that clients connect to another " +
+    "node. The last survivor of three nodes then serves no Redis client, even for caches."),
   redisBuckets: setting("node", list("BUCKET,...", 1024, bucketOf, "the name of a bucket"), "",
     "The buckets that Redis clients see as databases 0, 1, 2 and so on. Empty means app, and app.db1 to app.db15."),
   advertise: setting("node", optionalAddress(), "",

@@ -54,6 +54,8 @@ export interface Node {
   readonly id: string;
   /** For Redis clients on a socket. */
   readonly redis: RespNode;
+  /** Whether clients should come to this node. */
+  readonly health: Pick<Admin, "readiness" | "trouble">;
   /** The node's internals, for tests and the simulator. */
   readonly inside: { readonly store: Store; readonly cluster: ClusterNode | undefined };
   /** Reports not ready and refuses new operations. Resolves when those in flight have ended. */
@@ -264,6 +266,7 @@ async function assemble(
     app,
     id: clients.nodeId,
     redis: respNodeOf(config, services, cursors),
+    health: admin,
     inside: { store, cluster },
     drain: async () => {
       // This comes first, because a node that has announced its stop no longer counts as a replica.

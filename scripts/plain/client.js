@@ -1328,6 +1328,9 @@ function noteOutage(outages, name, nowMs) {
   return sinceMs;
 }
 
+// src/base/node-trouble.ts
+var TROUBLE_HEADER = "X-Peer-Links";
+
 // src/client/transport/call-clock.ts
 var LATE_MS_MAX = 25;
 var STEP_MS_MAX = 2 ** 30;
@@ -1421,13 +1424,16 @@ function probe(platform, url) {
   };
   return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
 }
-async function probeHealth(platform, { url, health }) {
+async function probeHealth(platform, { url, health, path }) {
   const { heardMs } = health;
+  const startMs = platform.nowMs();
   const response = await probe(platform, `${url}/readyz`);
-  if (response !== undefined && response.status < 500)
-    health.responded(platform.nowMs());
-  else if (health.heardMs === heardMs)
-    health.failed(platform.nowMs());
+  const nowMs = platform.nowMs();
+  if (response !== undefined && response.status < 500) {
+    health.responded(nowMs);
+    path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);
+  } else if (health.heardMs === heardMs)
+    health.failed(nowMs);
 }
 
 // src/client/operations/get-or-set.ts
@@ -3943,6 +3949,88 @@ class RetryBudget {
   }
 }
 
+// src/client/transport/node-path.ts
+var HANDICAPS = { none: 0, far: 1, distant: 2, lossy: 3, stalling: 4, "cut-off": 5 };
+var DISTANT_MS = 20;
+var SLOW_CALLS_MIN = 16;
+var STALL_MS_MIN = 150;
+var WINDOW_CALLS = 100;
+var STALLS_MIN = 2.2;
+var STALLS_RATIO = 4;
+var CLEAN_PROBES_MIN = 50;
+var CLEAN_PROBES_MAX = 800;
+var PROBE_SOON_MS = 100;
+var PROBE_LATER_MS = 3000;
+
+class NodePath {
+  distanceMs = 0;
+  #trouble;
+  #probesMs = [0, 0, 0];
+  #probeDueMs = -Infinity;
+  #slowCallCount = 0;
+  #recentCalls = 0;
+  #recentStalls = 0;
+  #stalledAtMs = -Infinity;
+  #cleanProbesLeft = 0;
+  #cleanProbesWanted = CLEAN_PROBES_MIN;
+  #callsSinceVerdict = Infinity;
+  handicap(nearestMs) {
+    return Math.max(HANDICAPS[this.#trouble ?? "none"], this.distanceMs > 2 * nearestMs + DISTANT_MS ? HANDICAPS.distant : 0, this.#cleanProbesLeft > 0 ? HANDICAPS.stalling : 0);
+  }
+  reported(trouble) {
+    if (trouble === "far" || trouble === "lossy" || trouble === "cut-off")
+      this.#trouble = trouble;
+  }
+  called(latencyMs) {
+    this.distanceMs = Math.min(this.distanceMs, latencyMs);
+    this.#slowCallCount = latencyMs > DISTANT_MS ? this.#slowCallCount + 1 : 0;
+    this.#recentCalls += 1 - this.#recentCalls / WINDOW_CALLS;
+    this.#recentStalls -= this.#recentStalls / WINDOW_CALLS;
+    this.#callsSinceVerdict++;
+  }
+  stalled(startMs, nowMs, others) {
+    if (startMs < this.#stalledAtMs || this.#cleanProbesLeft > 0)
+      return;
+    this.#stalledAtMs = nowMs;
+    if (++this.#recentStalls < STALLS_MIN)
+      return;
+    const shares = others.filter((path) => path.#recentCalls > 0).map((path) => path.#stallShare);
+    const usualShare = shares.sort((a, b) => a - b)[shares.length >> 1] ?? Infinity;
+    if (this.#stallShare <= STALLS_RATIO * usualShare)
+      return;
+    const isRelapse = this.#callsSinceVerdict < 2 * WINDOW_CALLS;
+    const wanted = isRelapse ? 2 * this.#cleanProbesWanted : CLEAN_PROBES_MIN;
+    this.#cleanProbesLeft = this.#cleanProbesWanted = Math.min(wanted, CLEAN_PROBES_MAX);
+    this.#callsSinceVerdict = 0;
+  }
+  get #stallShare() {
+    return this.#recentStalls / Math.max(this.#recentCalls, 1);
+  }
+  takeProbe(nowMs) {
+    const mayBeDistant = this.#slowCallCount >= SLOW_CALLS_MIN || this.distanceMs > DISTANT_MS;
+    const isWanted = mayBeDistant || this.#trouble !== undefined || this.#cleanProbesLeft > 0;
+    if (!isWanted || nowMs < this.#probeDueMs)
+      return false;
+    this.#probeDueMs = nowMs + PROBE_LATER_MS;
+    return true;
+  }
+  probed(latencyMs, trouble, nowMs) {
+    this.#trouble = undefined;
+    this.reported(trouble);
+    this.#probesMs = [...this.#probesMs.slice(1), latencyMs];
+    this.distanceMs = Math.min(...this.#probesMs);
+    const excessMs = latencyMs - this.distanceMs;
+    if (this.#cleanProbesLeft > 0 && excessMs >= STALL_MS_MIN) {
+      this.#cleanProbesLeft = this.#cleanProbesWanted;
+      return;
+    }
+    if (this.#cleanProbesLeft > 0 && --this.#cleanProbesLeft === 0)
+      this.#recentStalls = 0;
+    if (this.#cleanProbesLeft > 0 || excessMs > DISTANT_MS)
+      this.#probeDueMs = nowMs + PROBE_SOON_MS;
+  }
+}
+
 // src/client/transport/outbox.ts
 var ALONE_MS = 1e4;
 var PASSING_STATUSES = [408, 429, 500];
@@ -4085,7 +4173,8 @@ class Attempts {
       const send = (node) => {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
-        const sent = { node, isCancelled: false, sinceMs, silentMs };
+        const startMs = this.#options.platform.nowMs();
+        const sent = { node, isCancelled: false, sinceMs, startMs, silentMs };
         const end = (settle, value) => {
           if (sent.isCancelled)
             return;
@@ -4134,6 +4223,8 @@ class Attempts {
     const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
     if (pool.size === 1)
       return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
+    if (call.isSmall)
+      pool.stalled(last.node, last.startMs, nowMs);
     const wasSuspect = last.node.health.state !== "up";
     if (silentMs >= slowMs)
       pool.wasSilent(last.node, nowMs);
@@ -4155,14 +4246,17 @@ class Attempts {
   async #exchange(running, sent, budgetMs, isHedge, read) {
     const { platform, pool } = this.#options;
     const { call } = running;
-    const { node } = sent;
-    const startMs = platform.nowMs();
+    const { node, startMs } = sent;
     const response = await this.#send(running, sent, budgetMs, isHedge);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
     pool.answered(node, response.headers.get("X-Node"), nowMs);
+    pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
     if (call.isSmall) {
+      node.path.called(nowMs - startMs);
+      if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite])
+        pool.stalled(node, startMs, nowMs);
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
     }
@@ -4357,6 +4451,8 @@ class Transport {
     const nowMs = platform.nowMs();
     if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
       node.health.failed(nowMs);
+    if (call.isSmall && error.code === "unavailable")
+      pool.stalled(node, nowMs, nowMs);
     if (!tried.includes(node))
       tried.push(node);
     if (failure.kind === "away")
@@ -4542,12 +4638,15 @@ class NodeHealth {
 
 // src/client/transport/node-pool.ts
 var NODES_MAX = 1024;
+var PROBE_GAP_MS = 50;
 
 class NodePool {
   #nodes;
   #order;
   #probe;
   #next = 0;
+  #probedAtMs = -Infinity;
+  #probedIndex = 0;
   constructor(urls, order, firstIndex = 0, probe) {
     this.#nodes = urls.map((url) => newNode(url, true));
     this.#order = order;
@@ -4567,7 +4666,9 @@ class NodePool {
     const nodes = this.#nodes;
     if (nodes.length === 1)
       return nodes[0];
-    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
+    this.#probeNextPath(nowMs);
+    const isPreferred = this.#preference(tried);
+    const isFit = (node) => !tried.includes(node) && (node.health.state === "up" ? isPreferred(node) : this.#isTried(node, tried, nowMs));
     for (const owner of owners) {
       const node = nodes.find(({ id }) => id === owner);
       if (node && isFit(node))
@@ -4582,6 +4683,37 @@ class NodePool {
     const left = [...nodes.slice(start), ...nodes.slice(0, start)].filter((node) => hasTriedAll || !tried.includes(node));
     const inState = (state) => left.find(({ health }) => health.state === state);
     return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0];
+  }
+  #preference(tried) {
+    const fresh = this.#nodes.filter((node) => node.health.state === "up" && !tried.includes(node));
+    const nearestMs = fresh.reduce((ms, { path }) => Math.min(ms, path.distanceMs), Infinity);
+    const lowest = fresh.reduce((low, { path }) => Math.min(low, path.handicap(nearestMs)), Infinity);
+    return ({ path }) => path.handicap(nearestMs) === lowest;
+  }
+  #probeNextPath(nowMs) {
+    if (!this.#probe || nowMs < this.#probedAtMs + PROBE_GAP_MS)
+      return;
+    this.#probedAtMs = nowMs;
+    for (let left = this.size;left > 0; left--) {
+      this.#probedIndex = (this.#probedIndex + 1) % this.size;
+      const node = this.#nodes[this.#probedIndex];
+      if (node.health.state === "up" && node.path.takeProbe(nowMs))
+        return this.#probe(node);
+    }
+  }
+  reported(node, trouble, nowMs) {
+    if (node.isBalancer || this.size === 1)
+      return;
+    if (this.#probe)
+      node.path.reported(trouble);
+    else if (trouble === "cut-off")
+      node.health.failed(nowMs);
+  }
+  stalled(node, startMs, nowMs) {
+    if (!this.#probe)
+      return;
+    const others = this.#nodes.filter((other) => other !== node && other.health.state === "up");
+    node.path.stalled(startMs, nowMs, others.map(({ path }) => path));
   }
   #isTried(node, tried, nowMs) {
     if (!this.#probe)
@@ -4634,6 +4766,7 @@ function newNode(url, isGiven) {
     id: "",
     isBalancer: false,
     health: new NodeHealth,
+    path: new NodePath,
     queues: {}
   };
 }

@@ -8,6 +8,7 @@
  * this one cannot do.
  */
 import { Hono, type Context } from "hono";
+import { type NodeTrouble, TROUBLE_HEADER } from "../base/node-trouble.ts";
 import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
 import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
@@ -81,7 +82,9 @@ export function appOn(services: HttpServices): App {
       (isRequestBatch(request)
         ? answerBatch(request, server)
         : dispatch(request, server, execution));
-    return services.admin.isEnding ? lastAnswer(answered) : answered;
+    const { isEnding, trouble } = services.admin;
+    const told = trouble === undefined ? answered : withTrouble(answered, trouble);
+    return isEnding ? lastAnswer(told) : told;
   };
   app.fetch = answer;
   if (origins.length > 0) {
@@ -89,6 +92,15 @@ export function appOn(services: HttpServices): App {
     app.fetch = (request, ...others) => cors.around(request, () => answer(request, ...others));
   }
   return app;
+}
+
+function withTrouble(
+  answer: Response | Promise<Response>,
+  trouble: NodeTrouble,
+): Response | Promise<Response> {
+  if (answer instanceof Promise) return answer.then((response) => withTrouble(response, trouble));
+  answer.headers.set(TROUBLE_HEADER, trouble);
+  return answer;
 }
 
 /**

@@ -21,11 +21,9 @@ import { required } from "../harness/prerequisites.ts";
 const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
 const KEY = readFileSync(join(ROOT, "test/fixtures/tls/key-1.pem"), "utf8");
+const [HTTP_PART] = pageText("docs/behind-a-proxy.md").split("## The Redis port");
 const blocks = new Map(
-  blocksOf(pageText("docs/behind-a-proxy.md")).map(({ language, lines }) => [
-    language,
-    `${lines.join("\n")}\n`,
-  ]),
+  blocksOf(HTTP_PART).map(({ language, lines }) => [language, `${lines.join("\n")}\n`]),
 );
 
 /** What a proxy needs besides the block of the page, and how it is started in the foreground. */
@@ -337,6 +335,34 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       } finally {
         await browser.close();
       }
+    });
+
+    test("the last survivor is cut off, and still serves at ONE", async () => {
+      await Promise.all([cluster.kill(1), cluster.kill(2)]);
+      await until(
+        "n1 is cut off",
+        async () => !(await fetch(`${cluster.url(0)}/readyz?quorum`)).ok,
+      );
+      const verdicts = {
+        haproxy: "backend 'hutch' has no server",
+        caddy: `"status_code":503,"host":"${new URL(cluster.url(0)).host}"`,
+        nginx: "",
+      };
+      await throughEach(async (name, send) => {
+        await until("the proxy knows", () =>
+          readFileSync(join(directory, name, "log"), "utf8").includes(verdicts[name]),
+        );
+        const [path, headers] = [`/v1/kv/${name}/alone`, { "X-Consistency": "ONE" }];
+        expect((await send(path, { method: "PUT", body: "kept", headers })).status).toBe(204);
+        expect(await (await send(path, { headers })).text()).toBe("kept");
+      });
+      await cluster.kill(0);
+      await throughEach(async (_, send) => {
+        expect((await send("/v1/kv/demo/k", { method: "PUT", body: "1" })).status).toBeWithin(
+          502,
+          504,
+        );
+      });
     });
   },
 );

@@ -20,6 +20,7 @@ import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
+import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
@@ -113,6 +114,8 @@ export const OWN_RUN_NAMES = [
   "large link",
   "cold disk",
   "connections",
+  "client paths",
+  "cut off",
   "copies",
   "layout spread",
   "automatic removal",
@@ -815,6 +818,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...LINKS,
   ...BUCKETS,
   ...CONNECTIONS,
+  ...FAILOVER_BUGS,
   ...COPIES,
   ...SPREAD,
   ...REMOVALS,

@@ -16,6 +16,8 @@ import { runClient } from "../support/scenarios/client-run.ts";
 import { runClientScenes } from "../support/scenarios/client-scenes.ts";
 import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
 import { runConnectionScenes } from "../support/scenarios/connection-scenes.ts";
+import { runClientPathScenes } from "../support/scenarios/client-path-scenes.ts";
+import { runCutOffScenes } from "../support/scenarios/cut-off-scenes.ts";
 import { runCopies } from "../support/scenarios/copies-run.ts";
 import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
 import { crashRun, type CrashRunOptions } from "../harness/drills/crash-run.ts";
@@ -183,6 +185,8 @@ export const OWN_RUNS = {
   "large link": (seed) => runLargeLink(seed),
   "cold disk": (seed) => runColdRaces(seed) || runColdPaths(seed, 4),
   connections: () => runConnectionScenes(),
+  "client paths": (seed) => runClientPathScenes(seed),
+  "cut off": (seed) => runCutOffScenes(seed),
   copies: (seed) => runCopies(seed),
   "layout spread": (seed) => runSpread(seed),
   "automatic removal": (seed) => runRemoval(seed),

@@ -1,4 +1,9 @@
-/** The port for clients of Redis, where one is asked for. Clients that come before the node is ready are told so. */
+/**
+ * The port for clients of Redis, where one is asked for. Clients that come before the node is ready are told so.
+ *
+ * A Redis client tries another address only if it cannot connect. With `redis-failover`, the port is therefore closed
+ * until the node is ready, and while it is cut off.
+ */
 import type { Certificate } from "../../bun/socket/certificate.ts";
 import { RedisListener } from "../../bun/socket/redis-listener.ts";
 import type { Logger } from "../../ports/logger.ts";
@@ -11,6 +16,7 @@ import type { ClientSecurity } from "../console/client-security.ts";
 import { withPortAdvice } from "../console/terminal.ts";
 
 const LOADING = utf8("-LOADING the node is starting\r\n");
+const CHECK_EVERY_MS = 100;
 
 export class RedisPort {
   readonly #config: Config;
@@ -19,6 +25,9 @@ export class RedisPort {
   readonly #isShared: boolean;
   #listener: RedisListener | undefined;
   #node: Node | undefined;
+  #isStopped = false;
+  /** The end of the connections that a cut-off node has sent away. */
+  #closing: Promise<void> | undefined;
 
   /** @param isShared all nodes of the machine serve the port (`--cores`), each as soon as it can */
   constructor(config: Config, security: ClientSecurity, logger: Logger, isShared: boolean) {
@@ -31,12 +40,34 @@ export class RedisPort {
   /** A port of its own, before the node opens. @throws HutchError `port-in-use`, `permission-denied`, `bad-config` */
   take(): void {
     if (!this.#isShared) this.#listen();
+    // A port that is in use has failed the start by now.
+    if (this.#config.redisFailover) this.#close();
   }
 
-  /** Where the port is shared it is taken now, and this fails as `take()` does. */
+  /** A shared port is taken now, and one with failover until `stop`. This fails as `take()` does. */
   async open(node: Node): Promise<void> {
     this.#node = node;
-    if (this.#isShared) this.#listen();
+    if (this.#config.redisFailover && this.#config.redisPort !== 0) await this.#follow(node);
+    else if (this.#isShared) this.#listen();
+  }
+
+  /** A node is briefly not ready after each pause, which is no reason to drop its clients. */
+  async #follow({ health }: Node): Promise<void> {
+    for (; !this.#isStopped; await Bun.sleep(CHECK_EVERY_MS)) {
+      const isCutOff = health.trouble === "cut-off";
+      if (this.#listener !== undefined && isCutOff) {
+        this.#logger.warn("redis_port_closed", { reason: "the node is cut off from most others" });
+        this.#close();
+      } else if (this.#listener === undefined && !isCutOff && health.readiness().isReady) {
+        this.#listen();
+        this.#logger.info("redis_port_opened");
+      }
+    }
+  }
+
+  #close(): void {
+    this.#closing = this.#listener?.stop(this.#config.requestTimeoutMs);
+    this.#listener = undefined;
   }
 
   #listen(): void {
@@ -61,7 +92,8 @@ export class RedisPort {
   }
 
   async stop(graceMs: number): Promise<void> {
-    await this.#listener?.stop(graceMs);
+    this.#isStopped = true;
+    await Promise.all([this.#listener?.stop(graceMs), this.#closing]);
   }
 }
 

@@ -86,7 +86,7 @@ export async function serve(options: Options): Promise<void> {
     process.exit(EXIT.ok);
   }
   door.open(node);
-  void redis.open(node);
+  redis.open(node).catch((error) => ending.fail(error));
   node.onFailure((error) => ending.fail(error));
   node.onGone(() => ending.endOrderly());
   const ready = announceOnceReady(node, config, dataDir, isWelcome);

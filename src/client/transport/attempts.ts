@@ -12,8 +12,10 @@
 
 import { BATCH_HEADER, BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { TROUBLE_HEADER } from "../../base/node-trouble.ts";
 import { RequestError } from "../values/errors.ts";
 import { RetryBudget } from "./retry-budget.ts";
+import { STALL_MS_MIN } from "./node-path.ts";
 import type { PoolNode } from "./node-pool.ts";
 import { inRoom } from "./fetch-room.ts";
 import { type Cancellable, Outbox } from "./outbox.ts";
@@ -43,6 +45,8 @@ interface Sent extends Cancellable {
   readonly node: PoolNode;
   /** By the call's clock. */
   readonly sinceMs: number;
+  /** By the platform's clock. */
+  readonly startMs: number;
   /** The time for which the node has responded to no request. */
   readonly silentMs: () => number;
   response?: Response;
@@ -89,7 +93,8 @@ export class Attempts {
       const send = (node: PoolNode): void => {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
-        const sent: Sent = { node, isCancelled: false, sinceMs, silentMs };
+        const startMs = this.#options.platform.nowMs();
+        const sent: Sent = { node, isCancelled: false, sinceMs, startMs, silentMs };
         const end = <Value>(settle: (value: Value) => void, value: Value): void => {
           if (sent.isCancelled) return;
           const { lane } = call;
@@ -139,6 +144,8 @@ export class Attempts {
     const mayHedge = all.length <= Math.min(HEDGES_MAX, retries);
     if (pool.size === 1)
       return mayHedge && (last.node.isBalancer || this.#hedges.take(nowMs)) ? last.node : undefined;
+    // The response of a request that loses against its hedge is never seen.
+    if (call.isSmall) pool.stalled(last.node, last.startMs, nowMs);
     const wasSuspect = last.node.health.state !== "up";
     if (silentMs >= slowMs) pool.wasSilent(last.node, nowMs);
     const used = [...running.tried, ...all.map(({ node }) => node)];
@@ -166,14 +173,17 @@ export class Attempts {
   ): Promise<Answer> {
     const { platform, pool } = this.#options;
     const { call } = running;
-    const { node } = sent;
-    const startMs = platform.nowMs();
+    const { node, startMs } = sent;
     const response = await this.#send(running, sent, budgetMs, isHedge);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
     pool.answered(node, response.headers.get("X-Node"), nowMs);
+    pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
     if (call.isSmall) {
+      node.path.called(nowMs - startMs);
+      if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite]!)
+        pool.stalled(node, startMs, nowMs);
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
     }

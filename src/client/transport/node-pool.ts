@@ -3,15 +3,20 @@
  *
  *   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
  *
+ * Among the nodes that are up, only those with the lowest handicap count (`node-path.ts`).
+ *
  * Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
  * idle client has no timer.
  */
 
 import type { CallQueue } from "./call-queue.ts";
 import { NodeHealth } from "./node-health.ts";
+import { NodePath } from "./node-path.ts";
 
 /** Nodes beyond the given addresses come from the ring; more would be a ring that no cluster has. */
 const NODES_MAX = 1024;
+/** The least time between two probes of nodes that are up. Further nodes wait for their turn. */
+const PROBE_GAP_MS = 50;
 
 export interface PoolNode {
   url: string;
@@ -24,6 +29,7 @@ export interface PoolNode {
   /** Whether its last response has announced batches. */
   takesBatches?: boolean;
   readonly health: NodeHealth;
+  readonly path: NodePath;
   /** By the kind of call. */
   readonly queues: Record<string, CallQueue>;
 }
@@ -36,6 +42,8 @@ export class NodePool {
   readonly #order: PoolOrder;
   readonly #probe: ((node: PoolNode) => void) | undefined;
   #next = 0;
+  #probedAtMs = -Infinity;
+  #probedIndex = 0;
 
   /** @param probe checks a node in the background; without it, a single call tries the node */
   constructor(
@@ -72,8 +80,11 @@ export class NodePool {
   pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode {
     const nodes = this.#nodes;
     if (nodes.length === 1) return nodes[0]!;
+    this.#probeNextPath(nowMs);
+    const isPreferred = this.#preference(tried);
     const isFit = (node: PoolNode): boolean =>
-      !tried.includes(node) && (node.health.state === "up" || this.#isTried(node, tried, nowMs));
+      !tried.includes(node) &&
+      (node.health.state === "up" ? isPreferred(node) : this.#isTried(node, tried, nowMs));
     for (const owner of owners) {
       const node = nodes.find(({ id }) => id === owner);
       if (node && isFit(node)) return node;
@@ -89,6 +100,45 @@ export class NodePool {
     const inState = (state: string): PoolNode | undefined =>
       left.find(({ health }) => health.state === state);
     return left.find(isFit) ?? inState("up") ?? inState("suspect") ?? left[0]!;
+  }
+
+  /** Returns the test for the lowest handicap among the nodes that are up and not tried. */
+  #preference(tried: readonly PoolNode[]): (node: PoolNode) => boolean {
+    const fresh = this.#nodes.filter((node) => node.health.state === "up" && !tried.includes(node));
+    const nearestMs = fresh.reduce((ms, { path }) => Math.min(ms, path.distanceMs), Infinity);
+    const lowest = fresh.reduce(
+      (low, { path }) => Math.min(low, path.handicap(nearestMs)),
+      Infinity,
+    );
+    return ({ path }) => path.handicap(nearestMs) === lowest;
+  }
+
+  #probeNextPath(nowMs: number): void {
+    if (!this.#probe || nowMs < this.#probedAtMs + PROBE_GAP_MS) return;
+    this.#probedAtMs = nowMs;
+    for (let left = this.size; left > 0; left--) {
+      this.#probedIndex = (this.#probedIndex + 1) % this.size;
+      const node = this.#nodes[this.#probedIndex]!;
+      if (node.health.state === "up" && node.path.takeProbe(nowMs)) return this.#probe(node);
+    }
+  }
+
+  /** Notes what a node says of its peer links. Without probes, only the trial of a node that is down ends a verdict. */
+  reported(node: PoolNode, trouble: string | null, nowMs: number): void {
+    if (node.isBalancer || this.size === 1) return;
+    if (this.#probe) node.path.reported(trouble);
+    else if (trouble === "cut-off") node.health.failed(nowMs);
+  }
+
+  /** Notes a call that has taken as long as one with a lost packet, or that lacked replicas. */
+  stalled(node: PoolNode, startMs: number, nowMs: number): void {
+    if (!this.#probe) return;
+    const others = this.#nodes.filter((other) => other !== node && other.health.state === "up");
+    node.path.stalled(
+      startMs,
+      nowMs,
+      others.map(({ path }) => path),
+    );
   }
 
   /** Begins the trial of a node that is not up, if one is due. Returns true if the call has to make it. */
@@ -153,6 +203,7 @@ function newNode(url: string, isGiven: boolean): PoolNode {
     id: "",
     isBalancer: false,
     health: new NodeHealth(),
+    path: new NodePath(),
     queues: {},
   };
 }

@@ -1,5 +1,6 @@
-/** Requests in the background that only find out whether a node responds. */
+/** Requests in the background that find out whether a node responds, and how well. */
 
+import { TROUBLE_HEADER } from "../../base/node-trouble.ts";
 import { inTime } from "./call-clock.ts";
 import type { PoolNode } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
@@ -18,9 +19,16 @@ export function probe(platform: Platform, url: string): Promise<Response | undef
 }
 
 /** A gateway may refuse the path, so only a 5xx status counts against the node. */
-export async function probeHealth(platform: Platform, { url, health }: PoolNode): Promise<void> {
+export async function probeHealth(
+  platform: Platform,
+  { url, health, path }: PoolNode,
+): Promise<void> {
   const { heardMs } = health;
+  const startMs = platform.nowMs();
   const response = await probe(platform, `${url}/readyz`);
-  if (response !== undefined && response.status < 500) health.responded(platform.nowMs());
-  else if (health.heardMs === heardMs) health.failed(platform.nowMs());
+  const nowMs = platform.nowMs();
+  if (response !== undefined && response.status < 500) {
+    health.responded(nowMs);
+    path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);
+  } else if (health.heardMs === heardMs) health.failed(nowMs);
 }

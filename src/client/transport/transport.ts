@@ -218,6 +218,8 @@ export class Transport {
     const nowMs = platform.nowMs();
     if (failure.kind !== "no-descriptor" && isNodeAtFault(running, error))
       node.health.failed(nowMs);
+    // A node refuses calls for some seconds before it knows that it is cut off.
+    if (call.isSmall && error.code === "unavailable") pool.stalled(node, nowMs, nowMs);
     if (!tried.includes(node)) tried.push(node);
     if (failure.kind === "away") this.#noteOutage(running, node, error);
     // A node refuses a job for as long as the jobs ahead run, which is no failure.

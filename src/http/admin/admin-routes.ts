@@ -54,6 +54,7 @@ const READY_QUERY = z.object({
   verbose: querySwitch()
     .optional()
     .describe("list the checks, and the reason if writes are refused"),
+  quorum: querySwitch().optional().describe("also fail while the node is cut off from most others"),
 });
 
 const OF_A_NODE: readonly Route[] = [
@@ -310,10 +311,17 @@ function getLive(exchange: Exchange): Response | Promise<Response> {
 }
 
 function getReadiness(exchange: Exchange): Response {
-  const { isReady, checks } = exchange.services.admin.readiness();
+  const { query, services } = exchange;
+  const { isReady, checks } = services.admin.readiness();
   // Here a parameter without a value means true: `/readyz?verbose`, as in Kubernetes.
-  const isVerbose = exchange.query.text("verbose") === "" || exchange.query.flag("verbose");
-  const shown = isVerbose ? { checks } : {};
+  const isSet = (name: string): boolean => query.text(name) === "" || query.flag(name);
+  const shown = isSet("verbose") ? { checks } : {};
+  if (isSet("quorum") && services.admin.trouble === "cut-off")
+    throw new HutchError(
+      "unavailable",
+      "Cannot serve quorums: this node is cut off from most others; use another node",
+      { data: shown },
+    );
   if (!isReady) {
     const failing = Object.entries(checks).filter(([, state]) => state !== "ok");
     throw new HutchError(

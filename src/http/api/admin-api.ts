@@ -2,6 +2,7 @@
  * The interface that the REST API needs from a node apart from keys: its views of the cluster, its
  * storage, its jobs.
  */
+import type { NodeTrouble } from "../../base/node-trouble.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import type {
   BackupKind,
@@ -37,6 +38,8 @@ import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administrat
 export interface AdminApi {
   /** Clients should go elsewhere: each response is the last one on its connection. */
   readonly isEnding: boolean;
+  /** The state of the node's peer links, if clients may be better served by another node. */
+  readonly trouble?: NodeTrouble | undefined;
   /** Each check is `ok`, or gives the reason why not. */
   readiness(): { readonly isReady: boolean; readonly checks: Readonly<Record<string, string>> };
   readonly report: ReportApi;

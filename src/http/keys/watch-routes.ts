@@ -8,6 +8,8 @@
  * An `id` stands alone in its frame: browsers keep it, and raise no event for it. It keeps the
  * connection alive, too. While a bucket with many deleted keys is scanned there is none yet, and
  * empty lines do that.
+ *
+ * A node that is cut off sees no changes, so it ends its watches, and their clients resume on another node.
  */
 import { z } from "zod";
 import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
@@ -48,6 +50,8 @@ export const WATCH_HEADERS = z.object({
 
 /** Clients wait some seconds for the beginning of a response, and then for each piece of it. */
 const SILENT_MS = 2000;
+/** An `EventSource` that was sent away connects again after this time. */
+const RETRY_MS = 1000;
 const EMPTY_LINE = utf8("\n");
 
 /** An event as text. */
@@ -64,6 +68,7 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   exchange.grant?.requirePrefix(bucket, prefix);
   const headers = eventHeaders(exchange, type);
   if (exchange.request.method === "HEAD") return new Response(null, { headers });
+  if (isCutOff(exchange)) return new Response(dismissal(exchange, type, start.since), { headers });
   const { kv, watchers } = exchange.services;
   const release = watchers.take(exchange.grant?.id);
   let events: WatchEvents;
@@ -81,6 +86,19 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   });
   exchange.allowSilence(0);
   return new Response(body, { headers });
+}
+
+function isCutOff({ services }: Exchange): boolean {
+  return services.admin.trouble === "cut-off";
+}
+
+/** Throws `unavailable`, except for an event stream, because any status but 200 stops an `EventSource` for good. */
+function dismissal({ services }: Exchange, type: string, since: string): string {
+  const reason = "Cannot watch: this node is cut off from most others; use another node";
+  if (type !== EVENT_STREAM) throw new HutchError("unavailable", reason);
+  // The client takes its watch for open, so the next node has to begin at this moment.
+  const id = since === "" ? `id: ${Math.floor(services.clock.wallMs())}\n` : "";
+  return `: ${reason}\nretry: ${RETRY_MS}\n${id}\n`;
 }
 
 /** The position in the node's format: "" for now, "0" for all, else Unix ms or an id. */
@@ -107,10 +125,11 @@ async function* textOf(
   framing: Framing,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { clock } = exchange.services;
-  for (;;) {
+  while (!isCutOff(exchange)) {
     const next = events.next();
     let found = await soon(next, clock);
     while (found === undefined) {
+      if (isCutOff(exchange)) return;
       yield EMPTY_LINE;
       found = await soon(next, clock);
     }

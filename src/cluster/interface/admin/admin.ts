@@ -2,6 +2,7 @@
  * The administration of a node, for the REST API and `/metrics`: its view of the cluster (`cluster-report.ts`), layout
  * changes (`layout-operations.ts`), storage and maintenance. A single node reports only on itself.
  */
+import type { NodeTrouble } from "../../../base/node-trouble.ts";
 import { offsetText } from "../../../base/text/spellings.ts";
 import type { SelfFacts } from "../../../administration/findings.ts";
 import type { ClockCheck } from "../../local/clocks/clock-check.ts";
@@ -24,6 +25,7 @@ import type { OwnLoad } from "../../membership/scale/own-load.ts";
 import type { Tombstones } from "../../repair/tombstones/tombstones.ts";
 import { AdminJobs, type OnProgress } from "./admin-jobs.ts";
 import { BackupTimes } from "./backup-times.ts";
+import { CutOff } from "./cut-off.ts";
 import { ClusterReport } from "./cluster-report.ts";
 import { LayoutOperations } from "./layout-operations.ts";
 import { NodeSnapshots } from "./node-snapshots.ts";
@@ -60,6 +62,7 @@ export class Admin {
   readonly backups: BackupTimes;
   readonly transfers: Transfers;
   readonly #node: LocalNode;
+  readonly #cutOff: CutOff;
   readonly #metrics: Metrics;
   readonly #tombstones: Tombstones;
   readonly #cluster: ClusterMechanisms | undefined;
@@ -72,6 +75,7 @@ export class Admin {
     cluster?: ClusterMechanisms,
   ) {
     this.#node = node;
+    this.#cutOff = new CutOff(node);
     this.#metrics = metrics;
     this.#tombstones = tombstones;
     this.#cluster = cluster;
@@ -106,6 +110,13 @@ export class Admin {
   get isEnding(): boolean {
     const { view } = this.#node;
     return this.report.isDraining || view.isLeaving || !view.isMember;
+  }
+
+  /** A slow disk or event loop is left out, because a burst on shared cores would move all clients back and forth. */
+  get trouble(): NodeTrouble | undefined {
+    if (this.#cutOff.isCutOff) return "cut-off";
+    const cause = this.#node.cluster.aside.causeOf(this.#node.id);
+    return cause === "slow" ? undefined : cause;
   }
 
   /** A node that refuses writes is still ready: reads continue, and so do writes through other nodes. */

@@ -3,11 +3,14 @@
 *
 *   replicas of the key that are up -> other nodes that are up, in turn -> suspect nodes -> nodes that are down
 *
+* Among the nodes that are up, only those with the lowest handicap count (`node-path.ts`).
+*
 * Health (`node-health.ts`) is a preference, never a ban. Probes are started by the calls that pass over a node, so an
 * idle client has no timer.
 */
 import type { CallQueue } from "./call-queue.js";
 import { NodeHealth } from "./node-health.js";
+import { NodePath } from "./node-path.js";
 export interface PoolNode {
 	url: string;
 	/** Whether the caller gave this address. The cluster's reports do not change it. */
@@ -19,6 +22,7 @@ export interface PoolNode {
 	/** Whether its last response has announced batches. */
 	takesBatches?: boolean;
 	readonly health: NodeHealth;
+	readonly path: NodePath;
 	/** By the kind of call. */
 	readonly queues: Record<string, CallQueue>;
 }
@@ -39,6 +43,10 @@ export declare class NodePool {
 	* @param tried nodes of earlier attempts; where that is all of them, they come again
 	*/
 	pick(owners: readonly string[], tried: readonly PoolNode[], nowMs: number): PoolNode;
+	/** Notes what a node says of its peer links. Without probes, only the trial of a node that is down ends a verdict. */
+	reported(node: PoolNode, trouble: string | null, nowMs: number): void;
+	/** Notes a call that has taken as long as one with a lost packet, or that lacked replicas. */
+	stalled(node: PoolNode, startMs: number, nowMs: number): void;
 	/** Whether a node is up that the call has not tried. */
 	hasFresh(tried: readonly PoolNode[]): boolean;
 	answered(node: PoolNode, id: string | null, nowMs: number): void;
