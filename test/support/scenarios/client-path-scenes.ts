@@ -125,7 +125,7 @@ export const CLIENT_PATH_SCENES: Record<string, (seed: number) => void> = {
     const { paths, run, expectRun } = setUp(seed);
     paths[2] = { ...lossy(0.25), losesProbes: false };
     run(22);
-    // This stretch has one return, and would have four without the backoff.
+    // Each return costs about a dozen calls, and this stretch has room for one.
     expectRun(25, ({ share }) => share < 0.02);
   },
 };
