@@ -21,6 +21,8 @@ const QUEUE_US_MAX = 1_000_000;
 /** Chances are 0..1 for each datagram. Links are reliable, and are only delayed. */
 export interface PathFaults {
   readonly lossChance?: number;
+  /** Set where TCP recovers a lost segment this quickly, as it mostly does under steady traffic. */
+  readonly fastRetransmitMs?: number;
   /** Added to each. */
   readonly delayMs?: number;
   /** Up to this is added to each. */
@@ -83,12 +85,13 @@ export class SimPath {
 
   /** How long one message of a link takes. */
   messageDelayUs(): number {
-    const { lossChance = 0 } = this.faults;
+    const { lossChance = 0, fastRetransmitMs } = this.faults;
+    const retransmitUs = fastRetransmitMs === undefined ? RETRANSMIT_US : fastRetransmitMs * 1000;
     let losses = Number(this.happens("link-loss", lossChance));
     while (losses > 0 && losses < LOSSES_MAX && this.happens("link-loss-again", lossChance))
       losses++;
     return (
-      this.latencyUs("link-latency") + this.extraUs("link-") + RETRANSMIT_US * (2 ** losses - 1)
+      this.latencyUs("link-latency") + this.extraUs("link-") + retransmitUs * (2 ** losses - 1)
     );
   }
 

@@ -36,7 +36,12 @@ export const NETWORK_DECODERS = [
     "request for a lease",
     "membership/aside-messages.ts LEASE_QUESTION",
     LEASE_QUESTION,
-    fc.record({ ownMs: fc.nat(), network: delay, link: delay }),
+    fc.record({
+      ownMs: fc.nat(),
+      network: delay,
+      lossPercent: fc.option(fc.nat(100), { nil: undefined }),
+      link: delay,
+    }),
   ),
   row(
     "granted lease",
@@ -45,6 +50,7 @@ export const NETWORK_DECODERS = [
     fc.record({
       leaseMs: fc.nat(),
       hasDoubts: fc.boolean(),
+      losesPackets: fc.boolean(),
       cause: fc.constantFrom(...ASIDE_CAUSES),
       delayMs: fc.nat(),
     }),

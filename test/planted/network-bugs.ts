@@ -137,6 +137,20 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   bug(
+    "echoes-not-compared",
+    "Nodes stand aside for lost echoes, although all of them lose as many.",
+    VERDICT,
+    "(other.lossPercent ?? 100)",
+    "0",
+  ),
+  bug(
+    "echoes-ignored",
+    "A loss that seldom stalls a link is not found.",
+    VERDICT,
+    "(node.lossPercent ?? 0)",
+    "0",
+  ),
+  bug(
     "relay-renews-deadline",
     "A relayed write is applied after its sender has given up.",
     RELAY,

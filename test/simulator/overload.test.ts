@@ -75,7 +75,7 @@ test("callers that return at once after a refusal are held back", () => {
   const { cluster, put } = busyCluster("loops", 4);
   const untilMs = cluster.nowMs + 5000;
   const loop = async (_: unknown, at: number) => {
-    for (; cluster.nowMs < untilMs; await cluster.sleep(100)) await put(`loud/k${at}`);
+    for (; cluster.nowMs < untilMs; await cluster.sleep(25)) await put(`loud/k${at}`);
   };
   const loops = Promise.all(Array.from({ length: 1500 }, loop));
   cluster.world.run(5000);

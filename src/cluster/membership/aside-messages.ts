@@ -18,6 +18,7 @@ const question = struct({
   /** The caller's `Condition`. It omits its network if no write of its own has been late lately. */
   ownMs: whole,
   network: optional(DELAY),
+  lossPercent: optional(whole),
   /** What the caller has proven of its link to the receiver. */
   link: optional(DELAY),
 });
@@ -27,6 +28,8 @@ const answer = struct({
   hasDoubts: flag,
   cause: choice(ASIDE_CAUSES, "cause"),
   delayMs: whole,
+  /** It has found packet loss, and needs that of the caller for the comparison. */
+  losesPackets: flag,
 });
 export type LeaseQuestion = ValueOf<typeof question>;
 export type LeaseAnswer = ValueOf<typeof answer>;

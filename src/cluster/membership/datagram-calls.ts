@@ -7,7 +7,7 @@
  *
  * The first byte tells these datagrams from those of gossip, whose socket and encryption they share.
  */
-import { equalBytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { flag, message, node, raw, rest, struct, u32 } from "../../base/encoding/message-table.ts";
 import { attempt } from "../../base/errors.ts";
@@ -52,16 +52,32 @@ export class DatagramCalls {
     const id = ports.random.u32();
     const untilMs = clock.monoMs() + timeoutMs;
     let response: Uint8Array | undefined;
-    while (response === undefined && clock.monoMs() < untilMs) {
-      const { promise, resolve } = Promise.withResolvers<Uint8Array | undefined>();
-      const timer = clock.after(REPEAT_MS, () => resolve(undefined));
-      this.#pending.set(`${to}/${id}`, resolve);
-      this.#send(to, id, false, body);
-      response = await promise;
-      timer.cancel();
-    }
-    this.#pending.delete(`${to}/${id}`);
+    while (response === undefined && clock.monoMs() < untilMs)
+      response = await this.#callOnce(to, id, body, REPEAT_MS);
     return response;
+  }
+
+  /** One empty request, which is not repeated. */
+  echo(to: NodeId, timeoutMs: number): Promise<Uint8Array | undefined> {
+    return this.#callOnce(to, this.#node.ports.random.u32(), EMPTY_BYTES, timeoutMs);
+  }
+
+  #callOnce(
+    to: NodeId,
+    id: number,
+    body: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Uint8Array | undefined> {
+    return new Promise((resolve) => {
+      const end = (response: Uint8Array | undefined): void => {
+        timer.cancel();
+        this.#pending.delete(`${to}/${id}`);
+        resolve(response);
+      };
+      const timer = this.#node.clock.after(timeoutMs, () => end(undefined));
+      this.#pending.set(`${to}/${id}`, end);
+      this.#send(to, id, false, body);
+    });
   }
 
   /** Returns false for a datagram that is no intact call to this node. */

@@ -2,7 +2,12 @@
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
-import { type AsideVerdict, verdictOn } from "../peers/health/aside-verdict.ts";
+import {
+  type AsideVerdict,
+  ECHO_WAIT_MS_MAX,
+  LOSS_PERCENT_MIN,
+  verdictOn,
+} from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import type { LeaseAnswer, LeaseQuestion } from "./aside-messages.ts";
 import { DoubtSettler } from "./doubt-settler.ts";
@@ -31,7 +36,10 @@ export class OwnLease {
     const { clock, id } = this.#node;
     const { aside } = this.#node.cluster;
     if (question.link !== undefined) this.#network.noteReport(caller, question.link);
-    const own = { ownMs: this.#delay.ms, network: this.#network.proven };
+    const { proven: network, lossPercent } = this.#network;
+    const own = { ownMs: this.#delay.ms, network, lossPercent };
+    const isCalm = Math.max(this.#delay.recentMs, question.ownMs) < ECHO_WAIT_MS_MAX;
+    if (question.network !== undefined && isCalm) this.#network.surveyLoss("any");
     const verdict = verdictOn(own, question, (aside.causeOf(id) ?? "slow") !== "slow");
     if (verdict !== undefined) this.#standAside(verdict);
     await aside.draining;
@@ -40,7 +48,8 @@ export class OwnLease {
     const hasDoubts = aside.doubts.exist;
     if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
     if (hasDoubts && untilMs > nowMs) this.#settler.begin();
-    return { leaseMs: Math.floor(untilMs - nowMs), hasDoubts, cause, delayMs };
+    const losesPackets = 2 * (lossPercent ?? 0) >= LOSS_PERCENT_MIN;
+    return { leaseMs: Math.floor(untilMs - nowMs), hasDoubts, cause, delayMs, losesPackets };
   }
 
   #standAside(verdict: AsideVerdict): void {

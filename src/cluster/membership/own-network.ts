@@ -2,7 +2,6 @@
  * The delay of this node's network: that of its best link to its *neighbours*, the other replicas of its keys. Nodes of
  * one host or zone usually share no keys, so a far zone is far as a whole. One broken link makes neither end worse.
  */
-import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
@@ -16,6 +15,7 @@ import {
   worseOf,
 } from "../peers/health/link-delay.ts";
 import type { DatagramCalls } from "./datagram-calls.ts";
+import { OwnLoss, SURVEYED_MAX } from "./own-loss.ts";
 
 /** A sample of this many links in use stands for all of them. */
 const LINKS_MAX = 32;
@@ -24,6 +24,7 @@ const ECHO_TIMEOUT_MS = 200;
 export class OwnNetwork {
   readonly #node: LocalNode;
   readonly #calls: DatagramCalls;
+  readonly #loss: OwnLoss;
   /** What each neighbour has last reported of its link to this node. */
   #reports = new Map<NodeId, { readonly delay: Delay; readonly atMs: number } | undefined>();
   #layout: Layout | undefined;
@@ -34,6 +35,16 @@ export class OwnNetwork {
   constructor(node: LocalNode, calls: DatagramCalls) {
     this.#node = node;
     this.#calls = calls;
+    this.#loss = new OwnLoss(node, calls);
+  }
+
+  get lossPercent(): number | undefined {
+    return this.#loss.percent;
+  }
+
+  /** As in `OwnLoss.survey`. */
+  surveyLoss(extent: "any" | "whole"): void {
+    this.#loss.survey(extent, () => this.#nextEchoed(SURVEYED_MAX));
   }
 
   noteReport(from: NodeId, delay: Delay): void {
@@ -65,15 +76,21 @@ export class OwnNetwork {
 
   /** A node whose few keys all have one coordinator uses no other link. One echo shows a distance, but no rare loss. */
   async #echoWithout(peer: NodeId): Promise<Delay | undefined> {
-    const { clock, cluster } = this.#node;
-    const others = this.#neighbours()
-      .filter((node) => node !== peer && has(cluster.versions.of(node), "networkLeases"))
-      .toArray();
-    const other = others[this.#echoCount++ % others.length];
+    const { clock } = this.#node;
+    const [other] = this.#nextEchoed(1, peer);
     if (other === undefined) return undefined;
     const sentMs = clock.monoMs();
-    const echo = await this.#calls.call(other, EMPTY_BYTES, ECHO_TIMEOUT_MS);
+    const echo = await this.#calls.echo(other, ECHO_TIMEOUT_MS);
     return echo && { distanceMs: clock.monoMs() - sentMs, tailMs: FAILING_TAIL_MS / WORSE_RATIO };
+  }
+
+  /** The neighbours take turns. Those that are known to be lossy would tell nothing about this node. */
+  #nextEchoed(count: number, except?: NodeId): NodeId[] {
+    const { versions, aside } = this.#node.cluster;
+    const isFit = (node: NodeId): boolean =>
+      node !== except && has(versions.of(node), "networkLeases") && aside.causeOf(node) !== "lossy";
+    const fit = this.#neighbours().filter(isFit).toArray();
+    return fit.slice(0, count).map(() => fit[this.#echoCount++ % fit.length]!);
   }
 
   #best(delayOf: (node: NodeId) => Delay | undefined): Delay | undefined {

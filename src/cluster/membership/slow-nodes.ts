@@ -55,7 +55,7 @@ export class SlowNodes implements Mechanism {
   readonly topics: Topics = {
     aside: async (body, from) => {
       const ownMs = ASIDE_QUESTION.decode(body).delayMs;
-      const question = { ownMs, network: undefined, link: undefined };
+      const question = { ownMs, network: undefined, lossPercent: undefined, link: undefined };
       return ASIDE_ANSWER.encode(await this.#lease.grant(from, question));
     },
     revoke: async (_, from) => this.#stopSparing(from),
@@ -139,7 +139,8 @@ export class SlowNodes implements Mechanism {
       ? await this.#askByDatagram(peer, sentMs - asked.lateMs < LATE_FOR_MS)
       : await this.#askOnLink(peer);
     if (granted === undefined || generation() !== askedGeneration) return;
-    const { leaseMs, hasDoubts, ...verdict } = granted;
+    const { leaseMs, hasDoubts, losesPackets, ...verdict } = granted;
+    if (losesPackets === true) this.#network.surveyLoss("whole");
     cluster.aside.set(peer, {
       ...verdict,
       untilMs: sentMs + leaseMs - MARGIN_MS,
@@ -151,7 +152,8 @@ export class SlowNodes implements Mechanism {
   async #askByDatagram(peer: NodeId, isLate: boolean): Promise<Granted | undefined> {
     const network = isLate ? await this.#network.possibleWithout(peer) : undefined;
     const link = this.#node.peers.delayOf(peer)?.proven;
-    const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, link });
+    const { lossPercent } = this.#network;
+    const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, lossPercent, link });
     const answer = await this.#calls.call(peer, question, ASK_TIMEOUT_MS);
     return answer && LEASE_ANSWER.decode(answer);
   }

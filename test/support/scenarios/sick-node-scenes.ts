@@ -71,6 +71,15 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     expectNoneAside(seed, ({ sim }) => sim.world.network.disturb(NETWORK_FAULTS.far)),
   "no node stands aside for 1 % loss everywhere": (seed) =>
     expectNoneAside(seed, ({ sim }) => sim.world.network.disturb({ ...NEAR, lossChance: 0.01 })),
+  "echoes find a loss that TCP hides, unless all nodes have it"(seed) {
+    const hidden = { ...NETWORK_FAULTS["5 % loss"], fastRetransmitMs: 20 };
+    const cluster = new SickCluster(seed);
+    cluster.callsPerSecond = 40;
+    disturb(cluster.sim, [2], hidden);
+    cluster.run(NOTICE_MS);
+    same([...cluster.verdicts], ["n3 lossy"]);
+    expectNoneAside(seed, ({ sim }) => sim.world.network.disturb(hidden));
+  },
   "overload and slow disks are not taken for a bad network"(seed) {
     expectNoneAside(seed, ({ sim }) => sim.machines.forEach((machine) => machine.slowDown(3)));
     expectNoneAside(seed, (cluster) => cluster.sicken([2], "pauses"));

@@ -66,6 +66,8 @@ export async function recallElsewhere(
   const others = set.acting(true).filter((replica) => replica.node !== node.id);
   const spared = others.filter((replica) => {
     const lease = node.cluster.aside.leaseOf(replica.node);
+    // A lossy node whose link does not open is as silent as a dead one.
+    if (lease?.cause === "lossy" && !set.isReachable(replica.node)) return true;
     return lease !== undefined && (mayBeMintedTwice(request) || rulesOutAttempts(node, lease));
   });
   const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };

@@ -66,9 +66,9 @@ export function runCommand(
 }
 
 /**
- * A command's value is as old as the read on which it rests. Another coordinator may have taken over during a slow read.
- * The replicas then refuse this value, but it remains as a sibling, and as the newest one it would undo the commands
- * that the other coordinator has acknowledged since.
+ * A command's value is as old as the read on which it rests. Another coordinator may have taken over during a slow
+ * read. The replicas then refuse this value, but it remains as a sibling, and as the newest one it would undo the
+ * commands that the other coordinator has acknowledged since.
  */
 export function datedByRead(
   setting: WriteSetting,

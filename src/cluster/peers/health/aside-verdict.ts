@@ -9,7 +9,7 @@ import type { Delay } from "./link-delay.ts";
  *
  *   slow    its event loop or its disk keeps work waiting
  *   far     its distance to the other replicas, which is no fault
- *   lossy   its links stall or fail
+ *   lossy   it loses packets, or its links stall or fail
  */
 export const ASIDE_CAUSES = ["slow", "far", "lossy"] as const;
 export type AsideCause = (typeof ASIDE_CAUSES)[number];
@@ -19,6 +19,8 @@ export interface Condition {
   readonly ownMs: number;
   /** Of its best link to the other replicas of its keys; `undefined` if the network is not judged. */
   readonly network: Delay | undefined;
+  /** Of round trips; `undefined` if it was not measured. */
+  readonly lossPercent: number | undefined;
 }
 
 export interface AsideVerdict {
@@ -31,6 +33,10 @@ export interface AsideVerdict {
 export const SLOW_MS = 20;
 /** Half of TCP's shortest retransmission timeout. */
 export const LOSSY_TAIL_MS = 100;
+/** Between what 1 % and what 5 % in each direction cost. */
+export const LOSS_PERCENT_MIN = 5;
+/** Beside a longer wait at either end, missing echoes prove no loss. */
+export const ECHO_WAIT_MS_MAX = 150;
 export const WORSE_RATIO = 4;
 
 /** @param isAside it stands aside for its network already, and returns only when that is twice as good */
@@ -57,6 +63,9 @@ function verdictOnNetwork(
   const isStalling = stallMs >= WORSE_RATIO * waitMs && tailMs >= 2 * (distanceMs + waitMs);
   if (isStalling && weight * tailMs >= Math.max(LOSSY_TAIL_MS, WORSE_RATIO * other.network.tailMs))
     return { cause: "lossy", delayMs: tailMs };
+  const lossyPercent = Math.max(LOSS_PERCENT_MIN, WORSE_RATIO * (other.lossPercent ?? 100));
+  if (weight * (node.lossPercent ?? 0) >= lossyPercent && waitMs < ECHO_WAIT_MS_MAX)
+    return { cause: "lossy", delayMs: 2 * LOSSY_TAIL_MS };
   const farMs = Math.max(SLOW_MS, WORSE_RATIO * other.network.distanceMs);
   const isFar = weight * distanceMs >= farMs && distanceMs >= 1.5 * waitMs;
   return isFar ? { cause: "far", delayMs: distanceMs } : undefined;

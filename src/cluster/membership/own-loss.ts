@@ -1,0 +1,75 @@
+/**
+ * Measures the packet loss of this node's network, by echoes to a few neighbours. TCP hides a loss of some percent
+ * behind quick retransmissions, and stalls too seldom for the calls to prove it. Each such stall can still fail writes.
+ *
+ * A survey runs only on demand, after a late write, and its cost does not grow with the cluster.
+ */
+import type { NodeId } from "../../gossip/member.ts";
+import { unattended } from "../../ports/logger.ts";
+import type { LocalNode } from "../local/node/local-node.ts";
+import type { DatagramCalls } from "./datagram-calls.ts";
+
+export const SURVEYED_MAX = 3;
+/** The echoes to each neighbour leave in bursts that no socket's buffer notices. */
+const BURST_ECHOES = 32;
+const BURST_EVERY_MS = 50;
+/** 256 echoes tell a loss of 5 % from one of 1 %. */
+const BURSTS = 8;
+const ECHO_TIMEOUT_MS = 400;
+const SURVEY_EVERY_MS = 3000;
+const VALID_MS = 2 * SURVEY_EVERY_MS;
+
+export class OwnLoss {
+  readonly #node: LocalNode;
+  readonly #calls: DatagramCalls;
+  #result: { readonly percent: number; readonly untilMs: number } | undefined;
+  #isSurveying = false;
+  /** When the last survey began, and the last one that sent all of its bursts. */
+  readonly #beganMs = { any: -Infinity, whole: -Infinity };
+
+  constructor(node: LocalNode, calls: DatagramCalls) {
+    this.#node = node;
+    this.#calls = calls;
+  }
+
+  /** The lost round trips to the best neighbour; `undefined` without a recent whole survey. */
+  get percent(): number | undefined {
+    const { percent, untilMs = 0 } = this.#result ?? {};
+    return this.#node.clock.monoMs() < untilMs ? percent : undefined;
+  }
+
+  /**
+   * Begins a survey if one is due.
+   *
+   * @param extent `any` ends after a first burst that has lost nothing
+   */
+  survey(extent: "any" | "whole", neighbours: () => readonly NodeId[]): void {
+    const { clock, logger } = this.#node;
+    if (this.#isSurveying || clock.monoMs() - this.#beganMs[extent] < SURVEY_EVERY_MS) return;
+    this.#isSurveying = true;
+    this.#beganMs.any = clock.monoMs();
+    void unattended(logger, "loss_not_measured", () =>
+      this.#measure(neighbours(), extent === "whole").finally(() => (this.#isSurveying = false)),
+    );
+  }
+
+  async #measure(neighbours: readonly NodeId[], isWhole: boolean): Promise<void> {
+    const lostOf = (bursts: number): Promise<number[]> =>
+      Promise.all(neighbours.map((neighbour) => this.#countLost(neighbour, bursts)));
+    if (neighbours.length === 0) return;
+    if (!isWhole && (await lostOf(1)).every((lost) => lost === 0)) return;
+    this.#beganMs.whole = this.#beganMs.any;
+    const percent = (100 * Math.min(...(await lostOf(BURSTS)))) / (BURSTS * BURST_ECHOES);
+    this.#result = { percent, untilMs: this.#node.clock.monoMs() + VALID_MS };
+  }
+
+  async #countLost(neighbour: NodeId, bursts: number): Promise<number> {
+    const echoes: Promise<Uint8Array | undefined>[] = [];
+    for (let burst = 0; burst < bursts; burst++) {
+      if (burst > 0) await this.#node.clock.sleep(BURST_EVERY_MS);
+      for (let at = 0; at < BURST_ECHOES; at++)
+        echoes.push(this.#calls.echo(neighbour, ECHO_TIMEOUT_MS));
+    }
+    return (await Promise.all(echoes)).filter((echo) => echo === undefined).length;
+  }
+}
