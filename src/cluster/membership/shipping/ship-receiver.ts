@@ -98,6 +98,7 @@ export class ShipReceiver {
       this.end(shipment);
       throw shipment.failure;
     }
+    this.awaitSender(shipment);
     if (page === undefined || !equalBytes(page.lower, shipment.cursor))
       return moreFrom(shipment.cursor);
     return this.within(budgetMs * BUDGET_SHARE, shipment, this.work(shipment, request, page));
@@ -223,6 +224,7 @@ export class ShipReceiver {
   }
 
   private awaitSender(shipment: Shipment): void {
+    shipment.silence?.cancel();
     shipment.silence = this.side.node.clock.after(SILENCE_MS_MAX, () => this.end(shipment));
   }
 

@@ -27,8 +27,10 @@ const LARGE_SHARE = 1 / 16;
 const BUSY_PAUSE_MS = 100;
 /** A receiver that is busy for longer gets the tree by the Merkle exchange. */
 const BUSY_MS_MAX = 3_600_000;
-/** A receiver abandons a shipment after 10 s without a page. */
+/** A receiver abandons a shipment after 10 s of silence. */
 const HEARTBEAT_MS = 2000;
+/** Ten minutes. A sender that packs one page for longer lets another one take over. */
+const HEARTBEATS_MAX = 300;
 
 export class ShipSender {
   /** The receiver has the records before this key; empty at the start. */
@@ -118,10 +120,30 @@ export class ShipSender {
         continue;
       }
       this.cursor = progress.cursor.slice();
-      const page = await pages.read(this.cursor);
+      const page = await this.awaitPage(pages.read(this.cursor));
       progress = await this.awaitLimit(await this.ask(page));
       wantedMs = clock.monoMs();
     }
+  }
+
+  /** Keeps the shipment alive while a slow disk or a slow witness holds up the page. */
+  private async awaitPage(reading: Promise<VouchedPage>): Promise<VouchedPage> {
+    const { clock } = this.side.node;
+    const settled = Promise.allSettled([reading]);
+    try {
+      for (let beats = 0; beats < HEARTBEATS_MAX && this.mayContinue(); beats++) {
+        const due = Promise.withResolvers<"due">();
+        const timer = clock.after(HEARTBEAT_MS, () => due.resolve("due"));
+        const first = await Promise.race([settled, due.promise]);
+        timer.cancel();
+        if (first !== "due") break;
+        await this.ask(this.emptyPageAt(this.cursor));
+      }
+    } finally {
+      // The worker still writes to memory that the next shipment reuses.
+      await settled;
+    }
+    return reading;
   }
 
   /** Waits until the limit allows more than the last request. One large value can take it minutes. */
