@@ -22,6 +22,7 @@ import {
   type ScanMessage,
   type ScanReply,
 } from "../../../src/cluster/peers/peer-messages.ts";
+import { RELAY_ANSWER } from "../../../src/cluster/peers/relay-messages.ts";
 import { ScanAnswers } from "../../../src/cluster/whole-buckets/listing/scan-answer.ts";
 import type { Member, MemberRecord, NodeId } from "../../../src/gossip/member.ts";
 import {
@@ -238,6 +239,12 @@ export class ScanCluster implements Peers {
 
   async call(node: NodeId, request: PeerRequest): Promise<PeerReply> {
     if (request.kind === "read") return this.read(node, request.internalKey);
+    // No node reaches a silent one.
+    if (request.kind === "relay")
+      return {
+        kind: "relay",
+        body: RELAY_ANSWER.encode({ outcome: "not-sent", reply: new Uint8Array() }),
+      };
     if (!("keysMax" in request)) throw new Error(`no such message here: ${request.kind}`);
     this.asked.push({ node, message: request });
     const inFlight = (this.inFlight.get(node) ?? 0) + 1;

@@ -106,10 +106,10 @@ export class CacheReports {
     nodes: readonly NodeId[],
     body: Uint8Array,
   ): Promise<ReadonlyMap<NodeId, readonly CacheCounts[]>> {
-    const { peers, config } = this.node;
+    const { cluster, config } = this.node;
     const question = { topic: "caches", body } as const;
     return survey(nodes, (node) =>
-      hear(peers, node, question, CACHE_COUNTS, config.replicaTimeoutMs, "client"),
+      hear(cluster.relay, node, question, CACHE_COUNTS, config.replicaTimeoutMs, "client"),
     );
   }
 
@@ -121,11 +121,11 @@ export class CacheReports {
   }
 
   private async tell(id: NodeId): Promise<void> {
-    const { peers, clock, config, logger } = this.node;
+    const { cluster, clock, config, logger } = this.node;
     const message = { kind: "exchange", topic: "caches", body: BEGIN_ANEW } as const;
     for (let tries = 0; tries < TELLS_MAX && this.node.view.isServing(id); tries++)
       try {
-        await peers.call(id, message, config.replicaTimeoutMs, "client");
+        await cluster.relay.call(id, message, config.replicaTimeoutMs, "client");
         return;
       } catch (thrown) {
         if (!(thrown instanceof PeerError)) throw thrown;

@@ -10,7 +10,7 @@
 import { message, struct, u64 } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { NodeWith } from "../node/local-node.ts";
+import type { Caller } from "../../peers/peer-messages.ts";
 import { hear } from "../../peers/topics.ts";
 
 /** A slower round trip yields no reading. */
@@ -35,7 +35,7 @@ export function sentWallMs(clock: Clock): number {
 
 /** Returns `undefined` if the member does not respond in time. */
 export async function readClock(
-  { clock, peers }: NodeWith<"clock" | "peers">,
+  { clock, peers }: { readonly clock: Clock; readonly peers: Caller },
   member: NodeId,
   adoptedHlc = 0,
 ): Promise<ClockReading | undefined> {

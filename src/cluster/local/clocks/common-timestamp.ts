@@ -12,7 +12,7 @@ import type { NodeWith } from "../node/local-node.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import { readClock } from "./clock-messages.ts";
 
-type NodeParts = NodeWith<"clock" | "peers" | "data" | "view" | "tick">;
+type NodeParts = NodeWith<"clock" | "cluster" | "data" | "view" | "tick">;
 
 /** Further members wait their turn, so that a large cluster does not open all links at once. */
 const ASKED_AT_ONCE_MAX = 64;
@@ -34,10 +34,11 @@ export async function commonTimestamp(node: NodeParts): Promise<number> {
 async function exchange(node: NodeParts, hlc: number): Promise<boolean> {
   const { view } = node;
   const { replica } = node.data;
+  const way = { clock: node.clock, peers: node.cluster.relay };
   let isAdopted = true;
   const up = view.others.filter((member) => view.isUp(member));
   await forEachConcurrently(ASKED_AT_ONCE_MAX, up, async (member) => {
-    const theirs = (await readClock(node, member, hlc))?.hlc ?? 0;
+    const theirs = (await readClock(way, member, hlc))?.hlc ?? 0;
     replica.observe(theirs);
     if (theirs < hlc) isAdopted = false;
   });

@@ -30,7 +30,7 @@ import {
 } from "../buckets/table-messages.ts";
 import type { NodeWith } from "./local-node.ts";
 
-type NodeParts = NodeWith<"logger" | "peers" | "buckets" | "view">;
+type NodeParts = NodeWith<"logger" | "cluster" | "buckets" | "view">;
 
 const EXCHANGE_TIMEOUT_MS = 2000;
 /** How long a change of properties waits for the others; slower nodes learn of it from gossip. */
@@ -174,11 +174,11 @@ export class BucketExchange implements Mechanism {
   }
 
   private async descend(other: NodeId, timeoutMs: number): Promise<void> {
-    const { peers, buckets } = this.node;
+    const { cluster, buckets } = this.node;
     const { table } = buckets;
     const call = (question: TableQuestion): Promise<Uint8Array> => {
       const body = TABLE_QUESTION.encode(question);
-      return ask(peers, other, { topic: "table", body }, timeoutMs, "client");
+      return ask(cluster.relay, other, { topic: "table", body }, timeoutMs, "client");
     };
     const [branchHashes] = TABLE_HASHES.decode(await call({ kind: "branches" }));
     const branches = differing(table.branchHashes(), branchHashes);
@@ -208,7 +208,7 @@ export class BucketExchange implements Mechanism {
     isAsking = false,
   ): Promise<Uint8Array> {
     const body = BUCKET_NEWS.encode({ isAsking, entries });
-    return ask(this.node.peers, other, { topic: "buckets", body }, timeoutMs, "client");
+    return ask(this.node.cluster.relay, other, { topic: "buckets", body }, timeoutMs, "client");
   }
 
   /** Sends the entries to all nodes that are up. Settles when they have them, or after a timeout. */

@@ -28,8 +28,9 @@ import {
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { ask, hear, isExpected, survey } from "../../peers/topics.ts";
 import type { NodeWith } from "./local-node.ts";
+import { canReach, isLastChoice } from "./peer-choice.ts";
 
-type NodeParts = NodeWith<"id" | "logger" | "peers" | "events" | "buckets" | "view">;
+type NodeParts = NodeWith<"id" | "logger" | "peers" | "cluster" | "events" | "buckets" | "view">;
 
 const CALL_TIMEOUT_MS = 5000;
 const BUCKET = text(63);
@@ -97,7 +98,7 @@ export class FloorExchange {
   }
 
   async #pull(): Promise<void> {
-    const { id, peers } = this.#node;
+    const { id, cluster } = this.#node;
     const { floors } = this.#node.buckets;
     const question = { topic: "floors", body: FLOOR_QUESTION.encode({ kind: "all" }) } as const;
     const tried = new Map<number, number>();
@@ -112,7 +113,7 @@ export class FloorExchange {
           .filter((other) => other !== id && view.isUp(other));
       const others = new Set(wanted.flatMap(([partition]) => othersOf(partition)));
       const answers = await survey([...others], (other) =>
-        hear(peers, other, question, ALL_FLOORS, CALL_TIMEOUT_MS, "repair"),
+        hear(cluster.relay, other, question, ALL_FLOORS, CALL_TIMEOUT_MS, "repair"),
       );
       await floors.merge([...answers.values()].flat().map((one) => [one.bucket, one.floors]));
       for (const [partition, floor] of wanted) {
@@ -130,9 +131,15 @@ export class FloorExchange {
     const { view } = this.#node;
     const { bucket, partition } = place;
     const body = FLOOR_QUESTION.encode({ kind: "one", bucket: bucket.name, partition });
-    const answers = await this.#askEach(view.holdersOf(place), body);
     const owners = view.ownersOf(place);
-    if (2 * owners.filter((owner) => answers.has(owner)).length <= owners.length)
+    const holders = view.holdersOf(place);
+    const last = holders.filter((holder) => !view.isChanging && isLastChoice(this.#node, holder));
+    const first = holders.filter((holder) => !last.includes(holder));
+    let answers = await this.#askEach(first, body);
+    const lacksMajority = (): boolean =>
+      2 * owners.filter((owner) => answers.has(owner)).length <= owners.length;
+    if (lacksMajority()) answers = new Map([...answers, ...(await this.#askEach(last, body))]);
+    if (lacksMajority())
       throw new HutchError(
         "unavailable",
         "Cannot tell whether the key was deleted: a majority of its replicas does not respond",
@@ -160,13 +167,15 @@ export class FloorExchange {
 
   /** A node that does not respond is left out. */
   #askEach(nodes: readonly NodeId[], body: Uint8Array): Promise<ReadonlyMap<NodeId, Floors>> {
-    const { id, view, peers } = this.#node;
+    const { id, view, cluster } = this.#node;
     return survey(nodes, async (other) => {
       if (other === id) return ONE_FLOOR.decode(await this.answer(body));
-      if (!view.isUp(other) || !peers.isReachable(other)) return undefined;
+      if (!view.isUp(other) || !canReach(this.#node, other)) return undefined;
       try {
         const question = { topic: "floors", body } as const;
-        return ONE_FLOOR.decode(await ask(peers, other, question, CALL_TIMEOUT_MS, "replica"));
+        return ONE_FLOOR.decode(
+          await ask(cluster.relay, other, question, CALL_TIMEOUT_MS, "replica"),
+        );
       } catch (cause) {
         if (!isExpected(cause)) throw cause;
         if (!(cause instanceof HutchError) || cause.code !== "not-implemented") return undefined;

@@ -87,7 +87,7 @@ function mainGroupIn(store: Store, partition: number): Pick<LargePartition, "buc
   return most?.[0] ?? { bucket: "", group: EMPTY_BYTES };
 }
 
-type NodeParts = NodeWith<"store" | "view" | "clock" | "peers">;
+type NodeParts = NodeWith<"store" | "view" | "clock" | "cluster">;
 
 const RUNNING_SURVEYS = new WeakMap<Store, Promise<Imbalance>>();
 
@@ -113,14 +113,14 @@ export class Imbalance {
   }
 
   static async #survey(node: NodeParts): Promise<Imbalance> {
-    const { view, peers } = node;
+    const { view, cluster } = node;
     const up = view.layout.members.map(({ id }) => id).filter((id) => view.isUp(id));
     const question = { topic: "partitions", body: EMPTY_BYTES } as const;
     return new Imbalance(
       await survey(up, (id) =>
         id === view.self
           ? ownLargePartitions(node)
-          : hear(peers, id, question, LARGE_PARTITIONS, ANSWER_TIMEOUT_MS, "client"),
+          : hear(cluster.relay, id, question, LARGE_PARTITIONS, ANSWER_TIMEOUT_MS, "client"),
       ),
     );
   }

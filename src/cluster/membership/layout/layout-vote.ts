@@ -65,7 +65,9 @@ import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import { isLarge } from "./layout-exchange.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "logger" | "store" | "peers" | "ports" | "view">;
+type NodeParts = NodeWith<
+  "id" | "clock" | "logger" | "store" | "peers" | "ports" | "view" | "cluster"
+>;
 
 export const PROMISE = new OwnTable("layout-promise", {
   afterDamage: "rewritten",
@@ -236,11 +238,11 @@ export class LayoutVotes {
   }
 
   private async ask(node: NodeId, body: Uint8Array): Promise<Vote> {
-    const { id: self, peers } = this.node;
+    const { id: self, cluster } = this.node;
     try {
       if (node === self) return VOTE.decode(await this.answer(body));
       const question = { topic: "propose", body } as const;
-      return VOTE.decode(await ask(peers, node, question, VOTE_TIMEOUT_MS, "client"));
+      return VOTE.decode(await ask(cluster.relay, node, question, VOTE_TIMEOUT_MS, "client"));
     } catch {
       // A member that does not respond has not voted.
       return NO_VOTE;

@@ -6,6 +6,7 @@
  *   - At most once: a batch is never sent again.
  *   - In order: one batch at a time is in flight to a node, and a node drops a batch that a later one has overtaken.
  *   - A silent node delays a publisher by at most `WAIT_MS`, and not at all once it has been silent for that long.
+ *   - A far or lossy node is sent each message too, but the reply need not wait for its count.
  *
  * A node knows only its own subscribers, so a subscription works as soon as it is acknowledged, and a starting node has
  * no state to catch up on. Gossiping subscriptions would lose the first messages, one node for each channel could not
@@ -36,8 +37,9 @@ import {
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { unattended } from "../../../ports/logger.ts";
+import { canReach } from "../../local/node/peer-choice.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "view" | "tick">;
+type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "cluster" | "view" | "tick">;
 
 const WAIT_MS = 100;
 const BATCH_TIMEOUT_MS = 2000;
@@ -121,12 +123,20 @@ export class SharedChannels extends Channels {
       if (--awaited === 0) resolve(sum);
     };
     for (const id of this.#others) {
-      const silentMs = clock.monoMs() - (this.#outboxes.get(id)?.silentSinceMs ?? Infinity);
-      const isAwaited = silentMs < WAIT_MS && this.#node.peers.isReachable(id);
+      const isAwaited = this.#isAwaited(id);
       if (this.#enqueue(id, published, isAwaited ? told : ignore) && isAwaited) awaited++;
     }
     if (awaited === 0) resolve(sum);
     return promise.finally(() => timer.cancel());
+  }
+
+  #isAwaited(id: NodeId): boolean {
+    const { clock, cluster } = this.#node;
+    const { silentSinceMs = Infinity, bytes = 0 } = this.#outboxes.get(id) ?? {};
+    if (clock.monoMs() - silentSinceMs >= WAIT_MS || !canReach(this.#node, id)) return false;
+    const cause = cluster.aside.causeOf(id);
+    // A publisher that outruns a far node would overflow its queue.
+    return cause === "far" ? bytes >= BATCH_BYTES_MAX : cause !== "lossy";
   }
 
   #enqueue(id: NodeId, published: Publication, told: (count: number) => void): boolean {
@@ -183,7 +193,7 @@ export class SharedChannels extends Channels {
 
   #ask(id: NodeId, question: Question, timeoutMs: number): Promise<Answer | undefined> {
     const asked = { topic: "channels", body: CHANNEL_QUESTION.encode(question) } as const;
-    return hear(this.#node.peers, id, asked, CHANNEL_ANSWER, timeoutMs, "client");
+    return hear(this.#node.cluster.relay, id, asked, CHANNEL_ANSWER, timeoutMs, "client");
   }
 
   async #answer(question: Question, from: NodeId): Promise<Answer> {

@@ -11,7 +11,7 @@ import { Scripts } from "../../../redis/scripts.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"peers" | "ports" | "view">;
+type NodeParts = NodeWith<"cluster" | "ports" | "view">;
 
 /** A slower node gets the script when a client sends its text. */
 const SPREAD_TIMEOUT_MS = 500;
@@ -35,10 +35,12 @@ export class SharedScripts extends Scripts {
 
   protected override async load(source: string): Promise<string> {
     const hash = this.remember(source);
-    const { view, peers } = this.#node;
+    const { view, cluster } = this.#node;
     const news = { topic: "script", body: SCRIPT_NEWS.encode(bytesOfText(source)) } as const;
     const others = view.others.filter((id) => view.isUp(id));
-    await Promise.allSettled(others.map((id) => ask(peers, id, news, SPREAD_TIMEOUT_MS, "client")));
+    await Promise.allSettled(
+      others.map((id) => ask(cluster.relay, id, news, SPREAD_TIMEOUT_MS, "client")),
+    );
     return hash;
   }
 }

@@ -85,10 +85,10 @@ export class KindVoter {
 
   /** Asks any member, this node included, and merges the entry that it has. Rejects if it does not respond. */
   async ask(member: NodeId, question: FenceQuestion): Promise<Verdict> {
-    const { id, peers, buckets } = this.#node;
+    const { id, cluster, buckets } = this.#node;
     if (member === id) return this.#verdictOn(question);
     const request = { topic: "fence", body: FENCE_QUESTION.encode(question) } as const;
-    const body = await ask(peers, member, request, STEP_TIMEOUT_MS, "client");
+    const body = await ask(cluster.relay, member, request, STEP_TIMEOUT_MS, "client");
     const { verdict, entry } = FENCE_ANSWER.decode(body);
     if (entry !== undefined) await buckets.merge([entry]);
     return verdict;

@@ -12,7 +12,7 @@ import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts
 import type { StatusReply } from "../../peers/peer-messages.ts";
 import { isExpected } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "peers" | "data" | "view">;
+type NodeParts = NodeWith<"id" | "cluster" | "data" | "view">;
 
 const QUESTIONS_IN_FLIGHT_MAX = 64;
 const STATUS_TIMEOUT_MS = 1000;
@@ -45,7 +45,12 @@ async function hintsAt(node: NodeParts, holder: NodeId): Promise<StatusReply["hi
   if (holder === node.id) return (await node.data.status()).hints;
   if (!node.view.isUp(holder)) return [];
   try {
-    const reply = await node.peers.call(holder, { kind: "status" }, STATUS_TIMEOUT_MS, "client");
+    const reply = await node.cluster.relay.call(
+      holder,
+      { kind: "status" },
+      STATUS_TIMEOUT_MS,
+      "client",
+    );
     return reply.kind === "status" ? reply.hints : [];
   } catch (thrown) {
     if (isExpected(thrown)) return [];

@@ -155,7 +155,9 @@ export class BucketInventory {
     const { node } = this;
     if (id === node.id) return this.ownPage(question);
     const request = { topic: "inventory", body: INVENTORY_QUESTION.encode(question) } as const;
-    return INVENTORY_PAGE.decode(await ask(node.peers, id, request, PAGE_TIMEOUT_MS, "client"));
+    return INVENTORY_PAGE.decode(
+      await ask(node.cluster.relay, id, request, PAGE_TIMEOUT_MS, "client"),
+    );
   }
 
   private async ownPage({ phase, from }: InventoryQuestion): Promise<InventoryPage> {

@@ -40,6 +40,7 @@ import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { isDigest, isDigestOf } from "./record-digest.ts";
 import { PAGE_BYTES_MAX, trimmed } from "./scan-answer.ts";
 import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
+import { canReach, isLastChoice } from "../../local/node/peer-choice.ts";
 
 export const BUFFERED_BYTES_MAX = 8 * 1024 * 1024;
 const PAGE_BYTES_MIN = 4096;
@@ -111,7 +112,12 @@ export class ClusterScan implements KeyScan {
 
   private coverRing(range: KeyRange): void {
     const { view } = this.plan.local;
-    const coverage = coverByQuorum(view, this.copies, (node) => this.mayAsk(node));
+    const coverage = coverByQuorum(
+      view,
+      this.copies,
+      (node) => this.mayAsk(node),
+      (node) => isLastChoice(this.plan.local, node),
+    );
     this.hasGap ||= !coverage.partial.isEmpty || !coverage.missing.isEmpty;
     this.addSources(coverage.nodes, range);
     const covered = PartitionSet.none(view.layout.q).bytes;
@@ -367,6 +373,7 @@ export class ClusterScan implements KeyScan {
       partitions: source.partitions.members(),
       copies: 1,
       mayAsk: (node, partition) => this.mayAsk(node) && !this.isSource(node, partition),
+      isLastChoice: (node) => isLastChoice(this.plan.local, node),
     });
   }
 
@@ -390,7 +397,7 @@ export class ClusterScan implements KeyScan {
 
   private mayAsk(node: NodeId): boolean {
     if (this.failed.has(node)) return false;
-    return node === this.plan.local.id || this.plan.local.peers.isReachable(node);
+    return canReach(this.plan.local, node);
   }
 }
 

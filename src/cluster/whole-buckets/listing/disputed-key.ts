@@ -67,6 +67,6 @@ async function readAt(
   { internalKey }: KeyPlace,
 ): Promise<Uint8Array | undefined> {
   const read = { kind: "read", internalKey, knownDigest: EMPTY_BYTES } as const;
-  const reply = await node.peers.call(replica, read, SCAN_TIMEOUT_MS, "client");
+  const reply = await node.cluster.relay.call(replica, read, SCAN_TIMEOUT_MS, "client");
   return reply.kind === "record" && reply.isServing ? reply.record : undefined;
 }

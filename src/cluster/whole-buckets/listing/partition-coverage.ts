@@ -4,6 +4,7 @@
  *
  *   1. First this node, for all partitions that it replicates.
  *   2. Then the node that covers the most partitions that still need a replica, until none does or no node helps.
+ *   3. A node that is a last choice, such as a far one, gets only the partitions that still need a replica then.
  *
  * This is greedy set cover: few distinct nodes, but not always the fewest. Only serving replicas are chosen, because a
  * key that a replica does not list counts as absent. Partitions without enough replicas are returned, and the listing
@@ -34,38 +35,47 @@ export interface CoverageWanted {
   readonly copies: number;
   /** Filters the serving replicas. */
   readonly mayAsk: (node: NodeId, partition: number) => boolean;
+  readonly isLastChoice?: (node: NodeId) => boolean;
 }
 
-const usualByView = new WeakMap<ClusterView, Map<ReplicaCount, Coverage>>();
+interface KeptCoverage {
+  /** The nodes that were excluded or a last choice. */
+  readonly exceptions: string;
+  readonly coverage: Coverage;
+}
 
-/** A majority of the replicas of every partition. It is computed once for each view, unless a node may not be asked. */
+const keptByView = new WeakMap<ClusterView, Map<ReplicaCount, KeptCoverage>>();
+
+/** A majority of the replicas of every partition. It is computed again when the view or a node's standing changes. */
 export function coverByQuorum(
   view: ClusterView,
   n: ReplicaCount,
   mayAsk: (node: NodeId) => boolean,
+  isLastChoice: (node: NodeId) => boolean = () => false,
 ): Coverage {
-  const usual = usualByView
-    .getOrInsertComputed(view, () => new Map())
-    .getOrInsertComputed(n, () => searchQuorums(view, n, () => true));
-  return usual.nodes.every(({ node }) => mayAsk(node)) ? usual : searchQuorums(view, n, mayAsk);
-}
-
-function searchQuorums(
-  view: ClusterView,
-  n: ReplicaCount,
-  mayAsk: (node: NodeId) => boolean,
-): Coverage {
+  let exceptions = "";
+  for (const node of view.planned.keys())
+    if (!view.isServing(node) || !mayAsk(node)) exceptions += `-${node}`;
+    else if (isLastChoice(node)) exceptions += `?${node}`;
+  const byCopies = keptByView.getOrInsertComputed(view, () => new Map());
+  const kept = byCopies.get(n);
+  if (kept?.exceptions === exceptions) return kept.coverage;
   const copies = Math.floor(view.effectiveN(n) / 2) + 1;
-  return cover(view, { n, partitions: PartitionSet.all(view.layout.q).members(), copies, mayAsk });
+  const partitions = PartitionSet.all(view.layout.q).members();
+  const coverage = cover(view, { n, partitions, copies, mayAsk, isLastChoice });
+  byCopies.set(n, { exceptions, coverage });
+  return coverage;
 }
 
 export function cover(view: ClusterView, wanted: CoverageWanted): Coverage {
   const search = new CoverSearch(view, wanted);
   const nodes: CoveringNode[] = [];
-  let chosen = search.helps.has(view.self) ? view.self : search.mostHelpful();
+  const last = new Set(search.helps.keys().filter((node) => wanted.isLastChoice?.(node)));
+  const next = (): NodeId | undefined => search.mostHelpful(last) ?? search.mostHelpful();
+  let chosen = search.helps.has(view.self) ? view.self : next();
   while (chosen !== undefined) {
     nodes.push({ node: chosen, partitions: search.choose(chosen) });
-    chosen = search.mostHelpful();
+    chosen = next();
   }
   return { nodes, ...search.shortage() };
 }
@@ -95,11 +105,11 @@ class CoverSearch {
   }
 
   /** The first of the nodes that cover the most partitions, or `undefined` if none covers any. */
-  mostHelpful(): NodeId | undefined {
+  mostHelpful(except?: ReadonlySet<NodeId>): NodeId | undefined {
     let best: NodeId | undefined;
     let most = 0;
     for (const [node, count] of this.helps)
-      if (count > most) {
+      if (count > most && except?.has(node) !== true) {
         best = node;
         most = count;
       }

@@ -207,7 +207,7 @@ export class ScanSource {
     const { local, answers } = this.plan;
     try {
       if (this.node === local.id) return await answers.answer(message);
-      const reply = await local.peers.call(this.node, message, SCAN_TIMEOUT_MS, "client");
+      const reply = await local.cluster.relay.call(this.node, message, SCAN_TIMEOUT_MS, "client");
       if (reply.kind === "scan") return reply;
       return message.kind === "range" && reply.kind === "failed" && reply.code === "overloaded"
         ? "busy"

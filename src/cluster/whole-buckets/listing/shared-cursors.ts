@@ -16,7 +16,7 @@ import { INVALID_CURSOR, NumberedCursors, type ScanCursors } from "../../../redi
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "peers" | "ports" | "view">;
+type NodeParts = NodeWith<"id" | "cluster" | "ports" | "view">;
 
 const ID_DIGITS = 5;
 const STEP = 16 ** ID_DIGITS;
@@ -54,11 +54,18 @@ export class SharedCursors implements ScanCursors {
   }
 
   async #ask(cursor: string): Promise<Uint8Array> {
-    const { view, peers } = this.#node;
+    const { view, cluster } = this.#node;
     const part = NUMBER.test(cursor) ? Number(cursor) % STEP : -1;
     for (const other of view.others.filter((each) => partOf(each) === part)) {
       const question = { topic: "cursor", body: CURSOR_QUESTION.encode(cursor) } as const;
-      const key = await hear(peers, other, question, CURSOR_ANSWER, ANSWER_TIMEOUT_MS, "client");
+      const key = await hear(
+        cluster.relay,
+        other,
+        question,
+        CURSOR_ANSWER,
+        ANSWER_TIMEOUT_MS,
+        "client",
+      );
       if (key !== undefined && key.length > 0) return key;
     }
     throw new CommandError(INVALID_CURSOR);

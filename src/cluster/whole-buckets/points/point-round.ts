@@ -45,11 +45,11 @@ export class PointRound {
   }
 
   #call(node: NodeId, question: PointQuestion): Promise<Uint8Array> {
-    const { id, peers, work } = this.node;
+    const { id, cluster, work } = this.node;
     if (node === id) return work.inTime(this.#own.answer(question), TIMEOUT_MS);
     if (!this.view.isUp(node)) throw new HutchError("unavailable", "it is down");
     const body = POINT_QUESTION.encode(question);
-    return ask(peers, node, { topic: "point", body }, TIMEOUT_MS, "client");
+    return ask(cluster.relay, node, { topic: "point", body }, TIMEOUT_MS, "client");
   }
 
   /** Whether these nodes intersect every quorum of every partition. */

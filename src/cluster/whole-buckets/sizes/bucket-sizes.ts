@@ -16,6 +16,7 @@ import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
 import { SIZED_BUCKETS_MAX, SIZES_ANSWER, SIZES_QUESTION, type Share } from "./size-messages.ts";
 import { LARGE_PARTITIONS, ownLargePartitions } from "../../local/node/large-partitions.ts";
+import { canReach } from "../../local/node/peer-choice.ts";
 
 const ANSWER_TIMEOUT_MS = COUNT_WAIT_MS + 250;
 
@@ -104,11 +105,11 @@ export class BucketSizes implements Mechanism {
   }
 
   async #ask(node: NodeId, names: readonly string[]): Promise<readonly Share[] | undefined> {
-    const { peers, view, id } = this.#node;
+    const { cluster, view, id } = this.#node;
     if (node === id) return this.#local.sharesOf(names);
-    if (!view.isServing(node) || !peers.isReachable(node)) return undefined;
+    if (!view.isServing(node) || !canReach(this.#node, node)) return undefined;
     const question = { topic: "sizes", body: SIZES_QUESTION.encode(names) } as const;
-    return hear(peers, node, question, SIZES_ANSWER, ANSWER_TIMEOUT_MS, "client");
+    return hear(cluster.relay, node, question, SIZES_ANSWER, ANSWER_TIMEOUT_MS, "client");
   }
 }
 
