@@ -4,6 +4,8 @@
 export const FINDING_CODES = [
   "node-down",
   "node-unreachable",
+  "node-lossy",
+  "pair-broken",
   "node-not-checked",
   "node-too-old",
   "removal-pending",
@@ -72,6 +74,8 @@ export interface LargeGroup {
 export interface FindingsReport {
   /** The buckets that an operator has made read-only, which is no finding. */
   readonly readOnlyBuckets?: readonly string[];
+  /** The nodes that stand aside only for their distance, which is no finding either. */
+  readonly farNodes?: readonly string[];
   /** Problems come first. The list is empty only if every node was checked. */
   readonly findings: readonly Finding[];
   /** The nodes that were checked, by version; the most common version is first. */
@@ -92,6 +96,15 @@ export type SurveyedNode =
 export interface UncallableNode {
   readonly name: string;
   readonly address: string;
+}
+
+/** The names of the nodes that are up, and whose network one node knows to be bad. */
+export interface NetworkFacts {
+  /** These stand aside. The reporting node may be among them. */
+  readonly lossy: string[];
+  readonly far: string[];
+  /** These serve and are not known to be at fault, but calls to them keep getting lost. */
+  readonly failing: string[];
 }
 
 /** A collection that was near the limit for a value when this node last decided a write of it. */

@@ -89,7 +89,19 @@ export interface NodeStrain {
   readonly refusedLastMinute?: number;
 }
 
+/** The round trips of a link's recent calls. */
+export interface LinkTimes {
+  /** The shortest one. */
+  readonly distanceMs: number;
+  /** The longest one of a typical second, which packet loss raises. */
+  readonly tailMs: number;
+}
+
 export interface NodeSummary extends NodeStrain {
+  /** The link from the reporting node, while it is in use. */
+  readonly link?: LinkTimes;
+  /** Present if the reporting node knows that the node stands aside for its network. */
+  readonly network?: "far" | "lossy";
   readonly id: string;
   readonly address: string;
   readonly peerAddress: string;

@@ -47,6 +47,7 @@ import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
+import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -98,6 +99,7 @@ export const OWN_RUN_NAMES = [
   "timeouts",
   "first attempts",
   "catch-up",
+  "sick routes",
   "sick node",
   "sick node scenes",
   "slow node",
@@ -828,6 +830,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...PREFIX_DELETIONS,
   ...PAGE_BUGS,
   ...SCAN_BUGS,
+  ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,

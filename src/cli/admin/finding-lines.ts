@@ -46,11 +46,22 @@ export function briefFindingLines({ findings, versions }: FindingsReport, width:
 }
 
 export function doctorLines(report: FindingsReport, width: number): string[] {
+  return [...findingLines(report, width), ...farLines(report, width), ...readOnlyLines(report)];
+}
+
+function farLines({ farNodes = [] }: FindingsReport, width: number): string[] {
+  const [node, ...others] = farNodes;
+  if (node === undefined) return [];
+  const which = others.length === 0 ? `${node} is` : `${node} and ${others.length} more are`;
+  const text = `${which} far away, so nearer replicas coordinate the writes. That is no fault.`;
+  return labelled("Note:", text, "Note: ".length, width);
+}
+
+function readOnlyLines(report: FindingsReport): string[] {
   const [bucket, ...others] = report.readOnlyBuckets ?? [];
-  if (bucket === undefined) return findingLines(report, width);
+  if (bucket === undefined) return [];
   const which = others.length === 0 ? `${bucket} is` : `${bucket} and ${others.length} more are`;
   return [
-    ...findingLines(report, width),
     visible(`Note: bucket ${which} read-only. This command admits writers:`),
     visible(`  hutch buckets set ${bucket} --read-only false`),
   ];

@@ -168,6 +168,7 @@ function defineMemberMetrics(metrics: Metrics, node: LocalNode, gossip: GossipSe
     ["peer"],
     perPeer((id) => node.peers.latencyMeanMs(id) / 1000),
   );
+  defineNetworkMetrics(metrics, node);
   metrics.gauges(
     "hutch_members",
     "Other members by what this node takes them for",
@@ -179,6 +180,32 @@ function defineMemberMetrics(metrics: Metrics, node: LocalNode, gossip: GossipSe
         states.filter((state) => state === liveness).length,
       ]);
     },
+  );
+}
+
+/** Only measured links have a series, and the worst ones come first. */
+function defineNetworkMetrics(metrics: Metrics, node: LocalNode): void {
+  const perLink = (figure: "distanceMs" | "tailMs") => (): Sample[] => {
+    const msOf = (id: NodeId): number => node.peers.delayOf(id)?.proven[figure] ?? 0;
+    const measured = othersOf(node).filter((id) => msOf(id) > 0);
+    return shownOf(measured, msOf).map((id) => [[node.view.nameOf(id)], msOf(id) / 1000]);
+  };
+  metrics.gauges(
+    "hutch_peer_distance_seconds",
+    "The shortest recent round trip of each link in use",
+    ["peer"],
+    perLink("distanceMs"),
+  );
+  metrics.gauges(
+    "hutch_peer_tail_seconds",
+    "The longest round trip in a typical second of each link in use; packet loss raises it",
+    ["peer"],
+    perLink("tailMs"),
+  );
+  metrics.count(
+    "hutch_peer_relayed",
+    "Requests that this node has sent through a third node, because the direct link fails",
+    () => node.cluster.relay.sentCount,
   );
 }
 

@@ -28,6 +28,7 @@ import type {
 import type {
   PointService,
   SelfFacts,
+  NetworkFacts,
   SurveyedNode,
   UncallableNode,
   LargeGroup,
@@ -102,6 +103,7 @@ export interface OtherNodesApi {
   sendToEach(request: PassedRequest, names?: ReadonlySet<string>): Promise<readonly SurveyedNode[]>;
   /** The nodes that this one hears by gossip, and cannot call. */
   uncallable(): UncallableNode[];
+  network?(): NetworkFacts;
   /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;
 }

@@ -91,6 +91,13 @@ export const ADMIN_SCHEMAS = {
     uncounted: optional(
       about("The node did not respond. Its figures are old, and the sums lack its hints.", TRUE),
     ),
+    link: optional(
+      about(
+        "The round trips from the reporting node, while that link is in use.",
+        object({ distanceMs: NUMBER, tailMs: NUMBER }),
+      ),
+    ),
+    network: optional(word("far", "lossy")),
     slow: optional(TRUE),
     delayMs: optional(NUMBER),
     refusedLastMinute: optional(NUMBER),
@@ -221,6 +228,7 @@ export const ADMIN_SCHEMAS = {
   }),
   Findings: objectOf<FindingsReport>({
     findings: list(named("Finding")),
+    farNodes: optional(TEXTS),
     readOnlyBuckets: optional(TEXTS),
     versions: list(object({ version: TEXT, nodes: TEXTS })),
     pointAgeMs: optional(about("The age of the newest recovery point.", NUMBER)),

@@ -8,6 +8,7 @@ import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
 import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
+import { farNodesOf, networkFindings } from "./network-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
 
@@ -49,7 +50,10 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const nowMs = services.clock.wallMs();
   const { transfers, report } = services.admin;
   const missing = replicaFindings(transfers.recovering(), report.cluster(), checked);
+  visible.sort(byName);
+  const farNodes = farNodesOf(visible);
   const further = [
+    ...networkFindings(visible),
     ...missing,
     ...quotaFindings(uses),
     ...largeGroupFindings(groups),
@@ -57,7 +61,8 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   ];
   const readOnlyBuckets = readOnlyBucketsOf(exchange);
   return {
-    ...findingsOf(visible.sort(byName), unchecked, nowMs, nodes, further),
+    ...findingsOf(visible, unchecked, nowMs, nodes, further),
+    ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };
 }

@@ -48,7 +48,6 @@ export function findingsOf(
     ...uncheckedFindings(unchecked),
     ...removalFindings(checked),
     ...pastRemovalFindings(checked, nowMs),
-    ...unreachableFindings(checked),
     ...clockFindings(checked),
     ...differenceFindings(checked),
     ...certificateFindings(checked, nowMs),
@@ -77,7 +76,7 @@ export function findingsOf(
 type Named = { readonly name: string };
 
 /** One finding about these nodes, or none if there are none. */
-function about<Node extends Named>(
+export function about<Node extends Named>(
   nodes: readonly Node[],
   { code, severity, remedy }: Pick<Finding, "code" | "severity" | "remedy">,
   message: (names: string, first: Node) => string,
@@ -205,25 +204,6 @@ function countdownText(ms: number): string {
   if (ms >= 2 * HOUR_MS) return spanText(ms);
   const seconds = Math.ceil(ms / 1000);
   return seconds >= 120 ? `${Math.floor(seconds / 60)} minutes` : `${seconds} s`;
-}
-
-function unreachableFindings(nodes: readonly CheckedNode[]): Finding[] {
-  const all = nodes.flatMap(({ name: caller, uncallable = [] }) =>
-    uncallable.map((target) => ({ ...target, caller })),
-  );
-  const callers = listed(all.map(({ caller }) => caller));
-  const targets = listed(all.map(({ name, address }) => `${name} at ${address}`));
-  return about(
-    all,
-    {
-      code: "node-unreachable",
-      severity: "problem",
-      remedy:
-        "Check that `advertise` of each such node resolves to its current address on the other nodes, " +
-        "and that firewalls let TCP and UDP through on the peer port, in both directions.",
-    },
-    () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
-  );
 }
 
 /** A node that was checked speaks for its own clock, because the readings of other nodes may be older. */

@@ -90,6 +90,12 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), address: z.string() }))
     .optional()
     .describe("nodes that are heard by gossip, but cannot be called at their advertised address"),
+  network: z
+    .object({ lossy: z.array(z.string()), far: z.array(z.string()), failing: z.array(z.string()) })
+    .optional()
+    .describe(
+      "nodes that stand aside for their network, and others to which calls keep getting lost",
+    ),
   skewedClocks: z
     .array(z.object({ name: z.string(), offsetMs: z.number(), isOutvoted: z.boolean() }))
     .optional()
@@ -121,6 +127,7 @@ export function ownFacts(services: HttpServices): NodeFacts {
     .slice(0, FAILING_LINKS_MAX);
   const failing = summaries.filter(({ state }) => !WORKING_LINK_STATES.includes(state));
   const uncallable = services.others?.uncallable().slice(0, UNCALLABLE_MAX) ?? [];
+  const network = services.others?.network?.();
   const memoryShortage = services.memory?.shortage;
   const fullCaches = services.kv.buckets.fullCaches?.().slice(0, FULL_CACHES_MAX) ?? [];
   const nearlyFullCollections = services.kv.buckets.nearlyFullCollections?.() ?? [];
@@ -128,6 +135,7 @@ export function ownFacts(services: HttpServices): NodeFacts {
   return {
     ...selfOf(services).facts(),
     ...(groupableBuckets.length > 0 && { groupableBuckets }),
+    ...(network && { network }),
     ...(memoryShortage && { memoryShortage }),
     ...(fullCaches.length > 0 && { fullCaches }),
     ...(nearlyFullCollections.length > 0 && { nearlyFullCollections }),

@@ -21,6 +21,20 @@ const REFUSED: Column<NodeSummary> = numbers(
   "Requests that it refused in the last minute because it was overloaded",
 );
 
+const ROUND_TRIP: Column<NodeSummary> = numbers(
+  "Round trip",
+  ({ link, network }) =>
+    [link && `${msText(link.distanceMs)}–${msText(link.tailMs)} ms`, network]
+      .filter(Boolean)
+      .join(", "),
+  "From this node: the shortest recent call shows distance, and the longest of a typical second shows loss",
+);
+
+function msText(ms: number): string {
+  if (ms === 0) return "?";
+  return ms < 10 ? ms.toFixed(1) : formatCount(Math.round(ms));
+}
+
 export function NodeTable({ sample }: { readonly sample: LiveSample }) {
   const { nodes, node: self } = sample;
   const [rows, pages] = usePages(nodes, troubleOf);
@@ -31,6 +45,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
     column("Node", (node) => <Name node={node} isSelf={node.id === self} />),
     column("State", ({ state, slow }) => <NodeState state={state} slow={slow} />),
     numbers("Suspicion (phi)", ({ id, phi }) => (id === self ? "" : phi.toFixed(1)), PHI_HINT),
+    ...(nodes.some(({ link, network }) => link ?? network) ? [ROUND_TRIP] : []),
     column("Zone", ({ zone }) => zoneText(zone)),
     column("Share of replicas", ({ partitions }) => (
       <Meter part={copies === 0 ? 0 : partitions / copies} />

@@ -16,6 +16,7 @@ import { bearer, entry, tokenOf } from "../../attacks/closed-node.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 import { replicaFindings } from "../../../src/http/findings/replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
+import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 
 const HOUR = 3_600_000;
 const NOW = 1e12;
@@ -126,6 +127,7 @@ describe("rules", () => {
         lastBackupMs: 0,
         pointService: { everyMs: 1000, reportedMs: NOW - HOUR, isFullFailing: true },
         collectionHeldUp: { forMs: 1000, by: `u${at}` },
+        network: { lossy: [`n${at % 100}`], far: [], failing: [`n${at + 1}`] },
         uncallable: [{ name: `u${at}`, address: `10.0.0.1:${at}` }],
         skewedClocks: [{ name: `n${at}`, offsetMs: -7_200_000, isOutvoted: at % 2 === 0 }],
       }),
@@ -151,6 +153,7 @@ describe("rules", () => {
     }));
     const report = findingsOf(checked, unchecked, NOW, thin, [
       ...missing,
+      ...networkFindings(checked),
       ...quotaFindings(uses),
       ...largeGroupFindings(groups),
       ...listingFindings(checked),
@@ -160,6 +163,17 @@ describe("rules", () => {
     );
     for (const { message } of report.findings) expect(message.length).toBeLessThan(240);
     expect(doctorLines(report, 80).length / report.findings.length).toBeLessThan(6.25);
+  });
+
+  test("packet loss is blamed neither on `advertise` nor on a pair", () => {
+    const codesWith = (lossy) =>
+      networkFindings([
+        node("a", { uncallable: [{ name: "c", address: "c:1" }] }),
+        node("b", { network: { lossy, far: ["a"], failing: ["c"] } }),
+        node("c"),
+      ]).map(({ code, nodes }) => `${code} ${nodes}`);
+    expect(codesWith([])).toEqual(["node-unreachable c", "pair-broken b,c"]);
+    expect(codesWith(["c"])).toEqual(["node-lossy c"]);
   });
 
   test("the facts omit the key that an incomplete link quotes", () => {

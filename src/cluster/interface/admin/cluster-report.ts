@@ -32,6 +32,7 @@ import type { StatusReply } from "../../peers/peer-messages.ts";
 import { survey } from "../../peers/topics.ts";
 import { Imbalance } from "../../local/node/large-partitions.ts";
 import type { LargeGroup } from "../../../administration/findings.ts";
+import { networkOf } from "./network-report.ts";
 
 /** Short, because an operator waits for the slowest node. */
 const STATUS_TIMEOUT_MS = 300;
@@ -114,6 +115,7 @@ export class ClusterReport {
         hintsFor: hintsFor.get(node.id)?.count ?? 0,
         ...(!replies.has(node.id) && !isGone(node.id, view) && { uncounted: true as const }),
         ...(view.isUp(node.id) && strainOf(node.id)),
+        ...(view.isUp(node.id) && networkOf(this.#node, node.id)),
       };
     });
   }
@@ -221,7 +223,7 @@ export class ClusterReport {
   async #askOne(node: NodeId): Promise<StatusReply | undefined> {
     try {
       const request = { kind: "status" } as const;
-      const reply = await this.#node.peers.call(node, request, STATUS_TIMEOUT_MS, "client");
+      const reply = await this.#node.cluster.relay.call(node, request, STATUS_TIMEOUT_MS, "client");
       return reply.kind === "status" ? reply : undefined;
     } catch {
       // The cause is logged elsewhere. Here the node is just shown with its last response.

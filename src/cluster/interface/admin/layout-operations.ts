@@ -30,7 +30,7 @@ import { describeLayout } from "./layout-report.ts";
 import { changeOf, objectionsTo } from "./layout-requests.ts";
 import { spaceObjections } from "./space-objection.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "peers">;
+type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "cluster">;
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";

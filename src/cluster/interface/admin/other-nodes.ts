@@ -20,7 +20,11 @@ import {
 } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import type { PassedAnswer, PassedHeader, PassedRequest } from "../../../administration/reports.ts";
-import type { SurveyedNode, UncallableNode } from "../../../administration/findings.ts";
+import type {
+  NetworkFacts,
+  SurveyedNode,
+  UncallableNode,
+} from "../../../administration/findings.ts";
 import type { GossipService } from "../../membership/gossip-service.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
@@ -28,8 +32,9 @@ import { type Topics, ask } from "../../peers/topics.ts";
 import { otherNodesOf } from "./cluster-report.ts";
 import { surveyNodes } from "./node-survey.ts";
 import { PacedSurvey } from "./paced-survey.ts";
+import { networkFacts } from "./network-report.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "peers" | "view">;
+type NodeParts = NodeWith<"id" | "clock" | "peers" | "cluster" | "view">;
 
 /** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
@@ -72,6 +77,10 @@ export class OtherNodes {
   uncallable(): UncallableNode[] {
     const records = this.#gossip.membership.uncallable();
     return records.map(({ name, peerAddress }) => ({ name, address: peerAddress }));
+  }
+
+  network(): NetworkFacts {
+    return networkFacts(this.#node);
   }
 
   /** Sets the handler for requests that other nodes forward here. */
@@ -120,7 +129,9 @@ export class OtherNodes {
 
   async #send(node: NodeId, request: PassedRequest, timeoutMs: number): Promise<PassedAnswer> {
     const question = { topic: "pass", body: PASSED_REQUEST.encode(request) } as const;
-    return PASSED_ANSWER.decode(await ask(this.#node.peers, node, question, timeoutMs, "client"));
+    return PASSED_ANSWER.decode(
+      await ask(this.#node.cluster.relay, node, question, timeoutMs, "client"),
+    );
   }
 
   /** The other nodes in this node's data centre, rack and host. */

@@ -17,7 +17,7 @@ import type { OwnLoad } from "../../membership/scale/own-load.ts";
 import { byName } from "./cluster-report.ts";
 import { Imbalance } from "../../local/node/large-partitions.ts";
 
-type NodeParts = NodeWith<"peers" | "cluster" | "view" | "store" | "clock">;
+type NodeParts = NodeWith<"cluster" | "view" | "store" | "clock">;
 
 /** Generous, because the response of a busy node matters most. */
 const ANSWER_TIMEOUT_MS = 2000;
@@ -129,7 +129,7 @@ export class ScaleReport {
   /** Returns `undefined` if the node is down or runs an older version. */
   private askOne(id: NodeId, question: LoadQuestion): Promise<LoadAnswer | undefined> {
     const asked = { topic: "load", body: LOAD_QUESTION.encode(question) } as const;
-    return hear(this.node.peers, id, asked, LOAD_ANSWER, ANSWER_TIMEOUT_MS, "client");
+    return hear(this.node.cluster.relay, id, asked, LOAD_ANSWER, ANSWER_TIMEOUT_MS, "client");
   }
 }
 

@@ -20,10 +20,10 @@ import { Imbalance } from "../../local/node/large-partitions.ts";
 const REPORT_TIMEOUT_MS = 1000;
 
 export async function spaceObjections(
-  node: NodeWith<"view" | "store" | "peers" | "clock">,
+  node: NodeWith<"view" | "store" | "cluster" | "clock">,
   next: Layout,
 ): Promise<Objection[]> {
-  const { view, store, peers } = node;
+  const { view, store, cluster } = node;
   const members = new Set([...view.layout.members, ...next.members].map(({ id }) => id));
   const question = { topic: "outage", body: EMPTY_BYTES } as const;
   const disks = await survey<DiskUse>(
@@ -31,7 +31,7 @@ export async function spaceObjections(
     (id) =>
       id === view.self
         ? diskUseOf(store)
-        : hear(peers, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client"),
+        : hear(cluster.relay, id, question, OUTAGE_REPORT, REPORT_TIMEOUT_MS, "client"),
   );
   for (const [id, bytes] of incomingBytes(view.layout, next, disks, await Imbalance.of(node))) {
     const spareBytes = disks.get(id)?.spareBytes ?? Infinity;

@@ -18,7 +18,7 @@ import { SLOW_MS } from "../../peers/health/aside-verdict.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "peers" | "cluster">;
+type NodeParts = NodeWith<"id" | "clock" | "cluster">;
 
 /** Short, because an operator waits for the slowest response. */
 const ANSWER_TIMEOUT_MS = 300;
@@ -57,11 +57,11 @@ export class Strain {
 
   /** Asks these nodes. The result can be queried for any node, and is empty for a healthy one. */
   async survey(nodes: readonly NodeId[]): Promise<(node: NodeId) => NodeStrain> {
-    const { id, peers } = this.#node;
+    const { id, cluster } = this.#node;
     const answers = await survey(nodes, (node) =>
       node === id
         ? this.#own()
-        : hear(peers, node, QUESTION, STRAIN_ANSWER, ANSWER_TIMEOUT_MS, "client"),
+        : hear(cluster.relay, node, QUESTION, STRAIN_ANSWER, ANSWER_TIMEOUT_MS, "client"),
     );
     const slow = new Set([...answers.values()].flatMap(({ slowNodes }) => slowNodes));
     return (node) => {

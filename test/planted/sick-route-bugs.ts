@@ -1,0 +1,67 @@
+/** Mistakes of listings, jobs and reports beside a far or lossy node, and at a broken pair. */
+import type { PlantedBug } from "./bugs.ts";
+
+const bug = (
+  name: string,
+  what: string,
+  file: string,
+  find: string,
+  replace: string,
+): PlantedBug => ({
+  name,
+  what,
+  edits: [{ file: `cluster/${file}.ts`, find, replace }],
+  foundBy: "sick routes",
+});
+
+export const SICK_ROUTE_BUGS: readonly PlantedBug[] = [
+  bug(
+    "listing-reads-far-node",
+    "A listing ignores who stands aside.",
+    "local/node/peer-choice",
+    "cluster.aside.has(node)",
+    "false",
+  ),
+  bug(
+    "listing-omits-last-choice",
+    "A listing leaves out a far node that it needs.",
+    "whole-buckets/listing/partition-coverage",
+    " ?? search.mostHelpful()",
+    "",
+  ),
+  bug(
+    "jobs-know-no-relay",
+    "A job leaves out a node behind a broken link.",
+    "local/node/peer-choice",
+    "cluster.relay.hasWayTo(node)",
+    "false",
+  ),
+  bug(
+    "publish-awaits-far-node",
+    "PUBLISH waits for a far node.",
+    "whole-buckets/broadcast/shared-channels",
+    "bytes >= BATCH_BYTES_MAX",
+    "true",
+  ),
+  bug(
+    "restore-awaits-far-node",
+    "A restore asks a far node about each key.",
+    "local/node/floor-exchange",
+    "isLastChoice(this.#node, holder)",
+    "false",
+  ),
+  bug(
+    "packing-in-silence",
+    "A sender is silent while it packs a page.",
+    "membership/shipping/ship-sender",
+    "beats < HEARTBEATS_MAX",
+    "false",
+  ),
+  bug(
+    "distance-reported-as-loss",
+    "A far node gets a finding.",
+    "interface/admin/network-report",
+    'aside.causeOf(node) === "lossy"',
+    "aside.has(node)",
+  ),
+];
