@@ -38,7 +38,7 @@ type ReplicaSets = ReadonlyMap<number, readonly NodeId[]>;
 
 export class StopCheck {
   readonly #view: ClusterView;
-  readonly #relay: LocalNode["cluster"]["relay"];
+  readonly #peers: LocalNode["peers"];
   readonly #names: readonly string[];
   readonly #stopping: ReadonlySet<NodeId>;
   /** Buckets with equal demands share an entry, so the partitions are not visited for each bucket. */
@@ -47,9 +47,9 @@ export class StopCheck {
   readonly #withoutSpare: string[] = [];
 
   /** Throws `bad-request` for an unknown name. */
-  constructor({ view, buckets, cluster }: LocalNode, names: readonly string[]) {
+  constructor({ view, buckets, peers }: LocalNode, names: readonly string[]) {
     this.#view = view;
-    this.#relay = cluster.relay;
+    this.#peers = peers;
     this.#names = names;
     this.#stopping = idsOf(names, view);
     // The first write creates a bucket, so the defaults always count.
@@ -85,7 +85,7 @@ export class StopCheck {
     if (!this.#view.isUp(id)) return false;
     try {
       await ask(
-        this.#relay,
+        this.#peers,
         id,
         { topic: "outage", body: EMPTY_BYTES },
         PROBE_TIMEOUT_MS,
