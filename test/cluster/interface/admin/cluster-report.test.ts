@@ -85,6 +85,7 @@ function reportOn(world: World, state = LayoutState.first(layout)): ClusterRepor
   });
   const peers: Peers = {
     ...NO_PEERS,
+    isReachable: () => true,
     call: async (node) => {
       const name = world.members.find(({ record }) => record.id === node)!.record.name;
       world.asked.push(name);

@@ -78,6 +78,7 @@ function reportOn(world: World) {
   const asked: string[] = [];
   const peers: Peers = {
     ...NO_PEERS,
+    isReachable: () => true,
     call: async (id, request) => {
       const name = NAMES.find((each) => idOf(each) === id)!;
       if (request.kind !== "load") throw new Error(request.kind);
