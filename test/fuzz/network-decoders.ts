@@ -50,6 +50,7 @@ export const NETWORK_DECODERS = [
     fc.record({
       leaseMs: fc.nat(),
       hasDoubts: fc.boolean(),
+      doubted: bytes,
       losesPackets: fc.boolean(),
       cause: fc.constantFrom(...ASIDE_CAUSES),
       delayMs: fc.nat(),

@@ -116,11 +116,11 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   bug(
-    "doubt-ends-with-record",
-    "A doubt ends although no other replica has the idempotency entry.",
-    "membership/doubt-settler",
-    "record, side }",
-    "record, side: undefined }",
+    "doubted-retry-skips-node",
+    "A retry does not ask the only node that has its idempotency entry.",
+    "keys/replicated/recall-attempt",
+    "mayBeDoubted(doubted, key)",
+    "false",
   ),
   bug(
     "lossy-node-passes-over",

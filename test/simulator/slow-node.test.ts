@@ -102,7 +102,7 @@ test("the lease of a node ends with its restart, in which it has forgotten it", 
   cluster.restart(2);
   cluster.waitFor("the restart", () => cluster.isStarted(2) && cluster.isServing(2), 5000);
   expect(holders()).toEqual([]);
-  expect(cluster.clusterOf(2).local.cluster.aside.doubts.exist).toBe(true);
+  expect(cluster.clusterOf(2).local.cluster.aside.doubts.hasUnnamed).toBe(true);
 });
 
 test("a command that outlasts the drain of its node is coordinated by the next replica", () => {

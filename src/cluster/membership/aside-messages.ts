@@ -1,6 +1,7 @@
 /** The request to stand aside, and the lease in its response (`slow-nodes.ts`). */
 import {
   type ValueOf,
+  bytesUpTo,
   choice,
   flag,
   message,
@@ -10,6 +11,7 @@ import {
   whole,
 } from "../../base/encoding/message-table.ts";
 import { ASIDE_CAUSES } from "../peers/health/aside-verdict.ts";
+import { DOUBT_FILTER_BYTES } from "../peers/health/doubts.ts";
 import { DELAY } from "../peers/health/link-delay.ts";
 
 const FORMAT = 1;
@@ -26,6 +28,7 @@ const answer = struct({
   /** 0 for a node that does not stand aside. */
   leaseMs: varint,
   hasDoubts: flag,
+  doubted: bytesUpTo(DOUBT_FILTER_BYTES),
   cause: choice(ASIDE_CAUSES, "cause"),
   delayMs: whole,
   /** It has found packet loss, and needs that of the caller for the comparison. */

@@ -19,7 +19,6 @@ import type { LocalNode } from "../local/node/local-node.ts";
 import { CLUSTER_ID_BYTES } from "../peers/peer-protocol.ts";
 
 const MARK = 0x80;
-const REPEAT_MS = 200;
 
 export const CALL_DATAGRAM = message(struct({ crc: u32, content: rest }), MARK);
 export const CALL_CONTENT = message(
@@ -47,13 +46,18 @@ export class DatagramCalls {
   }
 
   /** Returns `undefined` if no response has come in time. */
-  async call(to: NodeId, body: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
+  async call(
+    to: NodeId,
+    body: Uint8Array,
+    timeoutMs: number,
+    repeatMs: number,
+  ): Promise<Uint8Array | undefined> {
     const { clock, ports } = this.#node;
     const id = ports.random.u32();
     const untilMs = clock.monoMs() + timeoutMs;
     let response: Uint8Array | undefined;
     while (response === undefined && clock.monoMs() < untilMs)
-      response = await this.#callOnce(to, id, body, REPEAT_MS);
+      response = await this.#callOnce(to, id, body, repeatMs);
     return response;
   }
 

@@ -1,4 +1,5 @@
 /** This node's side of standing aside: it judges itself against a caller, finishes its writes, and grants a lease. */
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
@@ -10,7 +11,6 @@ import {
 } from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import type { LeaseAnswer, LeaseQuestion } from "./aside-messages.ts";
-import { DoubtSettler } from "./doubt-settler.ts";
 import type { OwnNetwork } from "./own-network.ts";
 
 const LEASE_MS = 15_000;
@@ -20,15 +20,13 @@ export class OwnLease {
   readonly #node: LocalNode;
   readonly #delay: OwnDelay;
   readonly #network: OwnNetwork;
-  readonly #settler: DoubtSettler;
 
   constructor(node: LocalNode, delay: OwnDelay, network: OwnNetwork) {
     this.#node = node;
     this.#delay = delay;
     this.#network = network;
-    this.#settler = new DoubtSettler(node);
     // The store remembers the attempts from before a restart, but not how they ended.
-    if (!node.store.isNew) node.cluster.aside.doubts.noteFor(IDEMPOTENCY_WINDOW_MS);
+    if (!node.store.isNew) node.cluster.aside.doubts.noteUnnamed(IDEMPOTENCY_WINDOW_MS);
   }
 
   /** A caller that is not much better gets the remainder of the lease that another node obtained. */
@@ -45,11 +43,18 @@ export class OwnLease {
     await aside.draining;
     const nowMs = clock.monoMs();
     const { untilMs = nowMs, cause = "slow", delayMs = 0 } = aside.leaseOf(id) ?? {};
-    const hasDoubts = aside.doubts.exist;
+    const hasDoubts = aside.doubts.hasUnnamed;
     if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
-    if (hasDoubts && untilMs > nowMs) this.#settler.begin();
+    const doubted = untilMs > nowMs ? aside.doubts.filter : EMPTY_BYTES;
     const losesPackets = 2 * (lossPercent ?? 0) >= LOSS_PERCENT_MIN;
-    return { leaseMs: Math.floor(untilMs - nowMs), hasDoubts, cause, delayMs, losesPackets };
+    return {
+      leaseMs: Math.floor(untilMs - nowMs),
+      hasDoubts,
+      doubted,
+      cause,
+      delayMs,
+      losesPackets,
+    };
   }
 
   #standAside(verdict: AsideVerdict): void {

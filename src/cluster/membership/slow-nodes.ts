@@ -32,7 +32,11 @@ import { OwnNetwork } from "./own-network.ts";
 const ASK_EVERY_MS = 1000;
 /** The lease of a node that is only far is renewed when this much of it is left, because a whole zone may have one. */
 const FAR_RENEWAL_MS = 10_000;
+/** Gossip often suspects a lossy node, and after such a change only a recent lease spares it the lookup of retries. */
+const UNSTEADY_RENEWAL_MS = 250;
 const ASK_TIMEOUT_MS = 3000;
+/** The wait before a datagram is repeated, by the cause that is known. A slow node would only get more work. */
+const REPEAT_MS = { none: 300, slow: 1500, far: 500, lossy: 100 } as const;
 /** A very slow node often has its circuit breaker open. A request on the link then waits, in steps of this length. */
 const RETRY_MS = 100;
 /** The nodes without a lease that are asked at a time. A further one waits for its next late reply. */
@@ -56,7 +60,8 @@ export class SlowNodes implements Mechanism {
     aside: async (body, from) => {
       const ownMs = ASIDE_QUESTION.decode(body).delayMs;
       const question = { ownMs, network: undefined, lossPercent: undefined, link: undefined };
-      return ASIDE_ANSWER.encode(await this.#lease.grant(from, question));
+      const { leaseMs, hasDoubts, doubted } = await this.#lease.grant(from, question);
+      return ASIDE_ANSWER.encode({ leaseMs, hasDoubts: hasDoubts || doubted.length > 0 });
     },
     revoke: async (_, from) => this.#stopSparing(from),
   };
@@ -121,12 +126,18 @@ export class SlowNodes implements Mechanism {
     } finally {
       this.#firstRequestCount--;
     }
-    for (; !this.#isStopped; await clock.sleep(ASK_EVERY_MS)) {
+    for (; !this.#isStopped; await clock.sleep(this.#pauseMs(peer))) {
       const lease = cluster.aside.leaseOf(peer);
       if (lease === undefined) return;
       const isFresh = lease.untilMs - clock.monoMs() > FAR_RENEWAL_MS;
       if (lease.cause !== "far" || lease.hasDoubts || !isFresh) await this.#ask(peer, asked);
     }
+  }
+
+  #pauseMs(peer: NodeId): number {
+    const { aside, steadiness } = this.#node.cluster;
+    const isUrgent = aside.causeOf(peer) === "lossy" && !steadiness.isSteady(this.#node.view);
+    return isUrgent ? UNSTEADY_RENEWAL_MS : ASK_EVERY_MS;
   }
 
   async #ask(peer: NodeId, asked: Asked): Promise<void> {
@@ -154,7 +165,8 @@ export class SlowNodes implements Mechanism {
     const link = this.#node.peers.delayOf(peer)?.proven;
     const { lossPercent } = this.#network;
     const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, lossPercent, link });
-    const answer = await this.#calls.call(peer, question, ASK_TIMEOUT_MS);
+    const repeatMs = REPEAT_MS[this.#node.cluster.aside.causeOf(peer) ?? "none"];
+    const answer = await this.#calls.call(peer, question, ASK_TIMEOUT_MS, repeatMs);
     return answer && LEASE_ANSWER.decode(answer);
   }
 

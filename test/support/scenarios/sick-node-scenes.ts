@@ -182,12 +182,12 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
       expectServed(cluster, 2000, FAR_MS / 2);
     }
   },
-  "a doubt ends when a quorum has the idempotency entry, and the retry counts once"(seed) {
+  "a doubt sends only the retry of its write to the far node, and that counts once"(seed) {
     const cluster = new SickCluster(seed);
     const { sim } = cluster;
     const path = keyOf(cluster, 2);
     const patch = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "a" } };
-    const { peers, cluster: known } = cluster.local(2);
+    const { peers } = cluster.local(2);
     const send = peers.send.bind(peers);
     // The other replicas get the record, but not the entry, and the coordinator gets no acknowledgement.
     peers.send = (node, request, timeoutMs, priority, waiter) => {
@@ -202,9 +202,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     cluster.sicken([2], "far");
     Object.assign(cluster, { kinds: ["PUT"], callsPerSecond: 20 });
     cluster.run(7000);
-    same([cluster.causeOf(2), known.aside.doubts.exist], ["far", true]);
-    peers.send = send;
-    cluster.run(3000);
+    same(cluster.causeOf(2, 0), "far");
     same(sim.request(0, path, patch).text, "1");
     const next = timed(cluster, 0, path, { ...patch, headers: { "Idempotency-Key": "b" } });
     same([next.text, next.ms < FAR_MS], ["2", true]);

@@ -199,7 +199,7 @@ class LocalWrite implements Decision, Waiter<void> {
     const { doubts } = this.#node.cluster.aside;
     const { internalKey } = this.#write.place;
     const entryKey = idempotencyKeyOf(internalKey, this.#write.request.idempotencyKey);
-    doubts.note(internalKey, entryKey, IDEMPOTENCY_WINDOW_MS);
+    doubts.note(entryKey, IDEMPOTENCY_WINDOW_MS);
     doubts.inFlightCount--;
   }
 

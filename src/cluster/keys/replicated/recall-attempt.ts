@@ -14,6 +14,7 @@ import { WriteBatch } from "../../../storage/store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { PAUSE_MS_MAX } from "../../local/node/steadiness.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
+import { mayBeDoubted } from "../../peers/health/doubts.ts";
 import { type AsideLease, RENEWED_MS } from "../../peers/health/stand-aside.ts";
 import { unavailable } from "../request/errors.ts";
 import { type PendingWrite, mayBeMintedTwice } from "../request/pending-write.ts";
@@ -66,9 +67,7 @@ export async function recallElsewhere(
   const others = set.acting(true).filter((replica) => replica.node !== node.id);
   const spared = others.filter((replica) => {
     const lease = node.cluster.aside.leaseOf(replica.node);
-    // A lossy node whose link does not open is as silent as a dead one.
-    if (lease?.cause === "lossy" && !set.isReachable(replica.node)) return true;
-    return lease !== undefined && (mayBeMintedTwice(request) || rulesOutAttempts(node, lease));
+    return lease !== undefined && (mayBeMintedTwice(request) || rulesOutAttempts(node, lease, key));
   });
   const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };
   const first =
@@ -86,9 +85,11 @@ export async function recallElsewhere(
 /** A node that was taken for down has got no revocation (`revoke-sparing.ts`), so it needs a recent lease. */
 function rulesOutAttempts(
   node: LocalNode,
-  { hasDoubts, askedMs = -Infinity }: AsideLease,
+  { hasDoubts, doubted = EMPTY_BYTES, askedMs = -Infinity }: AsideLease,
+  key: Uint8Array,
 ): boolean {
   if (hasDoubts) return false;
+  if (mayBeDoubted(doubted, key)) return false;
   return node.clock.monoMs() - askedMs < RENEWED_MS || node.cluster.steadiness.isSteady(node.view);
 }
 

@@ -28,7 +28,7 @@ export class SparingRevoker {
   revoke(write: PendingWrite): Promise<void> | undefined {
     const { aside } = this.#node.cluster;
     // Further leases do not repeat the promise until the write has its outcome.
-    aside.doubts.noteFor(write.request.timeoutMs);
+    aside.doubts.noteUnnamed(write.request.timeoutMs);
     const holders = aside.sparedBy;
     if (holders.length === 0) return undefined;
     this.#round ??= Promise.all(

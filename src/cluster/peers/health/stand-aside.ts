@@ -16,8 +16,10 @@ import { Doubts } from "./doubts.ts";
 export interface AsideLease extends Partial<AsideVerdict> {
   /** Monotonic. */
   readonly untilMs: number;
-  /** It may be the only node that knows the first attempt of a write with an `Idempotency-Key`. */
+  /** It may be the only node that knows the first attempt of any write with an `Idempotency-Key`. */
   readonly hasDoubts: boolean;
+  /** Or only of the writes in this filter (`doubts.ts`). */
+  readonly doubted?: Uint8Array;
   /** When this node asked for it. Its own lease has no such time. */
   readonly askedMs?: number;
 }
