@@ -15,6 +15,8 @@ const BURST_ECHOES = 32;
 const BURST_EVERY_MS = 50;
 /** 256 echoes tell a loss of 5 % from one of 1 %. */
 const BURSTS = 8;
+/** At 5 %, one survey in 700 loses none of these. */
+const FIRST_BURSTS = 2;
 const ECHO_TIMEOUT_MS = 400;
 const SURVEY_EVERY_MS = 3000;
 const VALID_MS = 2 * SURVEY_EVERY_MS;
@@ -41,7 +43,7 @@ export class OwnLoss {
   /**
    * Begins a survey if one is due.
    *
-   * @param extent `any` ends after a first burst that has lost nothing
+   * @param extent `any` ends early if the quickest neighbour has lost nothing
    */
   survey(extent: "any" | "whole", neighbours: () => readonly NodeId[]): void {
     const { clock, logger } = this.#node;
@@ -54,12 +56,12 @@ export class OwnLoss {
   }
 
   async #measure(neighbours: readonly NodeId[], isWhole: boolean): Promise<void> {
-    const lostOf = (bursts: number): Promise<number[]> =>
-      Promise.all(neighbours.map((neighbour) => this.#countLost(neighbour, bursts)));
-    if (neighbours.length === 0) return;
-    if (!isWhole && (await lostOf(1)).every((lost) => lost === 0)) return;
+    const [quickest] = this.#node.cluster.health.quickestFirst(neighbours);
+    if (quickest === undefined) return;
+    if (!isWhole && (await this.#countLost(quickest, FIRST_BURSTS)) === 0) return;
     this.#beganMs.whole = this.#beganMs.any;
-    const percent = (100 * Math.min(...(await lostOf(BURSTS)))) / (BURSTS * BURST_ECHOES);
+    const lost = await Promise.all(neighbours.map((node) => this.#countLost(node, BURSTS)));
+    const percent = (100 * Math.min(...lost)) / (BURSTS * BURST_ECHOES);
     this.#result = { percent, untilMs: this.#node.clock.monoMs() + VALID_MS };
   }
 

@@ -6,7 +6,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { has } from "../peers/capabilities.ts";
-import { WORSE_RATIO } from "../peers/health/aside-verdict.ts";
+import { ECHO_WAIT_MS_MAX, WORSE_RATIO } from "../peers/health/aside-verdict.ts";
 import {
   type Delay,
   FAILING_TAIL_MS,
@@ -84,11 +84,13 @@ export class OwnNetwork {
     return echo && { distanceMs: clock.monoMs() - sentMs, tailMs: FAILING_TAIL_MS / WORSE_RATIO };
   }
 
-  /** The neighbours take turns. Those that are known to be lossy would tell nothing about this node. */
+  /** The neighbours take turns. Those that are lossy or very slow would tell nothing about this node. */
   #nextEchoed(count: number, except?: NodeId): NodeId[] {
     const { versions, aside } = this.#node.cluster;
     const isFit = (node: NodeId): boolean =>
-      node !== except && has(versions.of(node), "networkLeases") && aside.causeOf(node) !== "lossy";
+      node !== except &&
+      has(versions.of(node), "networkLeases") &&
+      (aside.leaseOf(node)?.delayMs ?? 0) < ECHO_WAIT_MS_MAX;
     const fit = this.#neighbours().filter(isFit).toArray();
     return fit.slice(0, count).map(() => fit[this.#echoCount++ % fit.length]!);
   }
