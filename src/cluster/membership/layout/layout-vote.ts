@@ -65,9 +65,7 @@ import { OwnTable } from "../../local/keyspace/own-table.ts";
 import { ownEntry } from "../../local/keyspace/replica-store.ts";
 import { isLarge } from "./layout-exchange.ts";
 
-type NodeParts = NodeWith<
-  "id" | "clock" | "logger" | "store" | "peers" | "ports" | "view" | "cluster"
->;
+type NodeParts = NodeWith<"id" | "clock" | "logger" | "store" | "peers" | "ports" | "view">;
 
 export const PROMISE = new OwnTable("layout-promise", {
   afterDamage: "rewritten",
@@ -238,11 +236,11 @@ export class LayoutVotes {
   }
 
   private async ask(node: NodeId, body: Uint8Array): Promise<Vote> {
-    const { id: self, cluster } = this.node;
+    const { id: self, peers } = this.node;
     try {
       if (node === self) return VOTE.decode(await this.answer(body));
       const question = { topic: "propose", body } as const;
-      return VOTE.decode(await ask(cluster.relay, node, question, VOTE_TIMEOUT_MS, "client"));
+      return VOTE.decode(await ask(peers, node, question, VOTE_TIMEOUT_MS, "client"));
     } catch {
       // A member that does not respond has not voted.
       return NO_VOTE;
