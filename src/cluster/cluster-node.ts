@@ -159,6 +159,10 @@ export class ClusterNode {
     this.ring.admit(request, sender.node);
     if (request.kind === "relay")
       return this.local.cluster.relay.receive(request.body, budgetMs, this, waiter);
-    this.handler.handle(request, sender, budgetMs, this.ring.fenced(request, sender.node, waiter));
+    const answer =
+      request.kind === "merge" && request.ticket !== undefined
+        ? this.clients.replicated.early.beforeAnswer(request.ticket, sender.node, waiter)
+        : waiter;
+    this.handler.handle(request, sender, budgetMs, this.ring.fenced(request, sender.node, answer));
   }
 }

@@ -48,6 +48,8 @@ export interface DatagramFate {
 
 export class SimPath {
   faults: PathFaults = {};
+  /** A delay that is no fault, and never heals. */
+  oneWayMs = 0;
   /** How many faults cut this path just now. */
   blockCount = 0;
   /** How many faults drop one kind of traffic on this path just now. */
@@ -137,7 +139,7 @@ export class SimPath {
   private extraUs(prefix: string): number {
     const { delayMs = 0, jitterMs = 0 } = this.faults;
     const jitterUs = jitterMs > 0 ? this.stream(`${prefix}jitter`).float() * jitterMs * 1000 : 0;
-    return Math.round(delayMs * 1000 + jitterUs);
+    return Math.round((this.oneWayMs + delayMs) * 1000 + jitterUs);
   }
 
   private happens(name: string, chance: number): boolean {

@@ -27,6 +27,8 @@ export type Heal = () => void;
 export class SimNetwork implements Network {
   readonly scheduler: SimScheduler;
   readonly wire = new SimProcess("network");
+  /** The round trip that distance adds between any two machines. Set it before their first message. */
+  distanceMs = 0;
   /** The latest ports at each address. A connection to a dead process still reaches its machine. */
   private readonly ports = new Map<PeerAddress, SimPorts & PeerPorts>();
   private readonly paths = new Map<string, Map<string, SimPath>>();
@@ -71,6 +73,7 @@ export class SimNetwork implements Network {
     if (path === undefined) {
       path = new SimPath(this.scheduler.prng.fork(`network/${from}>${to}`));
       path.faults = this.defaults;
+      path.oneWayMs = this.distanceMs / 2;
       paths.set(to, path);
     }
     return path;

@@ -30,6 +30,8 @@ export interface DrawOptions {
   /** The number of founding nodes. */
   readonly nodes?: number;
   readonly racks?: number;
+  /** Only for `drawStrainedPlan`, which draws the same plan with and without it. */
+  readonly distanceMs?: number;
   readonly clients?: number;
   readonly durationMs?: number;
   /** Clients that increment shared counters, only in a run that loses no disk. If omitted, the seed decides. */

@@ -31,9 +31,13 @@ const FULL_DISK_KNOBS = {
   levelBaseBytes: "64KiB",
 };
 
-export function drawStrainedPlan(seed: number | string, options: DrawOptions = {}): Plan {
+export function drawStrainedPlan(
+  seed: number | string,
+  { distanceMs, ...options }: DrawOptions = {},
+): Plan {
   const prng = new Prng(`strain/${seed}`);
-  const plan = drawEnding(prng.fork("ending"), seed, options);
+  const drawn = drawEnding(prng.fork("ending"), seed, options);
+  const plan = distanceMs === undefined ? drawn : { ...drawn, distanceMs };
   const isSized = options.workload === undefined && prng.fork("sized").chance(SIZED_RUN_CHANCE);
   if (!isSized) return plan;
   const clients = plan.clients.map((client) => ({

@@ -272,6 +272,8 @@ export const planSchema = z.strictObject({
   durationMs: ms,
   nodes: count.min(1).max(64),
   racks: count.min(1),
+  /** The round trip between any two nodes, on top of the latency of a LAN. */
+  distanceMs: count.optional(),
   /** The number of consecutive nodes that share a host; 1 if omitted. */
   nodesPerHost: count.min(1).optional(),
   /** The nodes have a cluster key. */

@@ -85,6 +85,7 @@ class Run {
       ...(key !== undefined && { key }),
       tap: (record, kind) => this.book.noteRecord(record, `message ${kind}`),
     });
+    this.cluster.world.network.distanceMs = plan.distanceMs ?? 0;
     this.counting = new Counting(this.cluster);
     this.scanning = new Scanning(this.cluster, () => this.isOver);
     this.watch = new DisksWatch(this.cluster);

@@ -37,7 +37,14 @@ const FAULT_EXTRAS = ["paths", "offsetMs", "driftPpm", "isJournaled", "calls", "
 /** Everything that is not plain yet. */
 export function plainPlaces(plan: Plan): readonly PlainPlace[] {
   const places: PlainPlace[] = [{ path: ["racks"], value: 1 }];
-  for (const name of ["faultyHost", "cutOffHost", "fullDisks", "hasKey", "nodesPerHost"])
+  for (const name of [
+    "faultyHost",
+    "cutOffHost",
+    "fullDisks",
+    "hasKey",
+    "distanceMs",
+    "nodesPerHost",
+  ])
     places.push({ path: [name], value: undefined });
   for (const [at, { properties }] of plan.buckets.entries()) {
     const bucket = ["buckets", at];

@@ -63,11 +63,13 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
 function shapeLines({
   nodesPerHost = 1,
   hasKey,
+  distanceMs,
   faultyHost,
   cutOffHost,
   fullDisks,
 }: Plan): string[] {
   const lines = nodesPerHost > 1 ? [`${nodesPerHost} nodes on each host`] : [];
+  if (distanceMs !== undefined) lines.push(`the nodes are ${distanceMs} ms apart`);
   if (hasKey === true) lines.push("with a cluster key");
   if (fullDisks !== undefined)
     return [

@@ -1,5 +1,6 @@
 /** The messages beside a sick node, and around a broken link. */
 import fc from "fast-check";
+import { NOTICE } from "../../src/cluster/keys/request/early-responses.ts";
 import { LEASE_ANSWER, LEASE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
 import { CALL_CONTENT, CALL_DATAGRAM } from "../../src/cluster/membership/datagram-calls.ts";
 import { ASIDE_CAUSES } from "../../src/cluster/peers/health/aside-verdict.ts";
@@ -32,6 +33,12 @@ const row = <Value>(
   });
 
 export const NETWORK_DECODERS = [
+  row(
+    "notice",
+    "keys/request/early-responses.ts NOTICE",
+    NOTICE,
+    fc.record({ ticket: fc.nat(), reply: arbitraryReply }),
+  ),
   row(
     "request for a lease",
     "membership/aside-messages.ts LEASE_QUESTION",

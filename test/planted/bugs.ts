@@ -48,6 +48,7 @@ import { TRIMMING } from "./trimming-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
+import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -97,6 +98,7 @@ export const OWN_RUN_NAMES = [
   "went back",
   "flood",
   "timeouts",
+  "early responses",
   "first attempts",
   "catch-up",
   "sick routes",
@@ -765,8 +767,8 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/replicated/write-phases.ts",
-        find: "await recallElsewhere(node, write, set);",
-        replace: "recallElsewhere(node, write, set).catch(() => undefined);",
+        find: "[recallElsewhere(node, write, set), reading]",
+        replace: "[void recallElsewhere(node, write, set).catch(() => undefined), reading]",
       },
     ],
   },
@@ -829,6 +831,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...RESTORES,
   ...PREFIX_DELETIONS,
   ...PAGE_BUGS,
+  ...EARLY_RESPONSE_BUGS,
   ...SCAN_BUGS,
   ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,

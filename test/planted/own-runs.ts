@@ -23,6 +23,7 @@ import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
 import { crashRun, type CrashRunOptions } from "../harness/drills/crash-run.ts";
 import { runDamagedIndex } from "../support/scenarios/damaged-index-run.ts";
 import { runDeletions } from "../support/scenarios/deletion-run.ts";
+import { runEarlyResponses } from "../support/scenarios/early-response-scenes.ts";
 import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
 import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
@@ -168,6 +169,7 @@ export const OWN_RUNS = {
   "went back": () => runWentBackScenarios(),
   flood: (seed) => runFlood(seed),
   timeouts: (seed) => runTimeouts(seed),
+  "early responses": () => runEarlyResponses(),
   "first attempts": (seed) => runFirstAttempts(seed),
   "catch-up": (seed) => runCatchUp(seed),
   "sick routes": (seed) => runSickRoutes(seed),

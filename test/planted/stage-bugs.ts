@@ -296,7 +296,7 @@ export const STAGES: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
-        find: ' || lacks(this.#sender.version, "shortReplies")',
+        find: ' || lacks(version, "shortReplies")',
         replace: "",
       },
     ],

@@ -42,8 +42,8 @@ export const TOUCH: readonly PlantedBug[] = [
     7,
     {
       file: "cluster/keys/replicated/read-before-write.ts",
-      find: "if (this.#mayDependOnTouch(write)) return true;",
-      replace: "",
+      find: "alwaysReadsFirst(write.request) || this.#mayBeTouched(write)",
+      replace: 'alwaysReadsFirst({ ...write.request, expiry: { kind: "default" } })',
     },
   ),
   bug("touches-do-not-wait", "Each of the simultaneous touches of a key writes.", 5, {

@@ -71,6 +71,7 @@ export const TRIAL_COMMANDS: Commands = {
       .option("--length <TIME>", "virtual time for which clients work (default: 12s)")
       .option("--nodes <NUMBER>", "nodes (default: 5; 3 to 6 with layout changes)")
       .option("--racks <NUMBER>", "spread the nodes over this many racks (default: 1)")
+      .option("--distance <TIME>", "round-trip time between the nodes, up to 20ms")
       .option("--clients <NUMBER>", "concurrent clients (default: 5)")
       .option("--faults <KINDS>", "all, none, or some of --list-faults, with commas")
       .option("--changes <KINDS>", "layout changes: all, none, or some")
@@ -113,9 +114,8 @@ which it was sent. This avoids coordinated omission when the server stalls.
 `;
 
 /** The options whose values a plan already contains. */
-const DRAWN = "seed seeds for nodes racks clients length faults changes set workload jobs".split(
-  " ",
-);
+const DRAWN =
+  "seed seeds for nodes racks distance clients length faults changes set workload jobs".split(" ");
 
 const EXIT_CODES = `
 Exit codes:

@@ -54,6 +54,8 @@ const SEED_MAX = 2 ** 32;
 const SEEDS_MAX = 1_000_000;
 const FOR_MS_MAX = 7 * 86_400_000;
 const LENGTH_MS_MAX = 3_600_000;
+/** Some simulated clients wait for 100 ms only, and a write can take four round trips. */
+const DISTANCE_MS_MAX = 20;
 const LENGTH_MS_MIN = 1000;
 const NODES_MAX = 16;
 const CLIENTS_MAX = 100;
@@ -104,6 +106,7 @@ function drawOf(options: Options, machine: SimMachine): DrawOptions {
   const all = {
     nodes: numberIfGiven(options, "nodes", NODES_MAX),
     racks: numberIfGiven(options, "racks", NODES_MAX),
+    distanceMs: durationIfGiven(options, "distance", 1, DISTANCE_MS_MAX),
     clients: numberIfGiven(options, "clients", CLIENTS_MAX),
     durationMs: durationIfGiven(options, "length", LENGTH_MS_MIN, LENGTH_MS_MAX),
     faults: kindsOf(options, "faults", FAULT_KINDS),

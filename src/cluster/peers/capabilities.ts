@@ -55,6 +55,8 @@ export const CAPABILITIES = {
   relays: { version: 12 },
   /** A node stands aside for its network too, and is asked for that by datagram. */
   networkLeases: { version: 12 },
+  /** A node counts the replica that has forwarded a write as its second read and acknowledgement. */
+  forwardingReplicas: { version: 12 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -76,6 +76,7 @@ export const REPLY_CODES = {
   page: 162,
   partitions: 166,
   relay: 167,
+  notice: 168,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

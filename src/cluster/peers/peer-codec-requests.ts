@@ -3,9 +3,11 @@
  * message, which belongs to the receiver.
  *
  *   read         key | digest (16 bytes or none)
- *   merge        flags u8: bits 0-1 purpose, bit 2 conditional, bit 3 side | key | record | side key, side value
+ *   merge        flags u8: bits 0-1 purpose, bit 2 conditional, bit 3 side, bit 4 ticket | key | record | side key,
+ *                side value | ticket varint
  *   hint         flags u8: bit 3 side | target 8 | its incarnation varint | key | record | side key, side value
  *   coordinate   bucket text | key | write (`peer-codec-write.ts`)
+ *                a `Forwarder` comes first: empty text | node 8 | layout version varint | digest | ticket varint
  *   insist       as coordinate
  *   first        as coordinate
  *
@@ -26,6 +28,7 @@ import {
 import { decodeWriteRequest, encodeWriteRequest } from "./peer-codec-write.ts";
 import {
   type CoordinateMessage,
+  type Forwarder,
   type HintMessage,
   type MergeMessage,
   type PeerRequest,
@@ -78,6 +81,7 @@ export const REQUEST_CODES = {
   range: 41,
   partitions: 42,
   relay: 43,
+  notice: 44,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;
@@ -87,7 +91,10 @@ const PURPOSES: readonly MergeMessage["purpose"][] = ["write", "repair", "handof
 const PURPOSE_MASK = 0b11;
 const IS_CONDITIONAL = 1 << 2;
 const HAS_SIDE = 1 << 3;
-const MERGE_FLAGS = PURPOSE_MASK | IS_CONDITIONAL | HAS_SIDE;
+const HAS_TICKET = 1 << 4;
+const MERGE_FLAGS = PURPOSE_MASK | IS_CONDITIONAL | HAS_SIDE | HAS_TICKET;
+/** No bucket has an empty name, so one announces a `Forwarder` before the real name. */
+const FORWARDER_MARK = "";
 
 const BUCKET = new RepeatedText();
 const RARE = kinds(REQUEST_CODES, RARE_REQUESTS);
@@ -113,15 +120,17 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
 }
 
 function encodeMerge(writer: ByteWriter, message: MergeMessage): void {
-  const { side } = message;
+  const { side, ticket } = message;
   writer.u8(
     PURPOSES.indexOf(message.purpose) |
       (message.isConditional ? IS_CONDITIONAL : 0) |
-      (side === undefined ? 0 : HAS_SIDE),
+      (side === undefined ? 0 : HAS_SIDE) |
+      (ticket === undefined ? 0 : HAS_TICKET),
   );
   writer.bytes(message.internalKey);
   writer.bytes(message.record);
   if (side !== undefined) encodeSide(writer, side);
+  if (ticket !== undefined) writer.varint(ticket);
 }
 
 function encodeSide(writer: ByteWriter, side: SideEntry): void {
@@ -140,6 +149,14 @@ function encodeHint(writer: ByteWriter, message: HintMessage): void {
 }
 
 function encodeCoordinate(writer: ByteWriter, message: CoordinateMessage): void {
+  const { forwarder } = message;
+  if (forwarder !== undefined) {
+    writeText(writer, FORWARDER_MARK);
+    writeNodeId(writer, forwarder.node);
+    writer.varint(forwarder.layoutVersion);
+    writer.bytes(forwarder.digest);
+    writer.varint(forwarder.ticket);
+  }
   writeText(writer, message.bucket);
   writer.bytes(message.key);
   encodeWriteRequest(writer, message.request);
@@ -177,7 +194,7 @@ function decodeRead(reader: ByteReader): ReadMessage {
 
 function decodeMerge(reader: ByteReader): MergeMessage {
   const flags = readFlags(reader, MERGE_FLAGS);
-  return {
+  const merge: MergeMessage = {
     kind: "merge",
     purpose: choiceAt(PURPOSES, flags & PURPOSE_MASK, "purpose"),
     isConditional: (flags & IS_CONDITIONAL) !== 0,
@@ -185,6 +202,7 @@ function decodeMerge(reader: ByteReader): MergeMessage {
     record: reader.view(),
     side: (flags & HAS_SIDE) === 0 ? undefined : decodeSide(reader),
   };
+  return (flags & HAS_TICKET) === 0 ? merge : { ...merge, ticket: reader.varint() };
 }
 
 function decodeSide(reader: ByteReader): SideEntry {
@@ -204,10 +222,22 @@ function decodeHint(reader: ByteReader): HintMessage {
 }
 
 function decodeCoordinate(kind: CoordinateMessage["kind"], reader: ByteReader): CoordinateMessage {
-  return {
+  const first = BUCKET.read(reader);
+  const forwarder = first === FORWARDER_MARK ? decodeForwarder(reader) : undefined;
+  const message = {
     kind,
-    bucket: BUCKET.read(reader),
+    bucket: forwarder === undefined ? first : BUCKET.read(reader),
     key: reader.view(),
     request: decodeWriteRequest(reader),
+  };
+  return forwarder === undefined ? message : { ...message, forwarder };
+}
+
+function decodeForwarder(reader: ByteReader): Forwarder {
+  return {
+    node: readNode(reader),
+    layoutVersion: reader.varint(),
+    digest: readFixedOrEmpty(reader, DIGEST_BYTES),
+    ticket: reader.varint(),
   };
 }

@@ -58,6 +58,8 @@ export interface MergeMessage extends Traced {
   /** Refuse with `precondition-failed` unless the replica's own state is covered by the record. */
   readonly isConditional: boolean;
   readonly side: SideEntry | undefined;
+  /** That of the `Forwarder`, in the merge that goes back to it. */
+  readonly ticket?: number;
 }
 
 /** A hint: a state to store durably for `target`, which is down. */
@@ -84,6 +86,17 @@ export interface CoordinateMessage extends Traced {
   readonly bucket: string;
   readonly key: Uint8Array;
   readonly request: WriteRequest;
+  readonly forwarder?: Forwarder | undefined;
+}
+
+/** A replica that forwards a write, and offers to count towards its quorums (`replicated/forwarding-replica.ts`). */
+export interface Forwarder {
+  readonly node: NodeId;
+  readonly layoutVersion: number;
+  /** Of its durable state; empty if it offers no read. */
+  readonly digest: Uint8Array;
+  /** 0 if it wants no notice. */
+  readonly ticket: number;
 }
 
 /** Requests that each have their own body format. Frozen, like all topics: indexes are on the wire; append only. */
@@ -174,6 +187,8 @@ export const TOPIC_KINDS = {
   partitions: BODY,
   /** Another request, on its way around a broken link (`relay-messages.ts`). */
   relay: BODY,
+  /** The coordinator has a forwarded write on its own disk (`request/early-responses.ts`). */
+  notice: BODY,
 };
 
 const SCAN_FIELDS = {

@@ -48,7 +48,7 @@ const anyRequest: Field<PeerRequest> = {
   },
 };
 
-const anyReply: Field<PeerReply> = {
+export const anyReply: Field<PeerReply> = {
   bytesMin: 1,
   write(writer, reply) {
     writer.u8(REPLY_CODES[reply.kind]);

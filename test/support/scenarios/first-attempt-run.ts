@@ -45,7 +45,7 @@ function roundTrips(seed: number): string {
   };
   const hasty = { ...FIRST, "X-Timeout": "500ms" };
   const trips = [FIRST, RETRY, hasty].flatMap((each) => [tripsOf(a, each), tripsOf(b, each)]);
-  return unless(trips.join() === "1,2,2,3,2,3", { trips });
+  return unless(trips.join() === "1,1,2,2,2,2", { trips });
 }
 
 /** The pause outlasts the retry's lookup, but is too short for the node to leave service. The first attempt heads its queue.

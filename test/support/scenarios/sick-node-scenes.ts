@@ -212,8 +212,11 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     const { counters } = cluster.local(2).data.replica;
     const { minted } = counters;
     const kinds = ["conditional PUT", "PATCH", "strong INCR"];
-    Object.assign(cluster, { kinds, keyCount: 2, targets: [0, 1, 2], callsPerSecond: 100 });
-    const calls = cluster.run(8000);
+    Object.assign(cluster, { kinds, keyCount: 8, targets: [0, 1, 2], callsPerSecond: 200 });
+    // Its links do not open for a while.
+    cluster.sim.world.network.filter("n3", "n1", "calls");
+    cluster.sim.world.network.filter("n3", "n2", "calls");
+    const calls = cluster.run(3000);
     const healthy = () => calls.filter(({ node }) => node !== "n3");
     same([...cluster.end(), ...checkNoFailures(healthy())], []);
     same([counters.minted, p99Of(healthy()) < FAR_MS], [minted, true]);

@@ -65,7 +65,7 @@ export class WriteEntry {
 
   /** Coordinates a write that another node has received and forwarded here. */
   coordinate(
-    { kind, bucket, key, request }: CoordinateMessage,
+    { kind, bucket, key, request, forwarder }: CoordinateMessage,
     budgetMs: number,
     waiter: Waiter<CoordinatedWrite>,
   ): void {
@@ -74,10 +74,9 @@ export class WriteEntry {
     try {
       const write = gate.pending(bucket, key, request, Math.max(0, budgetMs - MINT_MARGIN_MS));
       const protocol = protocols[write.place.bucket.kind.name];
-      protocol.writeForwarded(
-        kind === "insist" ? { ...write, isLastResort: true } : write,
-        admitted,
-      );
+      const isLastResort = kind === "insist";
+      const isPlain = !isLastResort && forwarder === undefined;
+      protocol.writeForwarded(isPlain ? write : { ...write, isLastResort, forwarder }, admitted);
     } catch (thrown) {
       admitted.reject(thrown);
     }

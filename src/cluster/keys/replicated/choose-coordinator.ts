@@ -23,6 +23,7 @@
  *
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -45,6 +46,8 @@ import {
 } from "../request/pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import type { WriteCoordination } from "./coordinate-put.ts";
+import { durableDigestOf, mayCount } from "./forwarding-replica.ts";
+import { alwaysReadsFirst } from "./read-before-write.ts";
 import { asRetry } from "./recall-attempt.ts";
 
 /** A write is offered to at most this many coordinators. */
@@ -112,10 +115,19 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const node = this.#node;
     const minter = this.#minters[this.#attempt]!;
     const isLast = attemptsLeft === 1 || this.#isInsisting;
-    if (minter !== node.id)
-      new ForwardedWrite(node, this.#write, minter, this).begin(leftMs, isLast);
+    if (minter !== node.id) this.#forwardTo(minter).begin(leftMs, isLast);
     else if (isPassingOn(node, this.#set, this.#write)) passOn(node, this.#write, this);
     else this.#here.coordinate(this.#write, this.#set, this);
+  }
+
+  #forwardTo(minter: NodeId): ForwardedWrite {
+    const node = this.#node;
+    const { request, place } = this.#write;
+    const forwarded = new ForwardedWrite(node, this.#write, minter, this);
+    if (!mayCount(node, this.#set, minter)) return forwarded;
+    const digest = alwaysReadsFirst(request) ? durableDigestOf(node, place) : EMPTY_BYTES;
+    forwarded.countHere(this.#here.early, digest);
+    return forwarded;
   }
 
   resolve(written: CoordinatedWrite): void {

@@ -12,12 +12,17 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { HutchError, attempt } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { IDEMPOTENCY_WINDOW_MS, idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
+import { CAPABILITIES } from "../../peers/capabilities.ts";
+import { EarlyResponses } from "../request/early-responses.ts";
+import { replyOf } from "../request/forwarded-reply.ts";
+import { countedForwarder, readAgeOf } from "./forwarding-replica.ts";
 import { unavailable } from "../request/errors.ts";
 import {
   type CoordinatedWrite,
@@ -31,7 +36,7 @@ import type { FallbackActor } from "./fallback-actor.ts";
 import { ReadBeforeWrite } from "./read-before-write.ts";
 import { SparingRevoker } from "./revoke-sparing.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
-import { Replication, type Version } from "./replication.ts";
+import { Replication, type TicketHolder, type Version } from "./replication.ts";
 import {
   type Phase,
   type Wait,
@@ -60,6 +65,7 @@ export class WriteCoordination {
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
   readonly sparing: SparingRevoker;
+  readonly early: EarlyResponses;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
     this.node = shared.node;
@@ -67,6 +73,7 @@ export class WriteCoordination {
     this.fallbackActor = fallbackActor;
     this.readFirst = new ReadBeforeWrite(shared);
     this.sparing = new SparingRevoker(shared.node);
+    this.early = new EarlyResponses(shared.node);
   }
 
   coordinate(write: PendingWrite, set: ReplicaSet, waiter: Waiter<CoordinatedWrite>): void {
@@ -129,7 +136,32 @@ class LocalWrite implements Decision, Waiter<void> {
     if (mayCauseDoubt(this.#write.request)) this.#node.cluster.aside.doubts.inFlightCount++;
     const replication = new Replication(this.#node, plan, outcome, this);
     this.#sent = replication.record;
+    if (outcome.kind === "minted") replication.holder = this.#ticketHolder(outcome, plan);
     replication.start();
+  }
+
+  /** The forwarder gets a notice only if its disk and the local one satisfy the level, and no hint is involved. */
+  #ticketHolder(outcome: MintOutcome, plan: ReplicationPlan): TicketHolder | undefined {
+    const forwarder = countedForwarder(this.#write, this.#set);
+    if (forwarder === undefined || forwarder.ticket === 0) return undefined;
+    const { n, w } = plan.quorums.reported.needed;
+    const hasHints =
+      plan.ownHints.length > 0 || plan.recipients.some(({ role }) => role !== "primary");
+    if (w !== 2 || hasHints || !this.#node.config.isDurable) return undefined;
+    const { node, ticket } = forwarder;
+    const notify = (): void => {
+      // The ordinary reply reports a result that cannot be built.
+      const written = attempt(HutchError, () => this.#result(outcome, plan));
+      if (written === undefined) return;
+      const acks = { n, ok: 2, primary: 2, hinted: 0, durable: 2 };
+      const reply = replyOf(
+        { ...written, acks },
+        this.#write.request.value,
+        CAPABILITIES.forwardingReplicas.version,
+      );
+      this.#here.early.notify(node, ticket, reply);
+    };
+    return { node, ticket, notify };
   }
 
   resolve(): void {
@@ -182,11 +214,10 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   #assignVersion(plan: ReplicationPlan): MintOutcome {
-    const { clock, time, data } = this.#node;
+    const { time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
-    if (request.condition.kind === "command")
-      plan.readAgeMs = clock.monoMs() - (this.#write.deadlineMonoMs - request.timeoutMs);
+    if (request.condition.kind === "command") plan.readAgeMs = readAgeOf(this.#node, this.#write);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {

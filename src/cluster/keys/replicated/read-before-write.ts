@@ -10,6 +10,7 @@ import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import { unavailable } from "../request/errors.ts";
 import type { Coordination } from "./coordination.ts";
+import { isReadAlready } from "./forwarding-replica.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { type PendingWrite, inTime } from "../request/pending-write.ts";
@@ -35,10 +36,11 @@ export class ReadBeforeWrite {
    * the context may become siblings of this write.
    */
   isNeeded(write: PendingWrite): boolean {
+    return alwaysReadsFirst(write.request) || this.#mayBeTouched(write) || this.#lacksDots(write);
+  }
+
+  #lacksDots(write: PendingWrite): boolean {
     const { request, place } = write;
-    if (dependsOnStored(request)) return true;
-    if (request.context === "" && isTakingAway(request)) return true;
-    if (this.#mayDependOnTouch(write)) return true;
     if (request.session === "" && request.context === "") return false;
     const { store } = this.#node;
     const { tokens } = this.#node.data;
@@ -52,11 +54,11 @@ export class ReadBeforeWrite {
   }
 
   /**
-   * The local replica may have missed an extension of the expiry. A put with `keep` would copy the old one, and an
-   * update would take a live CRDT for an expired one, and remove its parts.
+   * The local replica may have missed an extension of the expiry. An update would then take a live CRDT for an expired
+   * one, and remove its parts.
    */
-  #mayDependOnTouch({ request, place }: PendingWrite): boolean {
-    if (request.kind !== "patch") return request.expiry.kind === "keep";
+  #mayBeTouched({ request, place }: PendingWrite): boolean {
+    if (request.kind !== "patch") return false;
     const stored = this.#node.data.replica.read(place);
     return stored !== undefined && deathOf(stored.value) <= this.#node.nowMs();
   }
@@ -77,6 +79,11 @@ export class ReadBeforeWrite {
     const named =
       context === "" ? [] : this.#node.data.tokens.decode(place.fingerprint, context).dots;
     return [...(seen ?? []), ...named];
+  }
+
+  /** Whether the replica that has forwarded the write has made its read unnecessary. */
+  isDone(write: PendingWrite): boolean {
+    return isReadAlready(this.#shared.node, write) && !this.#lacksDots(write);
   }
 
   /** Merges the state of a quorum into the local replica, so that the write is decided on both. */
@@ -130,6 +137,12 @@ export class ReadBeforeWrite {
     if (dependsOnStored(request) && !knowsAll(this.#held(place), shown))
       throw unavailable("write", 0, request.consistency.w);
   }
+}
+
+/** True whatever the coordinator holds. A put with `keep` would copy an expiry that a missed touch has extended. */
+export function alwaysReadsFirst(request: WriteRequest): boolean {
+  if (dependsOnStored(request) || (request.context === "" && isTakingAway(request))) return true;
+  return request.kind !== "patch" && request.expiry.kind === "keep";
 }
 
 /**

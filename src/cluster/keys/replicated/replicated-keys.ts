@@ -9,6 +9,8 @@ import type { Record } from "../../../causality/record.ts";
 import type { ExplainAnswer } from "../../../administration/reports.ts";
 import type { ReadRequest, ReadResult } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { EarlyResponses } from "../request/early-responses.ts";
+import type { Topics } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
 import type { KeyProtocol } from "../request/key-protocol.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
@@ -36,6 +38,14 @@ export class ReplicatedKeys implements KeyProtocol {
     shared.node.data.state.afterDamage(LEASE, () => this.fallbackActor.leaseAnew());
     shared.node.data.state.afterRestore(LEASE, () => this.fallbackActor.leaseAnew());
     this.#here = new WriteCoordination(shared, this.fallbackActor);
+  }
+
+  get topics(): Topics {
+    return this.early.topics;
+  }
+
+  get early(): EarlyResponses {
+    return this.#here.early;
   }
 
   defineMetrics(metrics: Metrics): void {

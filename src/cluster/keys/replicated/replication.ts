@@ -54,6 +54,14 @@ export interface Version {
   readonly durable: Promise<void> | undefined;
 }
 
+/** The replica that has forwarded a write, and waits for a notice (`request/early-responses.ts`). */
+export interface TicketHolder {
+  readonly node: NodeId;
+  readonly ticket: number;
+  /** The write is on the local disk, and has no other acknowledgement yet. */
+  notify(): void;
+}
+
 /** One recipient of the write, which waits for its acknowledgement. The local disk is one too. */
 class Share implements Waiter<PeerReply> {
   readonly replica: ActingReplica;
@@ -85,6 +93,8 @@ export class Replication implements Expiring {
   slot = -1;
   /** The encoded record that the other nodes get. */
   readonly record: Uint8Array;
+  /** It may be set before `start`. */
+  holder: TicketHolder | undefined = undefined;
   readonly #node: NodeParts;
   readonly #plan: ReplicationPlan;
   readonly #version: Version;
@@ -150,6 +160,7 @@ export class Replication implements Expiring {
     this.#lastHeard = set.view.self;
     quorums.acknowledge(name, owner, this.#node.config.isDurable);
     this.#look();
+    if (!this.#isSettled) this.holder?.notify();
   }
 
   /** The local disk has rejected the write, so this node does not acknowledge it. */
@@ -204,7 +215,16 @@ export class Replication implements Expiring {
     // A quorum seldom needs the way around a broken link, and the direct attempts show when that link has healed.
     const { n, w } = this.#plan.write.request.consistency;
     const way = w >= n || share.isNeeded ? cluster.relay : peers;
-    way.send(replica.node, this.#messageFor(replica), timeoutMs, "replica", share);
+    const message = this.#messageFor(replica);
+    const ticket = replica.node === this.holder?.node ? this.holder.ticket : 0;
+    const isTicketed = ticket !== 0 && message.kind === "merge";
+    way.send(
+      replica.node,
+      isTicketed ? { ...message, ticket } : message,
+      timeoutMs,
+      "replica",
+      share,
+    );
   }
 
   #messageFor({ owner, role }: ActingReplica): PeerRequest {

@@ -99,23 +99,26 @@ export function askOtherReplicas(here: Coordinator, write: PendingWrite, set: Re
   const mustRead = hasSelf && here.readFirst.isNeeded(write);
   const isNew = hasSelf && !mustRead && isTakenAsNew(here.node, request);
   const mustRecall = request.idempotencyKey !== "" && !isNew;
-  return mustRecall || mustRead ? askOthers(here, write, set, mustRecall, mustRead) : undefined;
+  const reading =
+    mustRead && !here.readFirst.isDone(write) ? here.readFirst.read(write) : undefined;
+  return mustRecall ? recallBeside(here, write, set, reading) : reading;
 }
 
-async function askOthers(
+/** The lookup and the read run together. A failed lookup is reported first. */
+async function recallBeside(
   { node, readFirst }: Coordinator,
   write: PendingWrite,
   set: ReplicaSet,
-  mustRecall: boolean,
-  mustRead: boolean,
+  reading: Wait,
 ): Promise<void> {
-  if (mustRecall) await recallElsewhere(node, write, set);
-  if (mustRead || (set.hasSelf && isRetriedChange(node, write))) await readFirst.read(write);
+  for (const step of await Promise.allSettled([recallElsewhere(node, write, set), reading]))
+    if (step.status === "rejected") throw step.reason;
+  if (set.hasSelf && isRetriedChange(node, write)) await readFirst.read(write);
 }
 
 /** The idempotency entry may have arrived without the PATCH itself, and the response has to include its effect. */
 function isRetriedChange(node: LocalNode, { request, place }: PendingWrite): boolean {
-  if (request.kind !== "patch" || request.idempotencyKey === "") return false;
+  if (request.kind !== "patch") return false;
   return isRemembered(node, idempotencyKeyOf(place.internalKey, request.idempotencyKey));
 }
 

@@ -15,7 +15,13 @@ import { writeIndeterminate } from "./errors.ts";
 import { timeoutForBytes } from "../../peers/transfer-time.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Capability, has } from "../../peers/capabilities.ts";
-import { type CoordinateMessage, PeerError, type PeerReply } from "../../peers/peer-messages.ts";
+import {
+  type CoordinateMessage,
+  type Forwarder,
+  PeerError,
+  type PeerReply,
+} from "../../peers/peer-messages.ts";
+import type { EarlyResponses } from "./early-responses.ts";
 import { writtenOf } from "./forwarded-reply.ts";
 import { type CoordinatedWrite, type PendingWrite, mayBeMintedTwice } from "./pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -38,6 +44,10 @@ export class ForwardedWrite implements Waiter<PeerReply> {
   readonly #target: NodeId;
   readonly #waiter: Waiter<CoordinatedWrite>;
   #message: CoordinateMessage | undefined = undefined;
+  #forwarder: Forwarder | undefined = undefined;
+  #early: EarlyResponses | undefined = undefined;
+  /** The reply that follows an early one is dropped. */
+  #isAnswered = false;
   #startedMs = 0;
   #untilMs = 0;
 
@@ -51,6 +61,15 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     this.#write = write;
     this.#target = target;
     this.#waiter = waiter;
+  }
+
+  /** Offers this node as a replica that counts. Call it before `begin`. */
+  countHere(early: EarlyResponses, digest: Uint8Array): void {
+    const { self: node, layout } = this.#node.view;
+    const ticket = this.#write.request.consistency.w === 2 ? early.open(this.#target, this) : 0;
+    if (ticket !== 0) this.#early = early;
+    if (ticket !== 0 || digest.length > 0)
+      this.#forwarder = { node, layoutVersion: layout.version, digest, ticket };
   }
 
   /** @param isLast no other node will be offered the write */
@@ -87,6 +106,7 @@ export class ForwardedWrite implements Waiter<PeerReply> {
       bucket: place.bucket.name,
       key,
       request: timeoutMs === request.timeoutMs ? request : { ...request, timeoutMs },
+      forwarder: this.#forwarder,
       trace: request.trace,
     };
     // If no other node may be asked after this one, it gets all the remaining time.
@@ -111,7 +131,14 @@ export class ForwardedWrite implements Waiter<PeerReply> {
     this.#node.cluster.relay.send(this.#target, this.#message!, timeoutMs, "client", this);
   }
 
+  #closeTicket(): void {
+    this.#early?.close(this.#forwarder!.ticket); // both were set together
+  }
+
   resolve(reply: PeerReply): void {
+    if (this.#isAnswered) return;
+    this.#isAnswered = true;
+    this.#closeTicket();
     const { clock, view } = this.#node;
     const { answers } = this.#node.data;
     const { waits } = this.#write.request;
@@ -129,6 +156,8 @@ export class ForwardedWrite implements Waiter<PeerReply> {
 
   /** A full queue is waited out. Otherwise there is only one attempt. */
   reject(thrown: unknown): void {
+    if (this.#isAnswered) return;
+    this.#closeTicket();
     const { clock } = this.#node;
     const waiter = this.#waiter;
     if (!(thrown instanceof PeerError)) waiter.reject(thrown);

@@ -33,25 +33,30 @@ export class ForwardedReply implements Waiter<CoordinatedWrite> {
   }
 
   resolve(written: CoordinatedWrite): void {
-    const reply = coordinatedReply(written);
-    if (reply.record.length === 0 && has(this.#sender.version, "commandCosts"))
-      return this.#waiter.resolve({
-        ...reply,
-        unsentBytes: written.state.siblings[0]?.value.length,
-      });
-    this.#waiter.resolve(this.#mayOmit(written) ? withoutValue(reply) : reply);
-  }
-
-  /** A PATCH or a command stores other bytes than those of its request. */
-  #mayOmit({ state, record }: CoordinatedWrite): boolean {
-    if (this.#value.length < OMITTED_BYTES_MIN || lacks(this.#sender.version, "shortReplies"))
-      return false;
-    return record.length > 0 && state.siblings[0]?.value === this.#value;
+    this.#waiter.resolve(replyOf(written, this.#value, this.#sender.version));
   }
 
   reject(thrown: unknown): void {
     this.#waiter.reject(thrown);
   }
+}
+
+/** @param value that of the request */
+export function replyOf(
+  written: CoordinatedWrite,
+  value: Uint8Array,
+  version: number,
+): CoordinatedReply {
+  const reply = coordinatedReply(written);
+  if (reply.record.length === 0 && has(version, "commandCosts"))
+    return { ...reply, unsentBytes: written.state.siblings[0]?.value.length };
+  return mayOmit(written, value, version) ? withoutValue(reply) : reply;
+}
+
+/** A PATCH or a command stores other bytes than those of its request. */
+function mayOmit({ state, record }: CoordinatedWrite, value: Uint8Array, version: number): boolean {
+  if (value.length < OMITTED_BYTES_MIN || lacks(version, "shortReplies")) return false;
+  return record.length > 0 && state.siblings[0]?.value === value;
 }
 
 function withoutValue(reply: CoordinatedReply): CoordinatedReply {

@@ -3,7 +3,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, type WriteResult, dependsOnStored } from "../../../quorum/operation.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
-import type { CoordinatedReply } from "../../peers/peer-messages.ts";
+import type { CoordinatedReply, Forwarder } from "../../peers/peer-messages.ts";
 import type { KeyAnswer } from "../../local/replica/key-state.ts";
 import { unavailable } from "./errors.ts";
 
@@ -22,6 +22,7 @@ export interface PendingWrite {
   readonly savedHlc?: number;
   /** No other replica has accepted the write, so one that stands aside coordinates it anyway. */
   readonly isLastResort?: boolean;
+  readonly forwarder?: Forwarder | undefined;
 }
 
 export function pendingWrite(

@@ -251,7 +251,8 @@ test("after one coordinator that may have taken it, no later refusal makes the o
 
 test("nor do refusals of later coordinators, the node itself among them", () => {
   const [a, b, c] = start(3);
-  cluster.intercept = every("coordinate", "mute", a);
+  cluster.intercept = (sent) =>
+    every("coordinate", "mute", a)(sent) ?? every("notice", "lost")(sent);
   // Two clocks that agreed would be a majority.
   b.clock.step(60_000);
   c.clock.step(120_000);
@@ -332,8 +333,10 @@ test("a delete that promises a quorum of owners is refused where none can say wh
   cluster.intercept = every("read", "lost");
   a.setBucket("strict", { strict: true });
   expect(codeOf(() => a.delete("k", { level: "ALL" }))).toBe("read-timeout");
-  expect(codeOf(() => a.delete("k", { bucket: "strict" }))).toBe("read-timeout");
-  a.delete("k", { bucket: "strict", level: "ONE" });
+  // Another replica would forward the delete, and be its second read.
+  const [first] = cluster.walk("k", "strict");
+  expect(codeOf(() => first.delete("k", { bucket: "strict" }))).toBe("read-timeout");
+  first.delete("k", { bucket: "strict", level: "ONE" });
 });
 
 test("If-None-Match: * is judged on a quorum, not on the minter's own copy", () => {

@@ -1,0 +1,92 @@
+/** Mistakes in counting the forwarder of a write as its second read or acknowledgement. */
+import type { Edit, PlantedBug } from "./bugs.ts";
+
+const bug = (name: string, what: string, ...edits: Edit[]): PlantedBug => ({
+  name,
+  what,
+  edits,
+  foundBy: "early responses",
+});
+const editOf =
+  (file: string) =>
+  (find: string, replace: string): Edit => ({ file: `cluster/keys/${file}.ts`, find, replace });
+const early = editOf("request/early-responses");
+const counting = editOf("replicated/forwarding-replica");
+const replication = editOf("replicated/replication");
+
+export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
+  bug(
+    "notice-before-sync",
+    "The coordinator sends its notice before its own sync.",
+    replication(
+      "if (isImport) void this.#keepOwnHints();",
+      "this.holder?.notify(); if (isImport) void this.#keepOwnHints();",
+    ),
+  ),
+  bug(
+    "response-before-stored",
+    "The forwarder responds before its own sync.",
+    early("!isStored || ", ""),
+  ),
+  bug(
+    "early-without-entry",
+    "The forwarder's merge lacks the idempotency entry.",
+    replication("{ ...message, ticket }", "{ ...message, ticket, side: undefined }"),
+  ),
+  bug(
+    "rival-taken-by-forwarder",
+    "The forwarder stores the write of a rival coordinator.",
+    replication("{ ...message, ticket }", "{ ...message, ticket, isConditional: false }"),
+  ),
+  bug(
+    "vector-for-digest",
+    "Replicas count as equal although one has missed a touch.",
+    counting(
+      "import { stateDigest }",
+      'import { decodeRecord } from "../../../causality/record.ts";\nimport { stateDigest }',
+    ),
+    counting(
+      "state.value ?? EMPTY_BYTES",
+      "new TextEncoder().encode(`${state.value && decodeRecord(state.value).map((one) => one.counterMax)}`)",
+    ),
+  ),
+  bug(
+    "syncing-forwarder-counts",
+    "A syncing forwarder proves an absence.",
+    counting(" || !view.isServing(node.id)", ""),
+  ),
+  bug(
+    "lost-key-counts",
+    "A forwarder that has lost the key proves its absence.",
+    counting(
+      "if (state === undefined) return EMPTY_BYTES;",
+      "if (state === undefined) return stateDigest(EMPTY_BYTES);",
+    ),
+  ),
+  bug(
+    "two-of-five-read",
+    "Two of five replicas count as a read quorum.",
+    counting("quorumOf(n) > 2", "quorumOf(n) > 3"),
+  ),
+  bug(
+    "session-unread",
+    "A write does not follow that of its session.",
+    editOf("replicated/read-before-write")(" && !this.#lacksDots(write)", ""),
+  ),
+  bug(
+    "early-in-layout-change",
+    "An early response leaves out the new layout.",
+    counting(" || view.isChanging", ""),
+    counting("!view.isChanging && ", ""),
+  ),
+  bug(
+    "early-beside-fallback",
+    "An early response hides a fallback node.",
+    editOf("replicated/coordinate-put")(" || hasHints", ""),
+  ),
+  bug(
+    "forwarder-at-older-node",
+    "An older coordinator gets a message that it cannot read.",
+    counting('"forwardingReplicas"', '"groups"'),
+  ),
+];
