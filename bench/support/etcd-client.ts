@@ -19,6 +19,7 @@ const TARGET_MOD = 2;
 const OPERATION = { range: 1, put: 2, delete: 3 } as const;
 const TXN_REQUEST = { compare: 1, success: 2, failure: 3 } as const;
 const TXN_RESPONSE = { succeeded: 2, responses: 3 } as const;
+const WATCH_START_REVISION = 3;
 const WATCH_RESPONSE = { created: 3, canceled: 4, events: 11 } as const;
 const EVENT_KV = 2;
 
@@ -107,11 +108,16 @@ export class EtcdClient implements Caller {
   }
 
   /**
-   * Settles when the watch is established. A watch that ends before `close` ends the process with an error.
+   * Returns the store's revision when the watch is established. A watch that ends before `close` ends the process with an error.
    *
    * @param onKey gets the key of each event; without it, the events are received but not decoded
+   * @param startRevision of the first event; 0 for new changes only
    */
-  watch(prefix: string, onKey?: (key: string) => void): Promise<void> {
+  watch(
+    prefix: string,
+    onKey?: (key: string, revision: number) => void,
+    startRevision = 0,
+  ): Promise<number> {
     const range = prefix === "" ? { 1: "\0", 2: "\0" } : { 1: prefix, 2: `${prefix}~` };
     const fail = (why: string): never => {
       throw new Error(`Cannot watch "${prefix}" in etcd: ${why}`);
@@ -119,12 +125,16 @@ export class EtcdClient implements Caller {
     return new Promise((established) => {
       const onResponse = (response: Buffer): void => {
         if (numberIn(response, WATCH_RESPONSE.canceled) === 1) fail("canceled");
-        if (numberIn(response, WATCH_RESPONSE.created) === 1) established();
+        if (numberIn(response, WATCH_RESPONSE.created) === 1) established(revisionOf(response));
         if (onKey === undefined) return;
         for (const event of repeatedIn(response, WATCH_RESPONSE.events))
-          onKey(bytesIn(event, EVENT_KV, KEY_VALUE.key)?.toString() ?? fail("an event has no key"));
+          onKey(
+            bytesIn(event, EVENT_KV, KEY_VALUE.key)?.toString() ?? fail("an event has no key"),
+            numberIn(bytesIn(event, EVENT_KV), KEY_VALUE.modRevision),
+          );
       };
-      this.#channel.stream(WATCH, encode({ 1: encode(range) }), onResponse, (problem) =>
+      const create = encode({ ...range, [WATCH_START_REVISION]: startRevision });
+      this.#channel.stream(WATCH, encode({ 1: create }), onResponse, (problem) =>
         fail(problem ?? "the stream has ended"),
       );
     });
