@@ -298,8 +298,8 @@ export const SETTINGS = {
     "reads of compressible data. It is reduced if memory-limit has no room for it beside the " +
     "cache buckets."),
   cacheBytes: setting("storage", size("0", "1TiB"), bytes("256MiB"),
-    "The upper bound for the sizes of all cache buckets on this node. Together they use at most a share of " +
-    "memory-limit, for example 32 MiB of 256 MiB and 288 MiB of 1 GiB. 0 allows no caches."),
+    "The upper bound for the sizes of all cache buckets on this node. They grow beyond their share of " +
+    "memory-limit only while the node has room. 0 allows no caches."),
   readMode: setting("storage", choice("map", "read"), "map",
     "How SSTables are read: map uses memory maps, and read uses read calls. The latter is slower, but suits network " +
     "file systems."),

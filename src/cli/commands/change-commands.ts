@@ -214,7 +214,8 @@ export const CHANGE_COMMANDS: Commands = {
   unlink: (program) =>
     clientCommand(program, "unlink <BUCKET>", "stop replicating a bucket to another cluster")
       .description(
-        "Removes the link of a bucket in the cluster of --url, and the links that `hutch link` has added with it. " +
+        "Removes the link of a bucket in the cluster of --url. A link that `hutch link` has added with it ends " +
+          "only if it has a follower at one end and the cluster of --from is up. " +
           "Both clusters keep their data. If --from is one of several addresses of a working link, only that " +
           "address goes and the link continues; the name of the cluster ends it.",
       )
