@@ -117,6 +117,10 @@ export const SCALE_DECODERS: readonly Decoder[] = [
           }),
         }),
         fc.record({
+          kind: fc.constant("lost" as const),
+          channels: fc.array(fc.record({ bucket: channel, channel }), { maxLength: 3 }),
+        }),
+        fc.record({
           kind: fc.constant("count" as const),
           bucket: channel,
           channels: fc.array(channel, { maxLength: 3 }),

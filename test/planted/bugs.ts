@@ -47,6 +47,7 @@ import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
+import { CHANNEL_BUGS } from "./channel-bugs.ts";
 import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
@@ -101,6 +102,7 @@ export const OWN_RUN_NAMES = [
   "early responses",
   "first attempts",
   "catch-up",
+  "channels",
   "sick routes",
   "sick node",
   "sick node scenes",
@@ -833,6 +835,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...PAGE_BUGS,
   ...EARLY_RESPONSE_BUGS,
   ...SCAN_BUGS,
+  ...CHANNEL_BUGS,
   ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,
   ...FULL_DISK_BUGS,

@@ -67,6 +67,7 @@ import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runMoving } from "../support/scenarios/moving-scenarios.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
+import { runChannels } from "../support/scenarios/channels-run.ts";
 import { runSickRoutes } from "../support/scenarios/sick-routes.ts";
 import { runSickNode } from "../support/scenarios/sick-node-run.ts";
 import { runSickNodeScenes } from "../support/scenarios/sick-node-scenes.ts";
@@ -172,6 +173,7 @@ export const OWN_RUNS = {
   "early responses": () => runEarlyResponses(),
   "first attempts": (seed) => runFirstAttempts(seed),
   "catch-up": (seed) => runCatchUp(seed),
+  channels: (seed) => runChannels(seed),
   "sick routes": (seed) => runSickRoutes(seed),
   "sick node": (seed) => runSickNode(seed),
   "sick node scenes": (seed) => runSickNodeScenes(seed),

@@ -1,6 +1,7 @@
 /** Pub/sub on three simulated nodes. */
 import { expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { CHANNEL_SCENES } from "../support/scenarios/channels-run.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
 function three(name: string) {
@@ -146,13 +147,17 @@ test("a silent node delays a publisher once, and gets no message twice or out of
   world.run(3000);
   heal();
   world.run(10_000);
+  expect([near.isCutOff, far.isCutOff]).toEqual([false, true]);
+  const returned = client(2, "SUBSCRIBE news");
   expect(publisher.ask("PUBLISH news 50")).toEqual([2]);
   world.run(10);
   expect(textsOf(near)).toEqual(numbers(51));
-  const heard = textsOf(far).map(Number);
+  const heard = [far, returned].flatMap(textsOf).map(Number);
   expect(heard).toEqual([...new Set(heard)].toSorted((a, b) => a - b));
   expect(cluster.request(0, "/metrics").text).toMatch(/hutch_channels_dropped_total [1-9]/);
 });
+
+test.each(Object.entries(CHANNEL_SCENES))("%s", (_, scene) => scene(1), 60_000);
 
 test("limits refuse a command and change nothing", () => {
   const { client } = three("limits");

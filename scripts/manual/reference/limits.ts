@@ -182,7 +182,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],
     ["names in the reply to `PUBSUB CHANNELS`", count(channels.NAMES_MAX), REDIS_ERROR],
     ["unread messages", `${size(subscriber.PENDING_BYTES_MAX)} for one subscriber, or ${size(subscriber.SOFT_PENDING_BYTES_MAX)} during ${subscriber.SOFT_PENDING_MS_MAX / 1000} s; ${size(subscriber.NODE_PENDING_BYTES_MAX)} for a node`, "the subscriber is disconnected"],
-    ["messages that wait for another node", size(QUEUE_BYTES_MAX), "further messages to that node are dropped and counted"],
+    ["messages that wait for another node", size(QUEUE_BYTES_MAX), "further messages to that node are dropped, and their subscribers there are disconnected"],
   ],
   "Cluster and operations": [
     ["nodes in a cluster", `${count(LAYOUT_MEMBERS_MAX)}`, "the layout change is refused"],

@@ -51,6 +51,8 @@ export const CAPABILITIES = {
   /** A node's reply to a forwarded command has the size of the value. */
   commandCosts: { version: 11 },
   groups: { version: 11, refused: "use a grouped bucket" },
+  /** A node disconnects the subscribers that may have missed a message. */
+  lostMessages: { version: 12 },
   /** A node passes a request on around a broken link, and serves one that has come that way. */
   relays: { version: 12 },
   /** A node stands aside for its network too, and is asked for that by datagram. */

@@ -24,9 +24,12 @@ const NOTIFICATIONS = /^__key(?:space|event|\*)/;
 
 export type SubscriptionKind = "channel" | "pattern";
 
-export interface Publication {
+export interface ChannelName {
   readonly bucket: string;
   readonly channel: string;
+}
+
+export interface Publication extends ChannelName {
   readonly text: string;
 }
 
@@ -36,7 +39,7 @@ export interface Listener {
    * disconnected instead.
    */
   hear(publication: Publication, pattern: string | undefined): boolean;
-  /** The node is stopping. */
+  /** Ends its subscriptions and its connection. */
   cutOff(): void;
 }
 
@@ -157,10 +160,34 @@ export class Channels {
 
   /** Subscribers connect again, to another node. */
   stop(): void {
+    this.disconnect();
+  }
+
+  /** Disconnects the subscribers of these channels, or of all, and returns their number. */
+  protected disconnect(names?: readonly ChannelName[]): number {
+    let count = 0;
+    for (const { listeners } of names === undefined
+      ? this.#allAudiences()
+      : this.#audiencesOf(names))
+      for (const listener of listeners) {
+        listener.cutOff();
+        count++;
+      }
+    return count;
+  }
+
+  *#allAudiences(): Generator<Audience> {
     for (const buckets of Object.values(this.#audiences))
-      for (const audiences of buckets.values())
-        for (const { listeners } of audiences.values())
-          for (const listener of listeners) listener.cutOff();
+      for (const audiences of buckets.values()) yield* audiences.values();
+  }
+
+  *#audiencesOf(names: readonly ChannelName[]): Generator<Audience> {
+    for (const { bucket, channel } of names) {
+      const exact = this.#audiences.channel.get(bucket)?.get(channel);
+      if (exact !== undefined) yield exact;
+      for (const audience of this.#audiences.pattern.get(bucket)?.values() ?? [])
+        if (audience.matches(channel)) yield audience;
+    }
   }
 }
 

@@ -5,12 +5,17 @@
  * Invariants:
  *   - At most once: a batch is never sent again.
  *   - In order: one batch at a time is in flight to a node, and a node drops a batch that a later one has overtaken.
+ *   - No silent loss while the sender runs: a node acknowledges a message, or is told its channel as soon as it can be
+ *     reached. It then disconnects that channel's subscribers, at most once in `DISCONNECT_EVERY_MS`.
  *   - A silent node delays a publisher by at most `WAIT_MS`, and not at all once it has been silent for that long.
+ *     Behind a backlog, that time is `BACKLOG_WAIT_MS`, which slows a burst down before it overflows the queue.
  *   - A far or lossy node is sent each message too, but the reply need not wait for its count.
  *
  * A node knows only its own subscribers, so a subscription works as soon as it is acknowledged, and a starting node has
  * no state to catch up on. Gossiping subscriptions would lose the first messages, one node for each channel could not
  * serve patterns, and watches report states instead of messages.
+ *
+ * Resending would spare some disconnections, but a node that has restarted would deliver a batch twice.
  *
  * Channels belong to a bucket, so that the rights of tokens apply. The Redis port uses those of database 0, because in
  * Redis all databases share their channels.
@@ -29,6 +34,7 @@ import {
 import type { NodeId } from "../../../gossip/member.ts";
 import { byteTextField } from "../../../redis/call-message.ts";
 import {
+  type ChannelName,
   Channels,
   NAMES_MAX,
   type Publication,
@@ -38,10 +44,16 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { unattended } from "../../../ports/logger.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
+import { lacks } from "../../peers/capabilities.ts";
+import { LOST_CHANNELS_MAX, LostChannels } from "./lost-channels.ts";
 
 type NodeParts = NodeWith<"id" | "clock" | "logger" | "peers" | "cluster" | "view" | "tick">;
 
 const WAIT_MS = 100;
+const BACKLOG_BYTES = 4 * 1024 * 1024;
+const BACKLOG_WAIT_MS = 1000;
+const REPORT_EVERY_MS = 250;
+export const DISCONNECT_EVERY_MS = 5000;
 const BATCH_TIMEOUT_MS = 2000;
 const QUESTION_TIMEOUT_MS = 500;
 /** The limits of one batch, which always has at least one message. */
@@ -70,6 +82,10 @@ const QUESTION = variants(
         bucket,
         prefix: byteTextField,
       }),
+    ],
+    lost: [
+      4,
+      struct({ channels: list(struct({ bucket, channel: byteTextField }), LOST_CHANNELS_MAX) }),
     ],
   },
   "question about channels",
@@ -100,6 +116,12 @@ export class SharedChannels extends Channels {
   readonly #outboxes = new Map<NodeId, Outbox>();
   /** The sequence number of the latest batch from each member. */
   readonly #sequences = new Map<NodeId, number>();
+  /** The losses of which each member has yet to be told. */
+  readonly #unreported = new Map<NodeId, LostChannels>();
+  /** The losses of this node, whose subscribers have yet to be disconnected. */
+  readonly #missed = new LostChannels();
+  #mayDisconnect = true;
+  #isStopped = false;
 
   constructor(node: NodeParts) {
     super(node.logger);
@@ -111,23 +133,41 @@ export class SharedChannels extends Channels {
     return view.others.filter((id) => view.isUp(id));
   }
 
+  override stop(): void {
+    this.#isStopped = true;
+    super.stop();
+  }
+
   override publish(published: Publication): Promise<number> {
-    const { clock } = this.#node;
+    const { clock, view } = this.#node;
     this.counters.published++;
     let sum = this.deliver(published);
     let awaited = 0;
     const { promise, resolve } = Promise.withResolvers<number>();
-    const timer = clock.after(WAIT_MS, () => resolve(sum));
+    let waitMs = WAIT_MS;
     const told = (count: number): void => {
       sum += count;
       if (--awaited === 0) resolve(sum);
     };
-    for (const id of this.#others) {
-      const isAwaited = this.#isAwaited(id);
+    for (const id of view.others) {
+      if (!view.isUp(id)) {
+        this.#noteLoss(id, [published]);
+        continue;
+      }
+      const hasBacklog = this.#hasBacklog(id);
+      if (hasBacklog) waitMs = BACKLOG_WAIT_MS;
+      const isAwaited = hasBacklog || this.#isAwaited(id);
       if (this.#enqueue(id, published, isAwaited ? told : ignore) && isAwaited) awaited++;
     }
     if (awaited === 0) resolve(sum);
+    const timer = clock.after(waitMs, () => resolve(sum));
     return promise.finally(() => timer.cancel());
+  }
+
+  #hasBacklog(id: NodeId): boolean {
+    const outbox = this.#outboxes.get(id);
+    if (outbox === undefined || outbox.bytes < BACKLOG_BYTES) return false;
+    return this.#node.clock.monoMs() - outbox.silentSinceMs < BACKLOG_WAIT_MS;
   }
 
   #isAwaited(id: NodeId): boolean {
@@ -143,7 +183,7 @@ export class SharedChannels extends Channels {
     const known = this.#outboxes.get(id);
     const outbox = known ?? { waiting: [], bytes: 0, silentSinceMs: this.#node.clock.monoMs() };
     if (outbox.bytes > QUEUE_BYTES_MAX) {
-      this.counters.dropped++;
+      this.#drop(id, [published]);
       return false;
     }
     outbox.waiting.push({ publication: published, told });
@@ -162,13 +202,59 @@ export class SharedChannels extends Channels {
         const publications = batch.map((each) => each.publication);
         const question = { kind: "publish", sequence: this.#node.tick(), publications } as const;
         const answer = await this.#ask(id, question, BATCH_TIMEOUT_MS);
-        if (answer === undefined) this.counters.dropped += batch.length;
+        if (answer?.counts.length !== batch.length) this.#drop(id, publications);
         else outbox.silentSinceMs = this.#node.clock.monoMs();
         for (const [at, { told }] of batch.entries()) told(answer?.counts[at] ?? 0);
       }
     } finally {
       this.#outboxes.delete(id);
     }
+  }
+
+  #drop(id: NodeId, publications: readonly Publication[]): void {
+    this.counters.dropped += publications.length;
+    this.#noteLoss(id, publications);
+  }
+
+  #noteLoss(id: NodeId, channels: readonly ChannelName[]): void {
+    const known = this.#unreported.get(id);
+    const lost = known ?? new LostChannels();
+    lost.add(channels);
+    if (known !== undefined) return;
+    this.#unreported.set(id, lost);
+    void unattended(this.#node.logger, "lost_messages_not_reported", () => this.#report(id, lost));
+  }
+
+  /** Tries until the member has acknowledged all its losses, or has left the cluster. */
+  async #report(id: NodeId, lost: LostChannels): Promise<void> {
+    const node = this.#node;
+    try {
+      while (!lost.isEmpty && !this.#isStopped && node.view.planned.has(id)) {
+        if (lacks(node.cluster.versions.of(id), "lostMessages")) return;
+        if (node.view.isUp(id)) {
+          const channels = lost.take();
+          const answer = await this.#ask(id, { kind: "lost", channels }, BATCH_TIMEOUT_MS);
+          if (answer === undefined) lost.add(channels);
+        }
+        await node.clock.sleep(REPORT_EVERY_MS);
+      }
+    } finally {
+      this.#unreported.delete(id);
+    }
+  }
+
+  #disconnectMissed(): void {
+    if (!this.#mayDisconnect) return;
+    const channels = this.#missed.take();
+    const count = this.disconnect(channels.length < LOST_CHANNELS_MAX ? channels : undefined);
+    if (count === 0) return;
+    this.counters.cutOff += count;
+    this.#node.logger.warn("subscribers_missed_messages", { disconnected: count });
+    this.#mayDisconnect = false;
+    this.#node.clock.after(DISCONNECT_EVERY_MS, () => {
+      this.#mayDisconnect = true;
+      this.#disconnectMissed();
+    });
   }
 
   override async count(of: string, channels: readonly string[]): Promise<readonly number[]> {
@@ -204,6 +290,11 @@ export class SharedChannels extends Channels {
         counts: [],
         names: await super.names(question.of, question.bucket, question.prefix),
       };
+    if (question.kind === "lost") {
+      this.#missed.add(question.channels);
+      this.#disconnectMissed();
+      return { counts: [], names: [] };
+    }
     if (question.sequence <= (this.#sequences.get(from) ?? 0)) return { counts: [], names: [] };
     this.#sequences.set(from, question.sequence);
     return { counts: question.publications.map((each) => this.deliver(each)), names: [] };
