@@ -136,17 +136,19 @@ function entryFrom(options: Options, sha256: string): TokenEntry {
   };
 }
 
-/** Several buckets, or several prefixes of one. */
+/** Several prefixes with several buckets could mean pairs or all combinations, so they are refused. */
 function scopesFrom(options: Options): NonNullable<TokenEntry["scopes"]> {
   const [buckets, prefixes] = [allOf(options["bucket"]), allOf(options["prefix"])];
   if (prefixes.length === 0) return buckets.map((bucket) => ({ bucket: checkBucket(bucket) }));
-  if (buckets.length === 1)
-    return prefixes.map((prefix) => ({ bucket: checkBucket(buckets[0]!), prefix }));
+  if (buckets.length === 1 || (buckets.length > 1 && prefixes.length === 1))
+    return buckets.flatMap((bucket) =>
+      prefixes.map((prefix) => ({ bucket: checkBucket(bucket), prefix })),
+    );
   throw new HutchError(
     "usage",
     buckets.length === 0
       ? "Cannot use --prefix alone; pass the --bucket that it is in"
-      : "Cannot use --prefix with several buckets; pass one --bucket with it",
+      : "Cannot use several prefixes with several buckets; pass one --bucket, or one --prefix",
   );
 }
 

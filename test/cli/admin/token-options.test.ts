@@ -51,8 +51,15 @@ test("what is given several times means all of it", () => {
       { bucket: "a", prefix: "us/" },
     ],
   });
-  const unclear = { role: ["read"], bucket: ["a", "b"], prefix: ["eu/"] };
-  expect(() => rolesAndPlaces(unclear)).toThrow("pass one --bucket with it");
+  expect(rolesAndPlaces({ role: ["read"], bucket: ["a", "b"], prefix: ["eu/"] })).toEqual({
+    roles: ["read"],
+    scopes: [
+      { bucket: "a", prefix: "eu/" },
+      { bucket: "b", prefix: "eu/" },
+    ],
+  });
+  const unclear = { role: ["read"], bucket: ["a", "b"], prefix: ["eu/", "us/"] };
+  expect(() => rolesAndPlaces(unclear)).toThrow("pass one --bucket, or one --prefix");
   expect(existsSync(several)).toBe(false);
 });
 
