@@ -60,9 +60,18 @@ export function harmless(text: string): string {
   return parts.map((part, index) => (index % 2 === 0 ? visible(part) : part)).join("");
 }
 
+let lastLineWritten: Promise<unknown> = Promise.resolve();
+
 /** Prints one line of the result. */
 export function print(line = ""): void {
-  process.stdout.write(`${harmless(line)}\n`);
+  const text = `${harmless(line)}\n`;
+  lastLineWritten = new Promise((resolve) => process.stdout.write(text, resolve));
+}
+
+/** Waits for the reader of standard output. A loop that prints without it fills the memory when a pipe stalls. */
+export async function outputDrained(): Promise<void> {
+  // Bun does not set `writableNeedDrain` for a full pipe.
+  await lastLineWritten;
 }
 
 let isPassingLineShown = false;

@@ -12,7 +12,7 @@ import { isAwayOrBusy } from "../../client/transport/retry.ts";
 import { connect } from "./connect.ts";
 import { EXIT } from "./exit-codes.ts";
 import { AlternateScreen, printAnswer, terminalWidth } from "./screen.ts";
-import { note, print, styled, visible } from "./terminal.ts";
+import { note, outputDrained, print, styled, visible } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
 
 /** A paused node accepts requests but never responds, so the next address is tried after this time. */
@@ -54,6 +54,7 @@ export async function watch(picture: Picture, isJson: boolean): Promise<void> {
       const lines = await pictureOrProblem(picture);
       if (screen !== undefined) screen.draw(lines);
       else for (const line of isJson || lines.length === 0 ? lines : [...lines, ""]) print(line);
+      await outputDrained();
       await Bun.sleep(WATCH_INTERVAL_MS);
     }
   } finally {

@@ -8,7 +8,7 @@ import { HutchError } from "../../base/errors.ts";
 import type { Reading, SiblingAnswer, WriteOptions, Written } from "../../client/client.ts";
 import { Incoming } from "../../client/operations/download.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
-import { asCalled, note, print, styled, visible } from "../console/terminal.ts";
+import { asCalled, note, outputDrained, print, styled, visible } from "../console/terminal.ts";
 import { sizeText } from "../console/table.ts";
 import { type Options, allValues, wholeNumber } from "../console/option-values.ts";
 import { checkBucket, connect, splitAddress } from "../console/connect.ts";
@@ -199,6 +199,7 @@ export async function listKeys(place: string, options: Options): Promise<void> {
     if (page.partial) tellGaps();
     for (const prefix of page.prefixes ?? []) showPrefix(prefix, options);
     for (const listed of page.keys) showListed(listed, options);
+    await outputDrained();
     wanted -= page.keys.length + (page.prefixes?.length ?? 0);
     cursor = page.complete ? undefined : page.cursor || undefined;
     if (cursor === undefined) left.shift();
@@ -261,7 +262,7 @@ export async function watchBucket(place: string, options: Options): Promise<void
   const isJson = options["json"] === true;
   const since = textOption(options, "since");
   let isSilent = !isJson && process.stdout.isTTY === true;
-  for await (const line of connect(options).watch(bucket, { prefix, since, withValues: isJson }))
+  for await (const line of connect(options).watch(bucket, { prefix, since, withValues: isJson })) {
     if (isOutside(line, wanted)) continue;
     else if (isJson) print(JSON.stringify(line));
     else if (line.id === undefined && line.ready === undefined) print(changeText(line));
@@ -270,6 +271,8 @@ export async function watchBucket(place: string, options: Options): Promise<void
       note(styled("dim", `watching ${place}, until Ctrl-C`, process.stderr));
       isSilent = false;
     }
+    await outputDrained();
+  }
 }
 
 function commonStart(a: string, b: string): string {
