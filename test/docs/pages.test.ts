@@ -19,6 +19,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/import.md": ["docs/operations.test.ts", "docs/from-redis.test.ts"],
   "docs/install.md": ["ops/install-page.test.ts"],
   "docs/large-values.md": ["docs/large-values.test.ts"],
+  "docs/live-page.md": ["docs/live-page.test.ts"],
   "docs/merging.md": ["e2e/client/merging-examples.test.ts"],
   "docs/modelling.md": ["docs/large-values.test.ts"],
   "docs/operations.md": ["docs/operations.test.ts"],

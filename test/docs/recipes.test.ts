@@ -10,7 +10,6 @@ import { findUser, setEmail } from "../../examples/shop/email.ts";
 import { limit } from "../../examples/shop/limit.ts";
 import { type DevNode, start } from "../../src/cli/dev/start.ts";
 import { HutchClient, SiblingsError } from "../../src/client/index.ts";
-import { WATCHERS_MAX } from "../../src/http/exchange/services.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { hutch } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
@@ -75,11 +74,10 @@ async function startShop(more: object, command = COMMANDS.Bun) {
   return { url, printed, [Symbol.asyncDispose]: stop };
 }
 
-test("the page gives exactly the files of the example, and the real limit of watches", () => {
+test("the page gives exactly the files of the example", () => {
   const names = readdirSync(join(ROOT, "examples/shop"));
   const sources = names.map((name) => [name, pageText(`examples/shop/${name}`)]);
   expect(Object.fromEntries(files)).toEqual(Object.fromEntries(sources));
-  expect(text).toContain(`${WATCHERS_MAX} watches at once and ${WATCHERS_MAX / 2} from one token`);
 });
 
 test("the shop starts its own node, and refuses request 301 of a minute", async () => {
