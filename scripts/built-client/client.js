@@ -3071,8 +3071,10 @@ function isAwayOrBusy(thrown) {
 var SILENT_MS = 1e4;
 var PAUSE_MS_MIN = 100;
 var PAUSE_MS_MAX = 5000;
+var CUTS_MAX = 3;
 async function* watchLines(open, platform, since, signal) {
   const beginning = new Beginning;
+  const progress = new Progress;
   let marker = since;
   let hasHeard = false;
   for (let pauseMs = PAUSE_MS_MIN;; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
@@ -3082,6 +3084,7 @@ async function* watchLines(open, platform, since, signal) {
         pauseMs = PAUSE_MS_MIN;
         if (marker === "0")
           yield* beginning.hear(line);
+        progress.note(line, marker);
         marker = line.id ?? marker;
         yield line;
       }
@@ -3090,8 +3093,32 @@ async function* watchLines(open, platform, since, signal) {
       if (!hasHeard || !isAwayOrBusy(thrown))
         throw thrown;
     }
+    progress.connectionEnded();
     beginning.again();
     await sleep(platform, pauseMs, signal);
+  }
+}
+
+class Progress {
+  #hasAdvanced = false;
+  #changeCount = 0;
+  #changeCountMax = 0;
+  #cutCount = 0;
+  note({ id, ready }, marker) {
+    if (id === undefined && !ready)
+      this.#changeCount++;
+    else if (id !== marker)
+      this.#hasAdvanced = true;
+  }
+  connectionEnded() {
+    const count = this.#changeCount;
+    if (this.#hasAdvanced)
+      this.#changeCountMax = 0;
+    else if (count > this.#changeCountMax)
+      [this.#changeCountMax, this.#cutCount] = [count, 1];
+    else if (count > 0 && ++this.#cutCount === CUTS_MAX)
+      throw new RequestError("unavailable", `Cannot watch: ${CUTS_MAX} connections broke within ${this.#changeCountMax} keys; ` + "raise the limits of the proxy, or watch a prefix");
+    [this.#hasAdvanced, this.#changeCount] = [false, 0];
   }
 }
 
@@ -3334,11 +3361,15 @@ async function inRoom({ fetchLimit }, request) {
 function countWatch({ platform, pool }, signal) {
   const { fetchLimit } = platform;
   const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
-  if (!fetchLimit || place.startsWith("https:"))
+  if (!fetchLimit)
     return;
   const count = watchCounts.get(place) ?? 0;
-  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
-    throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`);
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1)) {
+    const advice = `the last request of ${fetchLimit.name}; watch a prefix`;
+    if (!place.startsWith("https:"))
+      throw new RequestError("bad-config", `Cannot watch: ${count} are open, and it would take ${advice}`);
+    platform.warn?.(`without a proxy with HTTP/2, calls hang because watches take ${advice}`);
+  }
   watchCounts.set(place, count + 1);
   let isCounted = true;
   const leave = () => {

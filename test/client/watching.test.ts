@@ -56,3 +56,25 @@ test("what went between two beginnings is told as deleted", async () => {
   expect(lines).toContainEqual({ key: "a", deleted: true });
   expect(lines.filter(({ deleted }) => deleted)).toHaveLength(1);
 });
+
+const changes = (count) => Array.from({ length: count }, (_, at) => `{"key":"${at}"}\n`).join("");
+
+test.each([
+  ["an initial copy", "0", changes(6)],
+  ["a backlog", "7", `{"id":"7"}\n${changes(6)}`],
+])("%s that is always cut fails after three connections", async (_, since, text) => {
+  const source = sourceOf(...Array(9).fill(text));
+  await expect(linesOf(source, since)).rejects.toThrow("3 connections broke within 6 keys");
+  expect(source.asked).toHaveLength(3);
+});
+
+test.each([
+  ["get further", (at) => changes(at + 1)],
+  ["advance the marker", (at) => `${changes(2)}{"id":"${at + 1}"}\n`],
+  ["reach the end of the backlog", () => `{"id":"7"}\n${changes(2)}{"ready":true}\n`],
+  ["deliver nothing", (at) => changes(at === 0 ? 2 : 0)],
+])("connections that %s may break any number of times", async (_, textOf) => {
+  const source = sourceOf(...Array.from({ length: 9 }, (_, at) => textOf(at)));
+  await linesOf(source, "0");
+  expect(source.asked).toHaveLength(10);
+});

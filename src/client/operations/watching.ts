@@ -4,6 +4,7 @@
  */
 
 import { HutchError } from "../../base/errors.ts";
+import { RequestError } from "../values/errors.ts";
 import type { ListedJson } from "../wire/listing.ts";
 import { type Platform, sleep, whenAborted } from "../platform/platform.ts";
 import { isAwayOrBusy } from "../transport/retry.ts";
@@ -12,6 +13,8 @@ import { isAwayOrBusy } from "../transport/retry.ts";
 const SILENT_MS = 10_000;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 5000;
+/** A watch fails when this many connections in a row break inside the same backlog, and get no further. */
+const CUTS_MAX = 3;
 
 export interface WatchLine extends Partial<ListedJson> {
   readonly deleted?: true;
@@ -36,6 +39,7 @@ export async function* watchLines(
   signal?: AbortSignal,
 ): AsyncGenerator<WatchLine, void, undefined> {
   const beginning = new Beginning();
+  const progress = new Progress();
   let marker = since;
   let hasHeard = false;
   for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
@@ -44,6 +48,7 @@ export async function* watchLines(
         hasHeard = true;
         pauseMs = PAUSE_MS_MIN;
         if (marker === "0") yield* beginning.hear(line);
+        progress.note(line, marker);
         marker = line.id ?? marker;
         yield line;
       }
@@ -51,8 +56,35 @@ export async function* watchLines(
       signal?.throwIfAborted();
       if (!hasHeard || !isAwayOrBusy(thrown)) throw thrown;
     }
+    progress.connectionEnded();
     beginning.again();
     await sleep(platform, pauseMs, signal);
+  }
+}
+
+/** Notices a watch that would repeat the start of its backlog for ever. A connection without changes is an outage. */
+class Progress {
+  #hasAdvanced = false;
+  #changeCount = 0;
+  #changeCountMax = 0;
+  #cutCount = 0;
+
+  note({ id, ready }: WatchLine, marker: string): void {
+    if (id === undefined && !ready) this.#changeCount++;
+    else if (id !== marker) this.#hasAdvanced = true;
+  }
+
+  connectionEnded(): void {
+    const count = this.#changeCount;
+    if (this.#hasAdvanced) this.#changeCountMax = 0;
+    else if (count > this.#changeCountMax) [this.#changeCountMax, this.#cutCount] = [count, 1];
+    else if (count > 0 && ++this.#cutCount === CUTS_MAX)
+      throw new RequestError(
+        "unavailable",
+        `Cannot watch: ${CUTS_MAX} connections broke within ${this.#changeCountMax} keys; ` +
+          "raise the limits of the proxy, or watch a prefix",
+      );
+    [this.#hasAdvanced, this.#changeCount] = [false, 0];
   }
 }
 

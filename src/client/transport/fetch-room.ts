@@ -32,7 +32,7 @@ export async function inRoom<Result>(
 
 /**
  * Counts a watch until the returned function is called, or its signal aborts: its reader may never resume it. Throws if
- * it would take the last request.
+ * it would take the last request, or warns where that is uncertain.
  */
 export function countWatch(
   { platform, pool }: TransportOptions,
@@ -40,14 +40,18 @@ export function countWatch(
 ): (() => void) | undefined {
   const { fetchLimit } = platform;
   const place = fetchLimit?.isPerNode ? pool.firstUrl : "";
-  // With TLS a browser may use HTTP/2, which has no such limit.
-  if (!fetchLimit || place.startsWith("https:")) return undefined;
+  if (!fetchLimit) return undefined;
   const count = watchCounts.get(place) ?? 0;
-  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1))
-    throw new RequestError(
-      "bad-config",
-      `Cannot watch: ${count} are open, and it would take the last request of ${fetchLimit.name}; watch a prefix`,
-    );
+  if (count > 0 && count + 1 >= fetchLimit.count * (place ? pool.size : 1)) {
+    const advice = `the last request of ${fetchLimit.name}; watch a prefix`;
+    if (!place.startsWith("https:"))
+      throw new RequestError(
+        "bad-config",
+        `Cannot watch: ${count} are open, and it would take ${advice}`,
+      );
+    // Nodes speak HTTP/1.1 with TLS too, but this may be a proxy, and `fetch` does not tell its protocol.
+    platform.warn?.(`without a proxy with HTTP/2, calls hang because watches take ${advice}`);
+  }
   watchCounts.set(place, count + 1);
   let isCounted = true;
   const leave = (): void => {

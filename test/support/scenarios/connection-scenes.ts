@@ -142,6 +142,22 @@ export const CONNECTION_SCENES: Readonly<Record<string, () => Promise<void>>> = 
     await Promise.all(watches.map((watch) => watch.return()));
   },
 
+  async "over TLS, the watch that may take a browser's last connection opens with a warning"() {
+    const warnings: string[] = [];
+    const fetchLimit = { count: 6, name: "HTTP/1.1", isPerNode: true };
+    const { bucket } = setUp(() => reply(200, '{"key":"k","deleted":true}\n'), {
+      urls: ["https://127.0.0.1:1"],
+      platform: { fetchLimit, warn: (message) => warnings.push(message) },
+    });
+    const watches = Array.from({ length: 6 }, () => bucket.watch());
+    for (const watch of watches) {
+      assert.deepEqual(warnings, []);
+      await watch.next();
+    }
+    assert.match(warnings.join(), /proxy with HTTP\/2/);
+    await Promise.all(watches.map((watch) => watch.return()));
+  },
+
   async "the edge runtime needs neither process nor setImmediate"() {
     let hasRun = false;
     Reflect.set(globalThis, "EdgeRuntime", "edge-runtime");
