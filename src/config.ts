@@ -203,6 +203,9 @@ export const SETTINGS = {
   valueBytesMax: setting("requests", size("1", "1TiB"), bytes("1TiB"),
     "The upper bound for the bucket property valueBytesMax, which is 1 MiB by default. A request holds a value of " +
     "up to 16 MiB in memory. Buckets that allow more stream values above 1 MiB in chunks."),
+  watchesMax: setting("requests", count(0, 1_000_000), 0,
+    "The most open watches, of which one token may hold half. 0 means 10,000, but at most half of the file " +
+    "descriptors and one for each 64 KiB of memory-limit, and at least 256."),
   idleTimeoutMs: setting("requests", duration("1s", "255s"), ms("75s"),
     "A connection that sends nothing for this long is closed, even during a request. Keep it above the idle timeout " +
     "of any proxy in front, which is often 60 s. It counts in whole seconds."),

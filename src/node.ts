@@ -351,6 +351,7 @@ function appOptionsOf(
       keyBytesMax: config.keyBytesMax,
       redisKeyBytesMax: config.redisKeyBytesMax,
       valueBytesMax: config.valueBytesMax,
+      watchesMax: config.watchesMax,
       requestTimeoutMs: config.requestTimeoutMs,
       requestTimeoutMsMax: config.requestTimeoutMaxMs,
     },

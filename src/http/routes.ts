@@ -214,7 +214,7 @@ const manyKeysRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/watch/{bucket}",
     role: "read",
-    cost: { kind: "stream" },
+    // It has no `cost`: thousands may wait for a slow node as they open, and would hold all slots of admission.
     summary: "Stream the changes of a bucket, from now or from an earlier time",
     headers: WATCH_HEADERS,
     query: WATCH_QUERY,

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type { WatchRequest } from "../../src/quorum/operation.ts";
+import { watchLimit } from "../../src/http/exchange/watch-streams.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
 
 const WATCH = "GET /v1/watch/demo";
-const WATCHERS_MAX = 256;
+const WATCHERS_MAX = 300;
 
 /** What the node was asked for. */
 async function askedBy(
@@ -31,6 +32,34 @@ describe("GET /v1/watch/{bucket}", () => {
     expect(change).toMatch(/^event: change\ndata: \{"key":"a","etag":"\\"/);
     expect(ready).toBe("event: ready\ndata: {}");
     expect(id).toBe("id: 1770091506789");
+  });
+
+  test("repeats the last id in each event, for readers that ignore a frame without data", async () => {
+    const f = fixture();
+    f.kv.watch = async () =>
+      (async function* events() {
+        yield [{ kind: "marker", marker: "7" }, { kind: "ready" }];
+      })();
+    expect(await (await f.send(WATCH)).text()).toBe("id: 7\n\nevent: ready\ndata: {}\nid: 7\n\n");
+  });
+
+  test("the limit follows memory and descriptors, and is never below that of 0.6.0", () => {
+    const limits = [watchLimit(2 ** 28), watchLimit(2 ** 40, 1024), watchLimit(2 ** 40, 300)];
+    expect(watchLimit()).toBe(10_000);
+    expect(limits).toEqual([4096, 512, 256]);
+  });
+
+  test("a stalled client loses its place when memory is short", async () => {
+    const memory = { isOver: false };
+    const f = fixture({ memory, limits: { watchesMax: 1 } });
+    await f.send(WATCH);
+    await new Promise(setImmediate);
+    f.clock.advance(3000);
+    await problemOf(await f.send(WATCH), 503, "overloaded");
+    memory.isOver = true;
+    f.clock.advance(1000);
+    memory.isOver = false;
+    expect((await f.send(WATCH)).status).toBe(200);
   });
 
   test("tells the same as lines", async () => {
@@ -84,7 +113,7 @@ describe("GET /v1/watch/{bucket}", () => {
   });
 
   test("one watcher too many is overloaded, and who goes makes room", async () => {
-    const f = fixture();
+    const f = fixture({ limits: { watchesMax: WATCHERS_MAX } });
     const open = (): Promise<Response> => f.send(WATCH);
     const responses = await Promise.all(Array.from({ length: WATCHERS_MAX }, open));
     await problemOf(await open(), 503, "overloaded");

@@ -653,10 +653,9 @@ const WATCHING: readonly PlantedBug[] = [
     edits: [
       FINE_CLOCK,
       {
-        file: "cluster/whole-buckets/watching/feed-follower.ts",
-        find: "    this.open.push(answer);\n",
-        replace:
-          "    this.open.push(answer);\n    if (answer.reachedMs > 0) this.toldMs = answer.reachedMs;\n",
+        file: "cluster/whole-buckets/watching/watcher.ts",
+        find: "this.pending.oldest?.marker ?? this.position",
+        replace: "this.position",
       },
     ],
   },
@@ -667,8 +666,8 @@ const WATCHING: readonly PlantedBug[] = [
     edits: [
       FINE_CLOCK,
       {
-        file: "cluster/whole-buckets/watching/watch.ts",
-        find: "new Marker(ms, new Map(behind.map(({ node, toldMs }) => [node, toldMs])))",
+        file: "cluster/whole-buckets/watching/bucket-feed.ts",
+        find: "new Marker(ms, new Map(behind.map(({ node, atMs }) => [node, atMs])))",
         replace: "new Marker(ms, new Map())",
       },
     ],

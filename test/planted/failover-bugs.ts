@@ -89,8 +89,8 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     "cut-off-watch-goes-on",
     "A watch stays on a node that is cut off.",
     "http/keys/watch-routes",
-    "while (!isCutOff(exchange))",
-    "while (true)",
+    "!isCutOff(this.#exchange)",
+    "true",
   ),
   bug(
     "dismissed-without-id",

@@ -44,9 +44,24 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
   ]),
   bug("large-values-left-out", "A watch drops the values that do not fit into a round.", 0, [
     "cluster/whole-buckets/watching/watch.ts",
-    "named.splice(fitCount)) this.#queueAgain(text, one)",
-    "named.splice(fitCount)) one.told()",
+    "pending.endRound(again, unreadable)",
+    "pending.endRound([], unreadable)",
   ]),
+  bug("joins-narrow-poll", "A watch joins without widening the prefix of the polls.", 0, [
+    "cluster/whole-buckets/watching/bucket-feed.ts",
+    "commonPrefix([this, watcher])",
+    "this.prefix",
+  ]),
+  bug(
+    "delivery-hides-change",
+    "A state that one watch has received is hidden from one that joins later.",
+    0,
+    [
+      "cluster/whole-buckets/watching/watcher.ts",
+      "this.id = ++nodes.lastWatchId;",
+      "this.id = since === undefined ? ++nodes.lastWatchId : nodes.lastWatchId;",
+    ],
+  ),
   bug("moved-keys-repeated", "A new replica reports all that it receives.", 1, [
     MOVED,
     "sequence <= move.endSequence &&",

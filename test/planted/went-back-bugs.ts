@@ -46,7 +46,7 @@ export const WENT_BACK: readonly PlantedBug[] = [
     replace: "return ms < 0;",
   }),
   bug("duration-resumes", "A watch since a duration is refused for a loss before its start.", {
-    file: "cluster/whole-buckets/watching/watch.ts",
+    file: "cluster/whole-buckets/watching/watcher.ts",
     find: "? nodes.nowMs : 0",
     replace: "? 1 : 0",
   }),

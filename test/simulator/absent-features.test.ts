@@ -131,8 +131,10 @@ test("a watch on an absent member misses no write to the nodes that have joined 
   // These come last, because a key that cannot be read at a quorum holds the marker back.
   expectEach(each(cluster, AWAY, "PUT b/own-", "ONE", "x"), 204);
   comeBack(cluster);
+  // The member has ended its watches when it was cut off.
+  const back = watch(cluster, AWAY, `?since=${encodeURIComponent(away.id)}`);
   cluster.world.run(3000);
   const written = KEYS.flatMap((key) => [`own-${key}`, `new-${key}`]);
   const missedBy = ({ keys }) => written.filter((key) => !keys.has(key));
-  expect([near, away, resumed].map(missedBy)).toEqual([[], [], []]);
+  expect([near, back, resumed].map(missedBy)).toEqual([[], [], []]);
 }, 60_000);

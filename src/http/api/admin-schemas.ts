@@ -292,6 +292,7 @@ export const ADMIN_SCHEMAS = {
       reads: NUMBER,
       writes: NUMBER,
       deletes: NUMBER,
+      listings: optional(NUMBER),
       refused: NUMBER,
       failed: NUMBER,
     }),

@@ -13,9 +13,9 @@ export interface LiveSample {
   readonly atMs: number;
   readonly cluster: ClusterSummary;
   readonly nodes: readonly NodeSummary[];
-  /** Single-key operations that the reporting node served, per second since the previous sample. */
+  /** Single-key operations and listings that the reporting node served, per second since the previous sample. */
   readonly rates: LiveRates;
-  /** The latencies of the same operations in the same interval. */
+  /** The latencies of the single-key operations in the same interval. */
   readonly latency: { readonly read: LiveLatency; readonly write: LiveLatency };
   /** The hints held by all nodes. */
   readonly hints: readonly HeldForNode[];
@@ -27,6 +27,8 @@ export interface LiveSample {
   readonly hotKeys: HotKeyReport;
   /** PUTs without a context that replaced a value, on the reporting node since its start. */
   readonly replacedUnread: number;
+  /** Of the reporting node; absent before 0.7.0. */
+  readonly watches?: { readonly open: number; readonly late: number; readonly limit: number };
   /** Absent before 0.4.0, and on a node whose process is not measured. */
   readonly runtime?: LiveRuntime;
 }
@@ -42,6 +44,8 @@ export interface LiveRates {
   readonly reads: number;
   readonly writes: number;
   readonly deletes: number;
+  /** Pages of listings; absent before 0.7.0. */
+  readonly listings?: number;
   /** Problems from 400 to 499. */
   readonly refused: number;
   /** Problems from 500 on. */

@@ -62,7 +62,7 @@ export async function passOn(exchange: Exchange, name: string): Promise<Response
   const isStream = answer.body.length > 0 && headers.some(([, value]) => value === EVENTS);
   if (!isStream) return new Response(bodyOf(answer), head);
   const events = eventsOf(exchange, answer, () => others!.pass(name, passed));
-  return streamedAnswer(exchange, services.watchers, events, head);
+  return streamedAnswer(exchange, services.subscribers, events, head);
 }
 
 /** Statuses such as 204 allow none, not even an empty one. */

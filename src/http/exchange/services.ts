@@ -32,6 +32,7 @@ import { RequestIds } from "../request/request-context.ts";
 import { Turns } from "../../base/concurrency/turns.ts";
 import { Channels } from "../../redis/pubsub/channels.ts";
 import { Admission } from "../gate/admission.ts";
+import { WatchStreams, watchLimit } from "./watch-streams.ts";
 
 export interface AppOptions {
   readonly kv: KvApi;
@@ -76,8 +77,8 @@ export interface AppOptions {
   readonly auditSink?: AuditSink;
 }
 
-/** Each has some keys in memory, and costs the other nodes a request every two seconds. */
-export const WATCHERS_MAX = 256;
+/** Subscriptions over HTTP, and live feeds of other nodes. */
+export const SUBSCRIBERS_MAX = 256;
 /** The limit on downloads of large values, each with some MiB in memory. An upload counts as four. */
 export const TRANSFERS_MAX = 64;
 
@@ -89,6 +90,7 @@ export function httpServices(options: AppOptions) {
   const limits: HttpLimits = { ...DEFAULT_HTTP_LIMITS, ...options.limits };
   const counters = new HttpCounters(metrics);
   const requestIds = new RequestIds(random);
+  const watches = watchesOf(options, limits);
   const hotKeys = new HotKeys(clock);
   const slow = new SlowRequests(slowRequestMs, keyHash, clock, logger);
   const audit = new Audit(logger, clock, options.auditSink);
@@ -115,14 +117,14 @@ export function httpServices(options: AppOptions) {
     requestIds,
     hotAnswers: new HotAnswers(kv, counters, requestIds, access, memory),
     hotKeys,
-    live: new LiveFeed(kv, admin, counters, hotKeys, clock, logger, options.meter),
+    live: new LiveFeed(kv, admin, counters, hotKeys, watches, clock, logger, options.meter),
     history: new RateHistory(counters, clock, options.meter),
     /** For listeners to the live feed. */
     listeners: new AnswerPlaces(undefined, LISTENERS_MAX),
     /** For streaming responses. */
     streams: new AnswerPlaces(memory),
-    /** For watches. */
-    watchers: new AnswerPlaces(memory, WATCHERS_MAX),
+    watches,
+    subscribers: new AnswerPlaces(memory, SUBSCRIBERS_MAX),
     /** For values that are held until a response with them is sent. */
     values: new AnswerPlaces(memory),
     /** For transfers of large values. */
@@ -135,6 +137,23 @@ export function httpServices(options: AppOptions) {
     scripts: options.scripts ?? new Scripts(),
     channels: options.channels ?? new Channels(),
   } as const;
+}
+
+function watchesOf(
+  { kv, clock, memory, meter, metrics }: AppOptions,
+  limits: HttpLimits,
+): WatchStreams {
+  const limit =
+    limits.watchesMax || watchLimit(memory?.limitBytes, meter?.openFileUsage?.()?.limit);
+  const watches = new WatchStreams(clock, memory, limit);
+  metrics?.gauge("hutch_watches_open", "Open watches", () => watches.openCount);
+  metrics?.gauge("hutch_watches_limit", "The most watches that this node takes", () => limit);
+  metrics?.gauge(
+    "hutch_watches_late",
+    "Watches that receive their initial copy, catch up from a marker, or wait for a stalled client",
+    () => kv.listings.lateWatchCount ?? 0,
+  );
+  return watches;
 }
 
 function readGuardOf(room: BodyRoom, turns: Turns, clock: Clock): ReadGuard {

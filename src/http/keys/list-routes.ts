@@ -78,6 +78,7 @@ export async function listKeys(exchange: Exchange): Promise<Response> {
 
 function pageOf({ bucket, services }: Exchange, request: ListRequest): Promise<ListPage> {
   if (request.withValues) services.values.requireMemory();
+  services.counters.listingPages++;
   return services.kv.listings.list(bucket, request);
 }
 

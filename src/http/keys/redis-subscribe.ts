@@ -40,7 +40,7 @@ class EventSink implements MessageSink {
   }
 }
 
-/** Takes one of the node's slots for watchers. @throws CommandError, HutchError */
+/** Takes one of the node's slots for subscribers. @throws CommandError, HutchError */
 export function subscribeAnswer(
   exchange: Exchange,
   scope: ChannelScope,
@@ -51,7 +51,7 @@ export function subscribeAnswer(
   if (exchange.request.method === "HEAD") return new Response(null, { headers });
   const sink = new EventSink();
   const subscriber = new Subscriber(scope, sink);
-  const release = exchange.services.watchers.take(exchange.grant?.id);
+  const release = exchange.services.subscribers.take(exchange.grant?.id);
   try {
     for (const frame of subscriber.subscribe(kind, names)) sink.push(frame, 0);
   } catch (thrown) {

@@ -7,21 +7,21 @@
  *
  * An `id` stands alone in its frame: browsers keep it, and raise no event for it. It keeps the
  * connection alive, too. While a bucket with many deleted keys is scanned there is none yet, and
- * empty lines do that.
+ * empty lines do that. Each event repeats the last id, because npm's `eventsource` ignores a frame without data.
  *
  * A node that is cut off sees no changes, so it ends its watches, and their clients resume on another node.
  */
 import { z } from "zod";
-import { EMPTY_BYTES, utf8 } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
-import type { Clock } from "../../ports/clock.ts";
 import type { WatchEvent, WatchEvents, WatchRequest } from "../../quorum/operation.ts";
 import { eventHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { checkOptions } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
-import { NDJSON_TYPE, streamOf } from "../exchange/streams.ts";
+import { NDJSON_TYPE } from "../exchange/streams.ts";
+import type { WatchClient } from "../exchange/watch-streams.ts";
 import { requireType } from "../text/accept.ts";
 import { parseInstant } from "../../base/text/dates.ts";
 import { keyMember } from "../text/problem.ts";
@@ -48,16 +48,15 @@ export const WATCH_HEADERS = z.object({
     ),
 });
 
-/** Clients wait some seconds for the beginning of a response, and then for each piece of it. */
-const SILENT_MS = 2000;
 /** An `EventSource` that was sent away connects again after this time. */
 const RETRY_MS = 1000;
-const EMPTY_LINE = utf8("\n");
 
-/** An event as text. */
-type Framing = (event: WatchEvent) => string;
+type Change = Extract<WatchEvent, { readonly kind: "change" }>;
+/** All watches of a key deliver the same event. */
+const JSON_OF_CHANGE = new WeakMap<Change, string>();
 
 export async function watchBucket(exchange: Exchange): Promise<Response> {
+  await exchange.services.watches.untilTurn();
   const bucket = bucketOf(exchange, "/v1/watch/");
   const type = requireType(exchange.header("accept"), [EVENT_STREAM, NDJSON_TYPE]);
   checkOptions(exchange, bucket);
@@ -69,21 +68,8 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   const headers = eventHeaders(exchange, type);
   if (exchange.request.method === "HEAD") return new Response(null, { headers });
   if (isCutOff(exchange)) return new Response(dismissal(exchange, type, start.since), { headers });
-  const { kv, watchers } = exchange.services;
-  const release = watchers.take(exchange.grant?.id);
-  let events: WatchEvents;
-  try {
-    events = await kv.listings.watch(bucket, { prefix, ...start, withValues });
-  } catch (thrown) {
-    release();
-    throw thrown;
-  }
-  const text = textOf(exchange, events, prefix, type === NDJSON_TYPE ? lineOf : frameOf);
-  const body = streamOf(exchange, [], text, () => {
-    release();
-    // It may be in the middle of a wait, or not have begun.
-    void events.return();
-  });
+  const client = new HttpWatch(exchange, bucket, { prefix, ...start, withValues }, type);
+  const body = await exchange.services.watches.open(client);
   exchange.allowSilence(0);
   return new Response(body, { headers });
 }
@@ -117,54 +103,55 @@ function sinceOf(exchange: Exchange): Pick<WatchRequest, "since" | "isDuration">
   );
 }
 
-/** Produces the text only as fast as it is read. */
-async function* textOf(
-  exchange: Exchange,
-  events: WatchEvents,
-  prefix: Uint8Array,
-  framing: Framing,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  const { clock } = exchange.services;
-  while (!isCutOff(exchange)) {
-    const next = events.next();
-    let found = await soon(next, clock);
-    while (found === undefined) {
-      if (isCutOff(exchange)) return;
-      yield EMPTY_LINE;
-      found = await soon(next, clock);
+class HttpWatch implements WatchClient {
+  readonly #exchange: Exchange;
+  readonly #bucket: string;
+  readonly #request: WatchRequest;
+  readonly #type: string;
+  #idLine = "";
+
+  constructor(exchange: Exchange, bucket: string, request: WatchRequest, type: string) {
+    this.#exchange = exchange;
+    this.#bucket = bucket;
+    this.#request = request;
+    this.#type = type;
+  }
+
+  get token(): string | undefined {
+    return this.#exchange.grant?.id;
+  }
+
+  open(): Promise<WatchEvents> {
+    return this.#exchange.services.kv.listings.watch(this.#bucket, this.#request);
+  }
+
+  mayGoOn(): boolean {
+    return !isCutOff(this.#exchange) && this.#exchange.mayGoOn(this.#request.prefix);
+  }
+
+  encode(event: WatchEvent): string {
+    if (this.#type === NDJSON_TYPE) return `${lineOf(event)}\n`;
+    if (event.kind === "marker") {
+      this.#idLine = `id: ${event.marker}\n`;
+      return `${this.#idLine}\n`;
     }
-    if (found.done === true || !exchange.mayGoOn(prefix)) return;
-    yield utf8(found.value.map(framing).join(""));
+    const data = event.kind === "ready" ? "{}" : lineOf(event);
+    return `event: ${event.kind}\ndata: ${data}\n${this.#idLine}\n`;
+  }
+
+  failed(thrown: unknown): void {
+    const { services, id } = this.#exchange;
+    services.logger.error("stream_failed", { requestId: id, message: String(thrown) });
   }
 }
 
-/** `undefined` where it takes longer. */
-function soon<Value>(next: Promise<Value>, clock: Clock): Promise<Value | undefined> {
-  const late = Promise.withResolvers<undefined>();
-  const timer = clock.after(SILENT_MS, () => late.resolve(undefined));
-  return Promise.race([next, late.promise]).finally(() => timer.cancel());
-}
-
-function frameOf(event: WatchEvent): string {
-  if (event.kind === "marker") return `id: ${event.marker}\n\n`;
-  const data = event.kind === "ready" ? {} : changeJson(event);
-  return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
-}
-
 function lineOf(event: WatchEvent): string {
-  return `${JSON.stringify(lineJson(event))}\n`;
+  if (event.kind === "change")
+    return JSON_OF_CHANGE.getOrInsertComputed(event, () => JSON.stringify(changeJson(event)));
+  return JSON.stringify(event.kind === "ready" ? { ready: true } : { id: event.marker });
 }
 
-function lineJson(event: WatchEvent): Record<string, unknown> {
-  if (event.kind === "change") return changeJson(event);
-  return event.kind === "ready" ? { ready: true } : { id: event.marker };
-}
-
-function changeJson({
-  key,
-  listed,
-  hasExpired,
-}: Extract<WatchEvent, { readonly kind: "change" }>): Record<string, unknown> {
+function changeJson({ key, listed, hasExpired }: Change): Record<string, unknown> {
   if (listed !== undefined) return listedJson(listed);
   return { ...keyMember(key), deleted: true, ...(hasExpired === true && { expired: true }) };
 }

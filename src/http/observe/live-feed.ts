@@ -33,11 +33,17 @@ const MANY_PARTITIONS_EVERY = 60;
 const LARGE_Q = 4096;
 const CHANGE_EVERY = 30;
 
+interface WatchCounts {
+  readonly openCount: number;
+  readonly limit: number;
+}
+
 export class LiveFeed {
   readonly #kv: KvApi;
   readonly #admin: AdminApi;
   readonly #counters: HttpCounters;
   readonly #hotKeys: HotKeys;
+  readonly #watches: WatchCounts;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #meter: ProcessMeter | undefined;
@@ -57,6 +63,7 @@ export class LiveFeed {
     admin: AdminApi,
     counters: HttpCounters,
     hotKeys: HotKeys,
+    watches: WatchCounts,
     clock: Clock,
     logger: Logger,
     meter?: ProcessMeter,
@@ -65,6 +72,7 @@ export class LiveFeed {
     this.#admin = admin;
     this.#counters = counters;
     this.#hotKeys = hotKeys;
+    this.#watches = watches;
     this.#clock = clock;
     this.#logger = logger;
     this.#meter = meter;
@@ -156,6 +164,11 @@ export class LiveFeed {
       repair: this.#repair,
       change: this.#change,
       hotKeys: this.#hotKeys.report(),
+      watches: {
+        open: this.#watches.openCount,
+        late: this.#kv.listings.lateWatchCount ?? 0,
+        limit: this.#watches.limit,
+      },
       replacedUnread: this.#kv.keys.counters.replacedUnread,
     };
   }

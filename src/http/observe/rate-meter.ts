@@ -13,24 +13,25 @@ const NOTHING = new Histogram();
 const NO_LATENCY: LiveLatency = { count: 0, p50: 0, p95: 0, p99: 0 };
 
 export class RateMeter {
-  readonly #kv: HttpCounters["kv"];
+  readonly #counters: HttpCounters;
   readonly #readsBefore: Histogram;
   readonly #writesBefore: Histogram;
   readonly #runtime: ProcessSampler | undefined;
   #before: Totals;
   #beforeMs: number;
 
-  constructor({ kv }: HttpCounters, nowMs: number, meter?: ProcessMeter) {
+  constructor(counters: HttpCounters, nowMs: number, meter?: ProcessMeter) {
     this.#runtime = meter && new ProcessSampler(meter);
-    this.#kv = kv;
+    this.#counters = counters;
+    const { kv } = counters;
     this.#readsBefore = kv.read.ok.since(NOTHING);
     this.#writesBefore = kv.write.ok.since(NOTHING);
-    this.#before = totalsOf(kv);
+    this.#before = totalsOf(counters);
     this.#beforeMs = nowMs;
   }
 
   measure(nowMs: number): Pick<LiveSample, "rates" | "latency" | "runtime"> {
-    const now = totalsOf(this.#kv);
+    const now = totalsOf(this.#counters);
     const before = this.#before;
     const seconds = Math.max(0.001, (nowMs - this.#beforeMs) / 1000);
     const rate = (name: keyof Totals): number =>
@@ -42,12 +43,13 @@ export class RateMeter {
         reads: rate("reads"),
         writes: rate("writes"),
         deletes: rate("deletes"),
+        listings: rate("listings"),
         refused: rate("refused"),
         failed: rate("failed"),
       },
       latency: {
-        read: takeLatency(this.#kv.read.ok, this.#readsBefore),
-        write: takeLatency(this.#kv.write.ok, this.#writesBefore),
+        read: takeLatency(this.#counters.kv.read.ok, this.#readsBefore),
+        write: takeLatency(this.#counters.kv.write.ok, this.#writesBefore),
       },
       ...(this.#runtime && { runtime: this.#runtime.measure() }),
     };
@@ -56,11 +58,13 @@ export class RateMeter {
 
 type Totals = Readonly<Record<keyof LiveRates, number>>;
 
-function totalsOf({ read, write, delete: deletion }: HttpCounters["kv"]): Totals {
+function totalsOf({ kv, listingPages }: HttpCounters): Totals {
+  const { read, write, delete: deletion } = kv;
   return {
     reads: read.ok.count,
     writes: write.ok.count,
     deletes: deletion.ok.count,
+    listings: listingPages,
     refused: read.refused.count + write.refused.count + deletion.refused.count,
     failed: read.failed.count + write.failed.count + deletion.failed.count,
   };

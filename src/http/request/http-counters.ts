@@ -56,6 +56,8 @@ const SIBLING_EDGES = [0, 1, 2, 3, 4, 6, 8, 12, 16, 24, 32, 50];
 export class HttpCounters {
   /** The durations of single-key operations. */
   readonly kv: Readonly<Record<Operation, OutcomeTimes>>;
+  /** For the dashboard. */
+  listingPages = 0;
   readonly clientAborted: Counter;
   readonly slowBodies: Counter;
   /** Values and tombstones that a read has found. */

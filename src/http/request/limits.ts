@@ -19,6 +19,8 @@ export const DEFAULT_HTTP_LIMITS = {
   contextBytesMax: 8 * 1024,
   /** Names and values of `X-Meta-*` together; above: 431 `metadata-too-large`. */
   metadataBytesMax: 4 * 1024,
+  /** Open watches; above: 503 `overloaded`. 0 follows the memory and the file descriptors. */
+  watchesMax: 0,
   /** Parameters in a query; above: 400 `bad-request`. */
   queryParametersMax: 16,
   /** Operations of one batch; above: 413. */

@@ -67,7 +67,7 @@ interface FactsProps {
 }
 
 function Facts({ sample, pointAgeMs }: FactsProps) {
-  const { cluster, nodes, disk, hints, repair } = sample;
+  const { cluster, nodes, disk, hints, repair, watches } = sample;
   const present = nodes.filter(({ state }) => state !== "left");
   const copies = Math.min(cluster.n, present.length);
   // A node that did not respond has no current count, so the others stand in for it.
@@ -85,6 +85,13 @@ function Facts({ sample, pointAgeMs }: FactsProps) {
       <Fact name={`Free on ${sample.node}`} value={formatBytes(disk.freeBytes)} />
       <Fact name="Pending hints" value={formatCount(held)} href="#/hints" />
       <Fact name="Repair" href="#/repair" {...roundOf(repair.progress, cluster.nodes.down)} />
+      {watches !== undefined && watches.open > 0 && (
+        <Fact
+          name={`Watches on ${sample.node}`}
+          value={formatCount(watches.open)}
+          unit={`${formatCount(watches.late)} late`}
+        />
+      )}
       {pointAgeMs !== undefined && <Fact name="Recovery point" value={sinceText(pointAgeMs)} />}
     </dl>
   );
@@ -164,6 +171,7 @@ function Charts({ state }: { readonly state: LiveState }) {
             rates("reads", "var(--accent)"),
             rates("writes", "#0ea5a0"),
             rates("deletes", "#8e6a5b"),
+            rates("listings", "#c084fc"),
             ...(hasFailed ? [rates("failed", "var(--bad-mark)")] : []),
           ]}
         />

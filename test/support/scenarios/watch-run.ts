@@ -1,6 +1,6 @@
 /**
  * Readers watch a bucket while its keys are written, deleted, touched and expire, and while nodes join, leave and lose
- * power. One reader stays, and one stops and resumes at other nodes.
+ * power. One reader stays, and one stops and resumes at other nodes. A crowd follows (`watch-crowd.ts`).
  *
  * Invariant: each reader's last event of a key is its final state, and no expiry is reported early or for a live key.
  */
@@ -8,6 +8,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
 import { listen } from "../listen.ts";
+import { WatchCrowd } from "./watch-crowd.ts";
 
 const LINES = { headers: { Accept: "application/x-ndjson" } };
 const DRIFT_MS = 2000;
@@ -153,8 +154,10 @@ export function runWatches(seed: number): string {
         return `${key} was told ${lateMs} ms late`;
     }
   }
-  if (upset === "none") return afterBurst(cluster) || repeatsOf(staying) || besideDelete(cluster);
-  return upset === "joins" || hasOneReplica ? "" : repeatsOf(staying);
+  const crowd = () => new WatchCrowd(cluster, prng).run();
+  if (upset === "none")
+    return afterBurst(cluster) || repeatsOf(staying) || besideDelete(cluster) || crowd();
+  return (upset === "joins" || hasOneReplica ? "" : repeatsOf(staying)) || crowd();
 }
 
 /** A reader with values has read small ones many at a time, and then meets more large ones than fit into a round. */

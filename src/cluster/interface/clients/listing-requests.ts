@@ -28,6 +28,10 @@ export class ListingRequests {
     this.#watching = watching;
   }
 
+  get lateWatchCount(): number {
+    return this.#watching.lateCount;
+  }
+
   list(bucketName: string, request: ListRequest): Promise<ListPage> {
     return this.#listing.page(this.#listable(bucketName, "list"), request);
   }

@@ -1,151 +1,165 @@
 /**
- * Follows one node's changes for one watcher: it polls, resumes from each response, and tracks up to when all of the
- * node's changes have been delivered.
+ * Follows one node's changes for all watches of a bucket, with one long poll.
  *
- *   response -> its keys are *open* -> each is delivered, or already known -> all delivered: `toldMs` advances
+ * A watch that joins draws a ticket. The follower then fetches all that the node has so far, for the earlier watches,
+ * and *admits* the ticket.
+ *
+ * Invariant: a watch is notified of every change that the node stores after its admission, and of none from before its
+ * ticket. `catch-up.ts` supplies the earlier ones.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { type ChangesQuestion, type FeedPosition, positionAt } from "./changes-message.ts";
-import { isExpiredEtag } from "../../local/node/expiry-events.ts";
-import type { StateName } from "./told-states.ts";
-import type { ChangedName, Told } from "./watched-nodes.ts";
+import { type FeedCursor, advanced } from "./feed-cursor.ts";
+import type { ChangeBatch, ChangedName, WatchedNodes } from "./watched-nodes.ts";
 
-/** Times in requests are rounded down to this. */
-const ROUND_MS = 1000;
-/** Responses pile up behind a stalled client or an unreadable key. From this number on they are combined. */
-const OPEN_MAX = 64;
+/** How long a poll waits for a change. Its response also reports the node's position. */
+const POLL_WAIT_MS = 2000;
+/** The pause between two requests, which batches changes and lets other work run. */
+export const GATHER_MS = 2;
+export const RETRY_MS = 500;
 
-/** The keys of one response that have not been delivered to the watcher yet. */
-export interface OpenAnswer {
-  /** The value of `toldMs` once this and all earlier responses are delivered; 0 if it does not advance. */
-  reachedMs: number;
-  left: number;
+/** `BucketFeed`, as its followers see it. */
+export interface FollowedFeed {
+  readonly name: string;
+  readonly nodes: WatchedNodes;
+  /** Covers the prefixes of all watches. */
+  readonly prefix: string;
+  readonly lastTicket: number;
+  readonly isIdle: boolean;
+  notify(names: readonly ChangedName[], ticketMax: number): void;
+  /** The follower has admitted tickets, or its node has gone or returned. */
+  followerChanged(node: NodeId): void;
+  fail(thrown: unknown): void;
 }
 
-/** A key that awaits delivery, and the responses that named it. */
-export class NamedKey {
-  readonly key: Uint8Array;
-  /** The ETag on which all reporting nodes agree, or "" if they differ. */
-  etag: string;
-  /** The first state that was reported. */
-  readonly state: StateName;
-  /** A node has reported that the key has expired. */
-  isReportedExpired = false;
-  readonly answers: { readonly from: FeedFollower; readonly answer: OpenAnswer }[] = [];
-
-  constructor({ key, etag, state }: ChangedName) {
-    this.key = key;
-    this.etag = etag;
-    this.state = state;
-  }
-
-  /** A key that one response names twice is delivered once. */
-  add(etag: string, from: FeedFollower, answer: OpenAnswer): void {
-    if (etag !== this.etag) this.etag = "";
-    this.isReportedExpired ||= isExpiredEtag(etag);
-    if (this.answers.some((own) => own.answer === answer)) from.told(answer);
-    else this.answers.push({ from, answer });
-  }
-
-  told(): void {
-    for (const { from, answer } of this.answers) from.told(answer);
-  }
+interface LongPoll {
+  readonly prefix: string;
+  isDone: boolean;
+  batch: ChangeBatch | undefined;
 }
 
 export class FeedFollower {
   readonly node: NodeId;
-  /** All changes that the node stored before this time, by its own clock, have been delivered. */
-  toldMs: number;
-  /** The node has not responded to the last request. */
+  /** A request has failed, and the node has not reported its whole backlog since. */
   isAway = false;
-  hasAnswered = false;
-  /** The position is that of the first response, before which the watcher wants no changes. */
-  isAtStart = false;
-  /** The backlog from when the watcher connected, or the node returned, has been delivered. */
-  isLive = false;
-  private isFromNow: boolean;
-  private position: FeedPosition;
-  private after: Uint8Array = EMPTY_BYTES;
-  /** The position that a response in several parts will reach at its end. */
-  private goal: FeedPosition | undefined;
-  /** Oldest first. */
-  private readonly open: OpenAnswer[] = [];
+  admittedTicket: number;
+  isStopped = false;
+  readonly #feed: FollowedFeed;
+  #cursor: FeedCursor;
+  /** It cannot be cancelled, so it outlasts the admissions that find no change. */
+  #poll: LongPoll | undefined;
+  #wake: (() => void) | undefined;
 
-  /** @param isFromNow skip earlier changes; `sinceMs` then applies to a node that is unreachable now */
-  constructor(node: NodeId, sinceMs: number, isFromNow: boolean, openedMs = 0) {
+  constructor(feed: FollowedFeed, node: NodeId, cursor: FeedCursor) {
+    this.#feed = feed;
     this.node = node;
-    this.toldMs = sinceMs;
-    this.isFromNow = isFromNow;
-    this.position = positionAt(sinceMs, openedMs);
+    this.#cursor = cursor;
+    this.admittedTicket = feed.lastTicket;
+    this.#run().catch((thrown: unknown) => feed.fail(thrown));
   }
 
-  /**
-   * The first request does not wait, and neither does the first after a failure, whose response shows that the node is
-   * back. Watchers at the same position send identical requests, whenever they got their responses, because the time
-   * only matters after a restart of the node.
-   */
-  question(prefix: Uint8Array, waitMs: number): ChangesQuestion {
-    const { isFromNow, position, after, isAway, hasAnswered } = this;
-    if (!hasAnswered) return { isFromNow, prefix, since: position, after, waitMs: 0 };
-    const since = { ...position, ms: position.ms - (position.ms % ROUND_MS) };
-    return { isFromNow, prefix, since, after, waitMs: isAway ? 0 : waitMs };
+  /** The admitted watches know of all changes that the node stored before this time, by its own clock. */
+  get reachedMs(): number {
+    return this.#cursor.since.ms;
   }
 
-  failed(): void {
-    this.isAway = true;
-    this.isLive = false;
-    // The changes until the node responds must not be skipped.
-    this.isFromNow = false;
+  wake(): void {
+    this.#wake?.();
   }
 
-  /** The next tombstones may already be garbage-collected. False while the node is down or has only just returned. */
-  isTooOld(oldestMs: number): boolean {
-    return this.isLive && this.position.ms < oldestMs;
+  stop(): void {
+    this.isStopped = true;
+    this.wake();
   }
 
-  /** @returns the open response against which its keys are delivered */
-  answered({ reached, after, keys }: Told): OpenAnswer {
+  async #run(): Promise<void> {
+    const feed = this.#feed;
+    while (!this.isStopped) {
+      if (feed.isIdle) {
+        this.#poll = undefined;
+        this.#cursor = { ...this.#cursor, isFromNow: true, goal: undefined };
+        await this.#untilWoken();
+        continue;
+      }
+      const isBehind = this.isAway || this.#cursor.hasMore || this.#cursor.since.generation === 0;
+      if (isBehind || this.admittedTicket < feed.lastTicket) await this.#admit();
+      else await this.#awaitChange();
+      if (!this.isStopped) await this.#pause();
+    }
+  }
+
+  /** A new ticket ends the pause, so that a watch does not wait for a timer to open. */
+  async #pause(): Promise<void> {
+    const { clock } = this.#feed.nodes.node;
+    if (this.isAway) return clock.sleep(RETRY_MS);
+    if (this.admittedTicket < this.#feed.lastTicket) return clock.sleep(0);
+    const timer = clock.after(GATHER_MS, () => this.wake());
+    await this.#untilWoken();
+    timer.cancel();
+  }
+
+  async #admit(): Promise<void> {
+    const feed = this.#feed;
+    // A response in several parts ends at the position of its first part, which may precede the latest tickets.
+    const ticket = this.#cursor.goal === undefined ? feed.lastTicket : this.admittedTicket;
+    do {
+      const batch = await this.#ask(0);
+      const isSameProcess = batch?.reached.generation === this.#cursor.since.generation;
+      if (!isSameProcess || batch.keys.length > 0 || batch.after.length > 0) this.#poll = undefined;
+      if (!this.#take(batch)) return;
+      if (this.#cursor.hasMore) await feed.nodes.node.clock.sleep(GATHER_MS);
+    } while (this.#cursor.hasMore);
     this.isAway = false;
-    this.isAtStart = !this.hasAnswered;
-    this.hasAnswered = true;
-    this.isFromNow = false;
-    this.after = after;
-    this.goal ??= reached;
-    const isWhole = after.length === 0;
-    const answer = this.opened(isWhole ? this.goal.ms : 0, keys.length);
-    if (isWhole) {
-      this.position = { ...this.goal, ms: this.goal.ms || this.position.ms };
-      this.goal = undefined;
-    }
-    this.settle();
-    return answer;
+    this.admittedTicket = ticket;
+    feed.followerChanged(this.node);
   }
 
-  private opened(reachedMs: number, left: number): OpenAnswer {
-    const last = this.open.length < OPEN_MAX ? undefined : this.open.at(-1);
-    if (last === undefined) {
-      const answer = { reachedMs, left };
-      this.open.push(answer);
-      return answer;
-    }
-    last.left += left;
-    last.reachedMs = reachedMs || last.reachedMs;
-    return last;
+  async #awaitChange(): Promise<void> {
+    if (this.#poll === undefined || !this.#feed.prefix.startsWith(this.#poll.prefix))
+      this.#poll = this.#beginPoll();
+    const poll = this.#poll;
+    if (!poll.isDone) await this.#untilWoken();
+    if (!poll.isDone) return;
+    this.#poll = undefined;
+    const { since } = this.#cursor;
+    const reached = poll.batch?.reached;
+    const isOvertaken =
+      reached?.generation === since.generation && reached.sequence < since.sequence;
+    if (!isOvertaken) this.#take(poll.batch);
   }
 
-  /** One key of the response has been delivered. */
-  told(answer: OpenAnswer): void {
-    answer.left--;
-    this.settle();
+  #beginPoll(): LongPoll {
+    const poll: LongPoll = { prefix: this.#feed.prefix, isDone: false, batch: undefined };
+    this.#ask(POLL_WAIT_MS).then(
+      (batch) => {
+        poll.isDone = true;
+        poll.batch = batch;
+        if (poll === this.#poll) this.wake();
+      },
+      (thrown: unknown) => this.#feed.fail(thrown),
+    );
+    return poll;
   }
 
-  private settle(): void {
-    while (this.open[0]?.left === 0) {
-      const { reachedMs } = this.open.shift()!;
-      if (reachedMs === 0) continue;
-      this.toldMs = reachedMs;
-      this.isLive = true;
+  #ask(waitMs: number): Promise<ChangeBatch | undefined> {
+    const { nodes, name, prefix } = this.#feed;
+    return nodes.changes(this.node, name, prefix, this.#cursor, waitMs);
+  }
+
+  /** Returns whether the cursor has advanced. */
+  #take(batch: ChangeBatch | undefined): boolean {
+    if (this.isStopped) return false;
+    if (batch === undefined) {
+      this.isAway = true;
+      this.#feed.followerChanged(this.node);
+      return false;
     }
+    // A watch that runs full leaves at the position before this batch.
+    this.#feed.notify(batch.keys, this.admittedTicket);
+    this.#cursor = advanced(this.#cursor, batch);
+    return true;
+  }
+
+  #untilWoken(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
   }
 }

@@ -1,14 +1,12 @@
-/**
- * The cluster as a watch sees it: the changes on each node, and the current state of a key.
- *
- * The watchers of a bucket share their long polls (`shared-polls.ts`), and identical requests are sent once, so a
- * hundred watchers cost other nodes as much as one.
- */
+/** The cluster as the feeds see it: the changes on each node, the current state of a key, and the node's budgets. */
+import { concatBytes } from "../../../base/bytes.ts";
+import { Semaphore } from "../../../base/concurrency/semaphore.ts";
+import { Turns } from "../../../base/concurrency/turns.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import type { KeyState, ListedKey, ReadRequest, ReadResult } from "../../../quorum/operation.ts";
+import type { KeyState, ReadRequest, ReadResult, WatchEvent } from "../../../quorum/operation.ts";
 import { consistencyFor } from "../../../quorum/parse-consistency.ts";
-import { PARTITION_BYTES } from "../../../ring/partition.ts";
+import { PARTITION_BYTES, bucketPrefix } from "../../../ring/partition.ts";
 import type { Bucket, KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { listedKey } from "../listing/key-summary.ts";
 import type { Listing } from "../listing/listing.ts";
@@ -23,34 +21,51 @@ import {
   CHANGES_QUESTION,
 } from "./changes-message.ts";
 import { expiredEtag } from "../../local/node/expiry-events.ts";
-import { SharedPolls } from "./shared-polls.ts";
-import { type StateName, stateName } from "./told-states.ts";
+import { canReach } from "../../local/node/peer-choice.ts";
+import { DeliveredStates, type StateName, stateName } from "./delivered-states.ts";
+import type { FeedCursor } from "./feed-cursor.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "buckets" | "view" | "nowMs">;
+export type NodeParts = NodeWith<
+  "id" | "config" | "clock" | "peers" | "cluster" | "buckets" | "view" | "nowMs"
+>;
+type ChangeEvent = Extract<WatchEvent, { readonly kind: "change" }>;
 
-const BUCKET_END = 0;
+/** The requests of catch-ups to one node, and the pages of initial copies, that run at a time. The others wait. */
+const CATCH_UPS_MAX = 2;
+const COPIES_MAX = 4;
 
 /** A changed key, prepared once for all watchers. */
-export interface ChangedName {
+export class ChangedName {
   readonly key: Uint8Array;
+  /** The key in hex. */
   readonly text: string;
   /** The ETag of the state that the node holds. */
   readonly etag: string;
-  readonly state: StateName;
+  #state: StateName | undefined;
+
+  constructor(key: Uint8Array, etag: string) {
+    this.key = key;
+    this.text = key.toHex();
+    this.etag = etag;
+  }
+
+  /** Only watched keys are hashed. */
+  get state(): StateName {
+    return (this.#state ??= stateName(this.key, this.etag));
+  }
 }
 
 /** A node's response. */
-export interface Told extends Pick<Changes, "reached" | "after"> {
+export interface ChangeBatch extends Pick<Changes, "reached" | "after"> {
   readonly keys: readonly ChangedName[];
 }
 
-/** A key as a read shows it. */
+/** A key as a read shows it. All its watches deliver the same event, which is therefore encoded once. */
 export interface WatchedState {
-  readonly etag: string;
-  /** Undefined if the key has no value. */
-  readonly listed: ListedKey | undefined;
-  /** Set only in a bucket with `expiryEvents`. `etag` is then that of the expired state. */
-  readonly hasExpired?: true;
+  readonly name: StateName;
+  readonly event: ChangeEvent;
+  /** Equals `event` unless the read was asked for values. */
+  readonly withValues: ChangeEvent;
 }
 
 /** The read path of clients. */
@@ -63,17 +78,24 @@ export class WatchedNodes {
   readonly #feed: ChangeFeed;
   readonly #reads: KeyReads;
   readonly listing: Listing;
-  readonly polls: SharedPolls<Told>;
-  readonly #nextReads = new Map<string, Promise<WatchedState>>();
-  /** Requests in flight. */
-  readonly #asked = new Map<string, Promise<Told | undefined>>();
+  readonly turns: Turns;
+  readonly copies = new Semaphore(COPIES_MAX);
+  /** The keys in the queues of all watches. */
+  pendingCount = 0;
+  lastWatchId = 0;
+  readonly #catchUps = new Map<NodeId, Semaphore>();
+  #delivered: DeliveredStates | undefined;
 
   constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
     this.node = node;
     this.#feed = feed;
     this.#reads = reads;
     this.listing = listing;
-    this.polls = new SharedPolls(node.clock, (other, question) => this.#askOnce(other, question));
+    this.turns = Turns.of(node.clock);
+  }
+
+  get delivered(): DeliveredStates {
+    return (this.#delivered ??= new DeliveredStates());
   }
 
   get nowMs(): number {
@@ -85,73 +107,73 @@ export class WatchedNodes {
     return this.nowMs - this.node.config.gcDelayMs;
   }
 
-  /**
-   * All callers that arrive before the read starts share it. All watchers of a key learn of a change in the same turn.
-   */
-  read(bucket: Bucket, key: Uint8Array, withValues: boolean): Promise<WatchedState> {
-    const name = `${bucket.name}/${key.toHex()}/${withValues}`;
-    return this.#nextReads.getOrInsertComputed(name, () =>
-      this.#readNext(name, bucket, key, withValues),
-    );
+  catchUpsAt(node: NodeId): Semaphore {
+    for (const other of this.#catchUps.keys())
+      if (!this.node.view.planned.has(other)) this.#catchUps.delete(other);
+    return this.#catchUps.getOrInsertComputed(node, () => new Semaphore(CATCH_UPS_MAX));
   }
 
-  async #readNext(
-    name: string,
-    bucket: Bucket,
+  /** Returns `undefined` if the key cannot be read now. */
+  async read(
+    bucket: string,
     key: Uint8Array,
     withValues: boolean,
-  ): Promise<WatchedState> {
-    await this.node.clock.sleep(0);
-    this.#nextReads.delete(name);
+  ): Promise<WatchedState | undefined> {
+    try {
+      return await this.#read(this.node.buckets.served(bucket), key, withValues);
+    } catch (thrown) {
+      if (thrown instanceof HutchError) return undefined;
+      throw thrown;
+    }
+  }
+
+  async #read(bucket: Bucket, key: Uint8Array, withValues: boolean): Promise<WatchedState> {
     const { view, config } = this.node;
     const copies = view.effectiveN(view.copiesOf(bucket));
     const consistency = consistencyFor("QUORUM", bucket.properties, copies);
     const request = { consistency, timeoutMs: 2 * config.replicaTimeoutMs, session: "" };
     const read = await this.#reads.read(this.node.buckets.placeOf(bucket, key), request);
-    if (bucket.properties.expiryEvents === true && read.hasExpired === true)
-      return { etag: expiredEtag(read.etag), listed: undefined, hasExpired: true };
-    return { etag: read.etag, listed: listedKey(key, read, withValues ? copyOf(read) : undefined) };
+    if (bucket.properties.expiryEvents === true && read.hasExpired === true) {
+      const expiry = { kind: "change", key, listed: undefined, hasExpired: true } as const;
+      return { name: stateName(key, expiredEtag(read.etag)), event: expiry, withValues: expiry };
+    }
+    const event = { kind: "change", key, listed: listedKey(key, read, undefined) } as const;
+    const whole = withValues ? { ...event, listed: listedKey(key, read, copyOf(read)) } : event;
+    return { name: stateName(key, read.etag), event, withValues: whole };
   }
 
-  /** Returns `undefined` if the node does not respond now. Throws `not-implemented` and `too-old`. */
-  #askOnce(node: NodeId, question: ChangesQuestion): Promise<Told | undefined> {
-    const body = CHANGES_QUESTION.encode(question);
-    const name = `${node} ${body.toHex()}`;
-    return this.#asked.getOrInsertComputed(name, () => {
-      const asked = this.#told(node, question, body);
-      const forget = (): void => void this.#asked.delete(name);
-      asked.then(forget, forget);
-      return asked;
-    });
-  }
-
-  async #told(
+  /**
+   * Returns `undefined` if the node does not respond now. Throws `not-implemented` and `too-old`.
+   *
+   * @param keyPrefix in hex
+   */
+  async changes(
     node: NodeId,
-    question: ChangesQuestion,
-    body: Uint8Array,
-  ): Promise<Told | undefined> {
-    const changes = await this.#ask(node, question, body);
+    bucket: string,
+    keyPrefix: string,
+    { isFromNow, since, after }: FeedCursor,
+    waitMs: number,
+  ): Promise<ChangeBatch | undefined> {
+    const head = bucketPrefix(bucket);
+    const prefix = concatBytes(head, Uint8Array.fromHex(keyPrefix));
+    const changes = await this.#ask(node, { isFromNow, prefix, since, after, waitMs });
     if (changes === undefined) return undefined;
-    const start = PARTITION_BYTES + question.prefix.indexOf(BUCKET_END) + 1;
-    const keys = changes.keys.map(({ internalKey, etag }) => {
-      const key = internalKey.slice(start);
-      return { key, text: key.toHex(), etag, state: stateName(key, etag) };
-    });
-    return { ...changes, keys };
+    const start = PARTITION_BYTES + head.length;
+    const keys = changes.keys.map(
+      ({ internalKey, etag }) => new ChangedName(internalKey.slice(start), etag),
+    );
+    return { reached: changes.reached, after: changes.after.slice(), keys };
   }
 
-  async #ask(
-    node: NodeId,
-    question: ChangesQuestion,
-    body: Uint8Array,
-  ): Promise<Changes | undefined> {
-    const { id, peers, config, view } = this.node;
+  async #ask(node: NodeId, question: ChangesQuestion): Promise<Changes | undefined> {
+    const { id, cluster, config, view } = this.node;
     try {
       if (node === id) return await this.#feed.answer(question);
-      if (!peers.isReachable(node)) return undefined;
+      if (!canReach(this.node, node)) return undefined;
+      const body = CHANGES_QUESTION.encode(question);
       const timeoutMs = question.waitMs + config.replicaTimeoutMs;
       return CHANGES.decode(
-        await ask(peers, node, { topic: "changes", body }, timeoutMs, "client"),
+        await ask(cluster.relay, node, { topic: "changes", body }, timeoutMs, "client"),
       );
     } catch (thrown) {
       if (thrown instanceof HutchError && thrown.code === "not-implemented")

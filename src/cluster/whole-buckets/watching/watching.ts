@@ -4,32 +4,53 @@ import { formatDurationMs } from "../../../base/text/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Listing } from "../listing/listing.ts";
-import type { NodeWith } from "../../local/node/local-node.ts";
+import { BucketFeed } from "./bucket-feed.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { Marker } from "./marker.ts";
 import { Watch } from "./watch.ts";
-import { type KeyReads, WatchedNodes } from "./watched-nodes.ts";
+import { type KeyReads, type NodeParts, WatchedNodes } from "./watched-nodes.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "buckets" | "view" | "nowMs">;
+/** Each costs every other node a pending request. A watch of one more bucket is `overloaded`. */
+export const WATCHED_BUCKETS_MAX = 256;
 
 export class Watching {
   readonly #feed: ChangeFeed;
   readonly #nodes: WatchedNodes;
-  /** The REST API bounds their number. */
-  readonly #watches = new Set<Watch>();
+  /** By bucket. The REST API bounds the number of their watches. */
+  readonly #feeds = new Map<string, BucketFeed>();
+  #isStopped = false;
 
   constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
     this.#feed = feed;
     this.#nodes = new WatchedNodes(node, feed, reads, listing);
   }
 
-  /** Throws `bad-request`, `too-old`, and `not-implemented` while a node runs an older version. */
+  /** The watches that copy, catch up or wait for their client. */
+  get lateCount(): number {
+    return this.#feeds.values().reduce((sum, feed) => sum + feed.lateCount, 0);
+  }
+
+  /** Throws `bad-request`, `overloaded`, `too-old`, and `not-implemented` while a node runs an older version. */
   async open(bucket: Bucket, request: WatchRequest): Promise<WatchEvents> {
     const { since } = request;
     const marker = since === "" || since === "0" ? undefined : this.#markerOf(since);
-    const watch = new Watch(this.#watches, this.#nodes, bucket, request);
-    await watch.open(marker);
-    return watch;
+    const watch = new Watch(this.#feedOf(bucket.name), request, marker);
+    if ((await watch.open()) || this.#isStopped) return watch;
+    // The position of the feed was too old, which says nothing about this watch.
+    const second = new Watch(this.#feedOf(bucket.name), request, marker);
+    await second.open();
+    return second;
+  }
+
+  #feedOf(bucket: string): BucketFeed {
+    for (const [name, feed] of this.#feeds) if (feed.isClosed) this.#feeds.delete(name);
+    if (!this.#feeds.has(bucket) && this.#feeds.size >= WATCHED_BUCKETS_MAX)
+      throw new HutchError(
+        "overloaded",
+        `Cannot watch bucket "${bucket}": ${WATCHED_BUCKETS_MAX} others are watched on this node; ` +
+          "use another node, or prefixes in fewer buckets",
+      );
+    return this.#feeds.getOrInsertComputed(bucket, () => new BucketFeed(this.#nodes, bucket));
   }
 
   #markerOf(since: string): Marker {
@@ -53,7 +74,8 @@ export class Watching {
   /** Closes all watches. Their clients resume on another node. */
   stop(): void {
     this.#feed.stop();
-    for (const watch of this.#watches) watch.close();
+    this.#isStopped = true;
+    for (const feed of this.#feeds.values()) feed.close();
   }
 }
 

@@ -1,6 +1,7 @@
 /** Properties of a bucket that are set while it is watched, and a client that falls behind: all is told, or the watch ends. */
 import { expect, test } from "bun:test";
 import { EMPTY_BYTES, utf8 } from "../../../../src/base/bytes.ts";
+import { BucketFeed } from "../../../../src/cluster/whole-buckets/watching/bucket-feed.ts";
 import { Watch } from "../../../../src/cluster/whole-buckets/watching/watch.ts";
 import { WatchedNodes } from "../../../../src/cluster/whole-buckets/watching/watched-nodes.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
@@ -88,5 +89,5 @@ function watchOf({ local, clients }, answer) {
   };
   const nodes = new WatchedNodes(local, feed, reads);
   const request = { prefix: EMPTY_BYTES, since: "", withValues: false };
-  return new Watch(new Set(), nodes, local.buckets.get("demo"), request);
+  return new Watch(new BucketFeed(nodes, "demo"), request);
 }

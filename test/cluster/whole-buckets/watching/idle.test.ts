@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { HutchError } from "../../../../src/base/errors.ts";
 import { EMPTY_BYTES, utf8, utf8Text } from "../../../../src/base/bytes.ts";
 import { ChangeFeed } from "../../../../src/cluster/whole-buckets/watching/change-feed.ts";
+import { BucketFeed } from "../../../../src/cluster/whole-buckets/watching/bucket-feed.ts";
 import { Watch } from "../../../../src/cluster/whole-buckets/watching/watch.ts";
 import { WatchedNodes } from "../../../../src/cluster/whole-buckets/watching/watched-nodes.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
@@ -94,10 +95,11 @@ test("watchers of different prefixes share one poll, and each gets only its own 
   const answer = (question) => (asked.push(utf8Text(question.prefix)), feed.answer(question));
   const nodes = new WatchedNodes(node.local, { answer, clock: feed.clock });
   const read1 = [];
-  nodes.read = async (_bucket, key) => (read1.push(utf8Text(key)), { etag: "", listed: undefined });
+  nodes.read = async (_bucket, key) => (read1.push(utf8Text(key)), { name: {}, event: {} });
+  const shared = new BucketFeed(nodes, "demo");
   const open = async (prefix) => {
     const request = { ...FROM_NOW, prefix: utf8(prefix) };
-    const watch = new Watch(new Set(), nodes, node.local.buckets.get("demo"), request);
+    const watch = new Watch(shared, request);
     await watch.open();
     void read(watch);
     return watch;
@@ -125,6 +127,5 @@ test("watchers of different prefixes share one poll, and each gets only its own 
 /** Its own node answers so. */
 function watchOf({ local }, answer) {
   const feed = { answer, clock: { nowMs: () => local.nowMs() } };
-  const bucket = local.buckets.get("demo") ?? { name: "demo", prefix: utf8("demo\0") };
-  return new Watch(new Set(), new WatchedNodes(local, feed), bucket, FROM_NOW);
+  return new Watch(new BucketFeed(new WatchedNodes(local, feed), "demo"), FROM_NOW);
 }
