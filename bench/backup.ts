@@ -4,7 +4,7 @@
  *   --rows save,delete   of those below; all but `s3` by default
  *   --gb 2               the size of a node's SSTables; with a list, each row runs for each size
  *   --values base64      of 1 KB; or json, small-json or noise, as in `bench recovery`
- *   --against 7176083    a commit or a checkout that runs on the same data, or "none"
+ *   --base 7176083       a commit or a checkout that runs on the same data, or "none"
  *   --loads idle,busy    the first four rows run without clients, and with them
  *   --rate 800           requests a second of those clients: the reference workload, in a small bucket of its own
  *   --warmup 5           seconds of load before a measurement
@@ -40,7 +40,7 @@ import type { Figures } from "./recovery/watch.ts";
 import { keptData } from "./soak/kept-data.ts";
 import { directoryOf } from "./support/checkouts.ts";
 import { removeDirectory, temporaryDirectory } from "./support/cleanup.ts";
-import { positive, selected } from "./support/options.ts";
+import { positive, respelled, selected } from "./support/options.ts";
 
 const MOVES = {
   save: moves.save,
@@ -54,11 +54,12 @@ const ROWS = { ...MOVES, ...OTHERS } satisfies Record<string, (trial: Trial) => 
 type Row = keyof typeof ROWS;
 
 const { values: options } = parseArgs({
+  args: respelled(),
   options: {
     rows: { type: "string", default: "save,restore,import,delete,point,writes" },
     gb: { type: "string", default: "2" },
     values: { type: "string", default: "base64" },
-    against: { type: "string", default: "7176083" },
+    base: { type: "string", default: "7176083" },
     loads: { type: "string" },
     rate: { type: "string", default: "800" },
     warmup: { type: "string", default: "5" },
@@ -82,7 +83,7 @@ const times = {
   periodMs: 1000 * positive("period", options.period),
 };
 const checkouts = [THIS_CHECKOUT];
-if (options.against !== "none") checkouts.push(await directoryOf(options.against));
+if (options.base !== "none") checkouts.push(await directoryOf(options.base));
 const root = options.keep ?? temporaryDirectory("backup");
 mkdirSync(root, { recursive: true });
 
@@ -107,7 +108,7 @@ async function measure(row: Row, values: ValuesName, gb: number, rate: number): 
       removeDirectory(scratch);
     }
   const title = `${row}: ${gb} GB of ${values}${rate > 0 ? `, ${rate} requests a second` : ""}`;
-  printComparison(title, runs[0]!.rounds, options.against, runs[1]?.rounds);
+  printComparison(title, runs[0]!.rounds, options.base, runs[1]?.rounds);
 }
 
 for (const row of wanted)

@@ -18,7 +18,8 @@ import { HutchClient, bytes } from "../src/client/index.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
-import { directoryOf, refuse } from "./support/checkouts.ts";
+import { directoryOf } from "./support/checkouts.ts";
+import { refuse } from "./support/options.ts";
 import { CHECKOUT, type Cluster, startHutchCluster } from "./support/clusters.ts";
 import { asRatio, median, perSecond, printTable, rangeText } from "./support/figures.ts";
 

@@ -3,13 +3,13 @@
  * 3,000 reads and 125 MiB a second.
  *
  *   bun bench/depth.ts [--gb 1,10] [--rows cold,heap,...] [--rounds 5] [--seconds 5] [--warmup 10] [--patience 20]
- *     [--expiry-gb-max 1] [--beside ../other-checkout] [--checkout ../other-checkout]
+ *     [--expiry-gb-max 1] [--base ../other-checkout] [--checkout ../other-checkout]
  *
  *   --rows            cold, heap, crash, collect, repair, expiry, model, flush, warm; all by default
  *   --warmup          seconds of cold reads before the first round
  *   --patience        seconds after which background work is not awaited any longer
  *   --expiry-gb-max   the largest store that expires as a whole: its keys take about a minute a GB to collect
- *   --beside          the version with which the warm rates are compared
+ *   --base            the version with which the warm rates are compared
  *   --checkout        the version whose nodes are measured, if not this one
  *
  * It needs Linux, the right to create control groups, and free disk space of three times the largest size.
@@ -31,6 +31,8 @@ import { modelWriteAmplification } from "../test/harness/scale/write-model.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
 import { inMs, perSecond, printTable, rangeText } from "./support/figures.ts";
 import { refuse } from "./support/options.ts";
+import { directoryOf } from "./support/checkouts.ts";
+import { respelled } from "./support/options.ts";
 import { compareVersions } from "./support/two-versions.ts";
 
 const ROWS = [
@@ -48,6 +50,7 @@ type RowName = (typeof ROWS)[number];
 type Line = readonly [what: string, figure: string, goal?: string];
 
 const { values: options } = parseArgs({
+  args: respelled(),
   options: {
     gb: { type: "string", default: "1,10" },
     rows: { type: "string", default: ROWS.join(",") },
@@ -56,7 +59,7 @@ const { values: options } = parseArgs({
     warmup: { type: "string", default: "10" },
     patience: { type: "string", default: "20" },
     "expiry-gb-max": { type: "string", default: "1" },
-    beside: { type: "string" },
+    base: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
   },
 });
@@ -146,13 +149,18 @@ async function shareLine(what: string, outcome: Promise<background.Outcome>): Pr
 
 async function warmLines(): Promise<Line[]> {
   const what = (load: string): string => `warm ${load}, in times the other version`;
-  if (options.beside === undefined || checkout !== THIS_CHECKOUT)
-    return [[what("GET and PUT"), "needs --beside, without --checkout", "0.97"]];
+  if (options.base === undefined || checkout !== THIS_CHECKOUT)
+    return [[what("GET and PUT"), "needs --base, without --checkout", "0.97"]];
   const loads = [
     ["GET", "read", 0],
     ["PUT", "write", 0],
   ] as const;
-  const comparison = { other: options.beside, nodeCount: 1, connections: CONNECTIONS, loads };
+  const comparison = {
+    other: await directoryOf(options.base),
+    nodeCount: 1,
+    connections: CONNECTIONS,
+    loads,
+  };
   const rows = await compareVersions({ ...comparison, seconds, rounds });
   return rows.map((row) => [what(row.what), row.rate, "0.97"]);
 }

@@ -4,7 +4,7 @@
  *   --rows lost,idle     of those below; all by default
  *   --gb 5               the size of a node's SSTables; with a list, each row runs for each size
  *   --values json        of 1 KB; or small-json of 200 bytes, or noise of 1 KB that does not compress
- *   --against 7176083    a commit or a checkout that runs on the same data, or "none"
+ *   --base 7176083       a commit or a checkout that runs on the same data, or "none"
  *   --receiver VERSION   of the new node, if not that of the others
  *   --rounds 1           runs of each version, in turns; a figure is their median
  *   --rate 800           requests a second of the reference workload, through two nodes
@@ -37,7 +37,7 @@ import type { Figures, Trial } from "./recovery/watch.ts";
 import { keptData } from "./soak/kept-data.ts";
 import { directoryOf } from "./support/checkouts.ts";
 import { temporaryDirectory } from "./support/cleanup.ts";
-import { positive, refuse, selected } from "./support/options.ts";
+import { positive, refuse, respelled, selected } from "./support/options.ts";
 
 /** This version is cut off too, so that the bench always ends. */
 const OWN_PATIENCE_MS = 3_600_000;
@@ -56,11 +56,12 @@ const ROWS = {
 type Row = keyof typeof ROWS;
 
 const { values: options } = parseArgs({
+  args: respelled(),
   options: {
     rows: { type: "string" },
     gb: { type: "string", default: "5" },
     values: { type: "string", default: "json" },
-    against: { type: "string", default: "7176083" },
+    base: { type: "string", default: "7176083" },
     receiver: { type: "string" },
     rounds: { type: "string", default: "1" },
     rate: { type: "string", default: "800" },
@@ -80,9 +81,9 @@ const load = {
 };
 if (options.rows?.includes("kvrocks") === true && KVROCKS === null) refuse(KVROCKS_ADVICE);
 const versions = [{ checkout: THIS_CHECKOUT, patienceMs: OWN_PATIENCE_MS }];
-if (options.against !== "none")
+if (options.base !== "none")
   versions.push({
-    checkout: await directoryOf(options.against),
+    checkout: await directoryOf(options.base),
     patienceMs: 1000 * positive("patience", options.patience),
   });
 const receiver = options.receiver === undefined ? undefined : await directoryOf(options.receiver);
@@ -111,12 +112,7 @@ async function measure(row: Row, values: ValuesName, gb: number): Promise<void> 
         await ROWS[row]({ ...load, store, values, receiver, patienceMs: version.patienceMs }),
       );
     }
-  printComparison(
-    `${row}: ${gb} GB of ${values}`,
-    runs[0]!.rounds,
-    options.against,
-    runs[1]?.rounds,
-  );
+  printComparison(`${row}: ${gb} GB of ${values}`, runs[0]!.rounds, options.base, runs[1]?.rounds);
 }
 
 for (const row of wanted)

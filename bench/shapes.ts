@@ -2,6 +2,7 @@
  * Heavy calls, and what a crowd of them costs another client: bun run bench shapes [OPTIONS]
  *
  *   --rows names-100kb,set-*   rows of `shapes/rows.ts`, which `--list` prints; by default all that load quickly
+ *   --base 94cccec             the version that runs beside this tree and etcd
  *   --on this,94cccec,etcd     the contestants: this tree, commits, directories of checkouts, and etcd over gRPC
  *   --callers 16,100,1000      closed loops; the default is 16. From 100 on, a bystander reads and writes
  *   --crowds-on this,etcd      only these contestants get 100 callers or more
@@ -34,7 +35,8 @@ const { values: options } = parseArgs({
     ...ROUND_OPTIONS,
     rows: { type: "string" },
     list: { type: "boolean", default: false },
-    on: { type: "string", default: "this,94cccec,etcd" },
+    on: { type: "string" },
+    base: { type: "string" },
     callers: { type: "string", default: "16" },
     "crowds-on": { type: "string" },
     nodes: { type: "string", default: "3" },
@@ -61,7 +63,10 @@ const rows = options.rows?.split(",").flatMap(rowsLike) ?? ROWS.filter((row) => 
 const callerCounts = options.callers.split(",").map((text) => positive("callers", text));
 const roundCount = positive("rounds", options.rounds);
 const warmupSeconds = positive("warmup", options.warmup);
-const crowded = (options["crowds-on"] ?? options.on).split(",");
+if (options.on !== undefined && options.base !== undefined)
+  refuse("Cannot use --base with --on, which names all contestants");
+const names = options.on ?? `this,${options.base ?? "94cccec"},etcd`;
+const crowded = (options["crowds-on"] ?? names).split(",");
 const timing = {
   seconds: positive("seconds", options.seconds),
   patienceSeconds: positive("patience", options.patience),
@@ -74,7 +79,7 @@ const setup = {
 };
 
 const contestants: Contestant[] = [];
-for (const name of options.on.split(",")) {
+for (const name of names.split(",")) {
   if (name !== "etcd") contestants.push(await HutchContestant.start(name, setup));
   else if (HAS_ETCD) contestants.push(await EtcdContestant.start(setup));
   else console.log("etcd is left out, because it is not installed");

@@ -10,7 +10,7 @@
  *   --gb N              the size of a node's tables
  *   --keep DIRECTORY    keeps the built stores there, and reuses them
  *   --flags="..."       further flags of `hutch serve`
- *   --against VERSION   a commit or a checkout, which runs on the same data
+ *   --base VERSION      a commit or a checkout, which runs on the same data
  *   --pairs 1           runs of each contestant, in alternating order
  *   --no-peer           leaves out Kvrocks or etcd
  *   --mapped-tb N       maps so many terabytes of a sparse file into each node; the garbage collector counts them

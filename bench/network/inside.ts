@@ -64,7 +64,7 @@ function phasesOf(samples: readonly Sample[]): Result["kinds"][string] {
 
 const through = fault.scope === "node" || fault.scope === "zone" ? others : store.hosts;
 const { ratePerSecond } = plan;
-const firstIndex = Math.ceil(WARMUP_CALLS / plan.kinds.length);
+const firstIndex = Math.ceil((plan.warmupCalls ?? WARMUP_CALLS) / plan.kinds.length);
 const callCount = Math.ceil((endMs / 1000) * ratePerSecond);
 const kinds: [string, Kind][] = [];
 for (const name of plan.kinds) kinds.push([name, await store.kind(name, through)]);

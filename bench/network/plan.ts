@@ -35,6 +35,10 @@ export interface Plan {
   readonly healthySeconds: number;
   readonly onsetSeconds: number;
   readonly settledSeconds: number;
+  /** etcd gets TLS and a token, which hutch always has. */
+  readonly isEtcdSecure?: boolean;
+  /** Of all kinds together, if not the usual number. */
+  readonly warmupCalls?: number;
   /** It keeps the logs of the nodes. */
   readonly logDirectory: string;
 }

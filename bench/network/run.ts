@@ -2,8 +2,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { inFreshNamespace, routedAddressOf } from "../../test/harness/bad-network/bad-network.ts";
-import { hutch } from "../../test/harness/node-process.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
+import { initMachines } from "../support/credentials.ts";
 import { type Plan, type Result, hostsUpTo } from "./plan.ts";
 
 export async function runOnBadNetwork(plan: Plan): Promise<Result> {
@@ -16,7 +16,9 @@ export async function runOnBadNetwork(plan: Plan): Promise<Result> {
   try {
     const env = {
       ...Object.fromEntries(variables),
-      ...(plan.store === "hutch" && { NODE_EXTRA_CA_CERTS: await init(plan, directory) }),
+      ...((plan.store === "hutch" || plan.isEtcdSecure) && {
+        NODE_EXTRA_CA_CERTS: await init(plan, directory),
+      }),
       BUN_BE_BUN: "1",
       // By default, 256 hanging requests would hold up all others.
       BUN_CONFIG_MAX_HTTP_REQUESTS: "16384",
@@ -37,9 +39,6 @@ export async function runOnBadNetwork(plan: Plan): Promise<Result> {
 }
 
 /** Writes the files of each node, and of one that may join. Returns the path of the authority's certificate. */
-async function init({ nodeCount }: Plan, directory: string): Promise<string> {
-  const machines = hostsUpTo(nodeCount + 1).map((host) => `n${host}=${routedAddressOf(host)}`);
-  const { exitCode, stderr } = await hutch(["init", directory, "--machines", machines.join()]);
-  if (exitCode !== 0) throw new Error(`Cannot run hutch init: ${stderr}`);
-  return join(directory, "operator", "ca.pem");
+function init({ nodeCount }: Plan, directory: string): Promise<string> {
+  return initMachines(directory, hostsUpTo(nodeCount + 1).map(routedAddressOf));
 }

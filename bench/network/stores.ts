@@ -10,8 +10,10 @@ import {
 } from "../../test/harness/bad-network/bad-network.ts";
 import { until } from "../../test/harness/until.ts";
 import { spawnServer } from "../support/cleanup.ts";
-import { CHECKOUT, asks, etcdLeaderOf } from "../support/clusters.ts";
-import { type EtcdClient, etcdClient } from "../support/etcd-client.ts";
+import { CHECKOUT, asks, asksAt, etcdLeaderOf } from "../support/clusters.ts";
+import type { Endpoint } from "../support/caller.ts";
+import { TLS_FILES, etcdTlsFlags, tokenIn, trustIn } from "../support/credentials.ts";
+import { type EtcdClient, etcdClient, requireToken } from "../support/etcd-client.ts";
 import { BUCKETS, PlainBucket, hutchKind } from "./hutch-kinds.ts";
 import { type Kind, type Read, type Write, deletes, reads, writes } from "./ledgers.ts";
 import { CallFailure } from "./open-loop.ts";
@@ -86,7 +88,6 @@ export abstract class Store {
 
 const urlOf = (host: number): string => `https://${routedAddressOf(host)}:${CLIENT_PORT}`;
 const peerOf = (host: number): string => `${routedAddressOf(host)}:${PEER_PORT}`;
-const targetOf = (host: number) => ({ hostname: routedAddressOf(host), port: CLIENT_PORT });
 
 /** Its directory has the files of `hutch init`. */
 export class HutchStore extends Store {
@@ -166,36 +167,61 @@ export class HutchStore extends Store {
   }
 
   #tokenOf(role: string): string {
-    return readFileSync(join(this.directory, "operator", `${role}.token`), "utf8").trim();
+    return tokenIn(this.directory, role);
   }
 }
 
 export class EtcdStore extends Store {
+  #token: string | undefined;
+
+  #endpointOf(host: number): Endpoint {
+    return {
+      hostname: routedAddressOf(host),
+      port: CLIENT_PORT,
+      ...(this.plan.isEtcdSecure && { tls: trustIn(this.directory) }),
+      ...(this.#token !== undefined && { token: this.#token }),
+    };
+  }
+
   async start(network: BadNetwork): Promise<number> {
-    const members = this.hosts.map((host) => `n${host}=http://${peerOf(host)}`).join();
+    const { isEtcdSecure } = this.plan;
+    const scheme = isEtcdSecure ? "https" : "http";
+    const members = this.hosts.map((host) => `n${host}=${scheme}://${peerOf(host)}`).join();
     chmodSync(this.directory, 0o711);
     for (const host of this.hosts) {
       const own = join(this.directory, `n${host}`);
-      mkdirSync(own, { mode: 0o700 });
+      mkdirSync(own, { mode: 0o700, recursive: true });
       chownSync(own, userIdOf(host), 0);
+      if (isEtcdSecure) for (const file of TLS_FILES) chownSync(join(own, file), userIdOf(host), 0);
       this.spawn(host, [
         ...(await network.asHost(host)),
-        ...["etcd", "--name", `n${host}`, "--data-dir", own, "--initial-cluster", members],
-        ...["--listen-client-urls", `http://${boundAddressOf(host)}:${CLIENT_PORT}`],
-        ...["--advertise-client-urls", `http://${routedAddressOf(host)}:${CLIENT_PORT}`],
-        ...["--listen-peer-urls", `http://${boundAddressOf(host)}:${PEER_PORT}`],
-        ...["--initial-advertise-peer-urls", `http://${peerOf(host)}`],
+        ...[
+          "etcd",
+          "--name",
+          `n${host}`,
+          "--data-dir",
+          join(own, "etcd"),
+          "--initial-cluster",
+          members,
+        ],
+        ...["--listen-client-urls", `${scheme}://${boundAddressOf(host)}:${CLIENT_PORT}`],
+        ...["--advertise-client-urls", `${scheme}://${routedAddressOf(host)}:${CLIENT_PORT}`],
+        ...["--listen-peer-urls", `${scheme}://${boundAddressOf(host)}:${PEER_PORT}`],
+        ...["--initial-advertise-peer-urls", `${scheme}://${peerOf(host)}`],
         ...["--logger", "zap", "--log-level", "warn"],
+        ...(isEtcdSecure ? etcdTlsFlags(own) : []),
       ]);
     }
     await this.untilWell();
-    const leader = this.hosts[await etcdLeaderOf(this.hosts.map(targetOf))]!;
+    if (isEtcdSecure) this.#token = await requireToken(this.#endpointOf(1));
+    const leader =
+      this.hosts[await etcdLeaderOf(this.hosts.map((host) => this.#endpointOf(host)))]!;
     // A broken pair is the victim and the next host, which for this follower is the leader.
     return this.plan.store === "etcd" ? leader : this.hosts.at(leader - 2)!;
   }
 
   async kind(name: KindName, through: readonly number[]): Promise<Kind> {
-    const clients = await Promise.all(through.map((host) => etcdClient(targetOf(host))));
+    const clients = await Promise.all(through.map((host) => etcdClient(this.#endpointOf(host))));
     let turn = 0;
     const next = (): EtcdClient => clients[turn++ % clients.length]!;
     const put: Write = (key, value) => next().put(`${name}/${key}`, Buffer.from(value));
@@ -217,6 +243,6 @@ export class EtcdStore extends Store {
   }
 
   protected async isWell(host: number): Promise<boolean> {
-    return (await asks(`http://${routedAddressOf(host)}:${CLIENT_PORT}/health`))?.ok === true;
+    return (await asksAt(this.#endpointOf(host), "/health"))?.ok === true;
   }
 }

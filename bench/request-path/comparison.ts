@@ -3,7 +3,7 @@ import type { Tally } from "../../src/load/tally.ts";
 import { type Cluster, startHutchCluster } from "../support/clusters.ts";
 import { asRatio, median, perSecond, rangeText } from "../support/figures.ts";
 import type { RunningLoad } from "../support/run-load.ts";
-import { orderIn } from "../support/timed-rounds.ts";
+import type { Driver } from "../support/driver.ts";
 
 export type Pair<T> = readonly [ours: T, base: T];
 export type Side = 0 | 1;
@@ -15,7 +15,6 @@ export type LoadOf = (cluster: Cluster, side: Side) => SlicedLoad;
 
 export interface Plan {
   readonly checkouts: Pair<string>;
-  readonly selected: ReadonlySet<string>;
   readonly roundCount: number;
   readonly sliceSeconds: number;
   readonly warmupSeconds: number;
@@ -55,13 +54,22 @@ export class Comparison {
   readonly plan: Plan;
   readonly rows: Record<string, string>[] = [];
   readonly #running: Cluster[] = [];
+  readonly #driver: Driver;
 
-  constructor(plan: Plan) {
-    this.plan = plan;
+  constructor(driver: Driver, checkouts: Pair<string>) {
+    const { roundCount, seconds: sliceSeconds, warmupSeconds } = driver;
+    this.#driver = driver;
+    this.plan = {
+      checkouts,
+      roundCount,
+      sliceSeconds,
+      warmupSeconds,
+      keyCount: driver.count("keys"),
+    };
   }
 
   wants(row: string): boolean {
-    return this.plan.selected.has(row);
+    return this.#driver.wants(row);
   }
 
   async start(
@@ -96,15 +104,13 @@ export class Comparison {
     loadOf: LoadOf,
     roundCount = this.plan.roundCount,
   ): Promise<Pair<Slice[]>> {
-    const slices: Pair<Slice[]> = [[], []];
-    for (let round = 0; round < roundCount; round++)
-      for (const side of orderIn(round, SIDES)) {
-        const cluster = clusters[side];
-        const slice = await sliceOf(cluster, loadOf(cluster, side), this.plan.sliceSeconds);
-        showProblems(what, side, slice.tally);
-        slices[side].push(slice);
-      }
-    return slices;
+    const measure = async (side: Side, seconds: number): Promise<Slice> => {
+      const slice = await sliceOf(clusters[side], loadOf(clusters[side], side), seconds);
+      showProblems(what, side, slice.tally);
+      return slice;
+    };
+    const slices = await this.#driver.inRounds(SIDES, measure, roundCount);
+    return both(SIDES, (side) => slices.get(side)!);
   }
 
   /** The warm-up alternates too, because the runtime discards compiled code that has rested for some seconds. */

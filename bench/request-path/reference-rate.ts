@@ -1,7 +1,7 @@
 /**
  * The rate of the reference workload at a p99 of 10 ms, for both reads and writes.
  *
- * The search of `bench/reference.ts` takes minutes for each figure. Here each round climbs one ladder of open-loop
+ * The search of `bench reference` takes minutes for each figure. Here each round climbs one ladder of open-loop
  * rates, and the figure is interpolated above the highest rung that holds. A single slice may escape the flushes, so a
  * second row takes each rung's p99 over all rounds.
  */

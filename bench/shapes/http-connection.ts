@@ -1,6 +1,5 @@
 /** One HTTP connection with one request at a time. `fetch` would queue all but 256 callers inside the client. */
-import type { Target } from "../../src/load/lane.ts";
-import { Wire } from "../support/caller.ts";
+import { type Endpoint, Wire } from "../support/caller.ts";
 
 export interface HttpResponse {
   readonly status: number;
@@ -9,13 +8,13 @@ export interface HttpResponse {
 }
 
 export class HttpConnection {
-  readonly #target: Target;
+  readonly #target: Endpoint;
   #wire: Wire | undefined;
   #pending: PromiseWithResolvers<HttpResponse> | undefined;
   /** The response whose chunks are arriving. */
   #chunked: HttpResponse | undefined;
 
-  constructor(target: Target) {
+  constructor(target: Endpoint) {
     this.#target = target;
   }
 
@@ -28,7 +27,9 @@ export class HttpConnection {
     );
     this.#pending = Promise.withResolvers();
     const length = method === "GET" ? "" : `Content-Length: ${body.length}\r\n`;
-    const head = `${method} ${path} HTTP/1.1\r\nHost: localhost\r\n${headers}${length}\r\n`;
+    const { token } = this.#target;
+    const bearer = token === undefined ? "" : `Authorization: Bearer ${token}\r\n`;
+    const head = `${method} ${path} HTTP/1.1\r\nHost: localhost\r\n${bearer}${headers}${length}\r\n`;
     this.#wire.send(Buffer.from(head + body, "latin1"));
     return this.#pending.promise;
   }

@@ -1,7 +1,7 @@
 /** The workloads of the soak bench, and the options that change them. */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
-import { positive, refuse } from "../support/options.ts";
+import { positive, refuse, respelled } from "../support/options.ts";
 
 /** Memory rises while the first memtables fill, so a workload with fewer writes has a longer warm-up. */
 const WORKLOADS = {
@@ -44,7 +44,7 @@ const OPTIONS = {
   rate: { type: "string" },
   gb: { type: "string" },
   flags: { type: "string", default: "" },
-  against: { type: "string" },
+  base: { type: "string" },
   pairs: { type: "string", default: "1" },
   "no-peer": { type: "boolean", default: false },
   "mapped-tb": { type: "string" },
@@ -80,7 +80,7 @@ export function readOptions(args: string[]): { plan: Plan; files: Files } {
     warmupRowCount: rowsOf(positive("warmup", values.warmup ?? `${defaults.warmupSeconds}`)),
     measuredRowCount: rowsOf(60 * positive("minutes", values.minutes)),
     pairCount: whole("pairs", values.pairs),
-    against: values.against,
+    against: values.base,
     peer: values["no-peer"] ? undefined : defaults.peer,
     nodeFlags: values.flags.split(" ").filter((word) => word !== ""),
     mappedTerabytes: mapped === undefined ? 0 : positive("mapped-tb", mapped),
@@ -96,7 +96,7 @@ export function isSearch({ rates }: Plan): boolean {
 
 function parsed(args: string[]): Values {
   try {
-    return parseArgs({ args, options: OPTIONS }).values;
+    return parseArgs({ args: respelled(args), options: OPTIONS }).values;
   } catch (thrown) {
     return refuse(messageOf(thrown));
   }

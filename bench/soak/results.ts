@@ -6,7 +6,7 @@ export const P99_MS_MAX = 10;
 /** These problems are wrong answers, which no overload excuses. */
 const WRONG_ANSWER = /^(wrong|404|not found)/;
 
-/** This checkout, the version of `--against`, or another store. */
+/** This checkout, the version of `--base`, or another store. */
 export type Role = "own" | "other" | "peer";
 
 /** In milliseconds. */

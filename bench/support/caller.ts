@@ -1,6 +1,11 @@
 /** A client of a peer whose protocol multiplexes calls on one connection for each node. */
 import type { Target } from "../../src/load/lane.ts";
 
+export interface Endpoint extends Target {
+  /** Each request carries it. */
+  readonly token?: string;
+}
+
 /** Called once: with the bytes of a read's response, or with the name of a problem. */
 export type Done = (result: Buffer | string) => void;
 
@@ -21,6 +26,7 @@ export class Wire {
     target: Target,
     parse: (bytes: Buffer) => number,
     onClose: () => void = () => undefined,
+    protocol: "http/1.1" | "h2" = "http/1.1",
   ): Promise<Wire> {
     const wire = new Wire();
     const data = (_: unknown, piece: Buffer): void => {
@@ -28,10 +34,11 @@ export class Wire {
       for (let length; (length = parse(bytes)) > 0;) bytes = bytes.subarray(length);
       wire.#unread = bytes;
     };
-    const { hostname, port } = target;
+    const { hostname, port, tls } = target;
     wire.#socket = await Bun.connect({
       hostname,
       port,
+      ...(tls && { tls: { ...tls, rejectUnauthorized: true, ALPNProtocols: counted(protocol) } }),
       socket: { data, drain: () => wire.#flush(), close: onClose, error: rethrow },
     });
     return wire;
@@ -52,6 +59,9 @@ export class Wire {
     this.#unsent = written < bytes.length ? [bytes.subarray(written)] : [];
   }
 }
+
+/** A short string after its length, as ALPN and HPACK write it. */
+export const counted = (text: string): string => String.fromCharCode(text.length) + text;
 
 /** A handler threw, which ends the bench. */
 function rethrow(_: unknown, error: Error): void {

@@ -3,11 +3,7 @@ import { existsSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { temporaryDirectory } from "./cleanup.ts";
 import { CHECKOUT } from "./clusters.ts";
-
-export function refuse(message: string): never {
-  console.log(message);
-  process.exit(64);
-}
+import { refuse } from "./options.ts";
 
 /** A commit is unpacked into a temporary directory, and gets the dependencies of this checkout. */
 export async function directoryOf(version: string): Promise<string> {

@@ -154,10 +154,20 @@ export async function asks(url: string, init: RequestInit = {}): Promise<Respons
   }
 }
 
-export const urlOf = (target: Target): string => `http://${target.hostname}:${target.port}`;
+export const urlOf = (target: Target): string =>
+  `${target.tls ? "https" : "http"}://${target.hostname}:${target.port}`;
+
+/** As `asks`, and trusts the target's authority. */
+export function asksAt(
+  target: Target,
+  path: string,
+  init: RequestInit = {},
+): Promise<Response | undefined> {
+  return asks(urlOf(target) + path, { ...init, ...(target.tls && { tls: target.tls }) });
+}
 
 async function metricsOf(targets: readonly Target[]): Promise<string[]> {
-  const pages = targets.map(async (target) => (await asks(`${urlOf(target)}/metrics`))?.text());
+  const pages = targets.map(async (target) => (await asksAt(target, "/metrics"))?.text());
   return (await Promise.all(pages)).filter((page) => page !== undefined);
 }
 
@@ -236,7 +246,7 @@ export async function complaintAboutAcks(
 ): Promise<string | undefined> {
   const copies = Math.min(3, targets.length);
   for (const target of targets) {
-    const answer = await asks(`${urlOf(target)}/v1/kv/bench-probe/key`, {
+    const answer = await asksAt(target, "/v1/kv/bench-probe/key", {
       method: "PUT",
       body: "probe",
       headers: { ...headers, "X-Consistency": "ALL" },
@@ -250,7 +260,7 @@ export async function complaintAboutAcks(
 
 export const HAS_ETCD = Bun.which("etcd") !== null;
 /** More than a bench writes; the default of 2 GiB is for production. */
-const ETCD_QUOTA_BYTES = 8 * 1024 ** 3;
+export const ETCD_QUOTA_BYTES = 8 * 1024 ** 3;
 /** A member reads all its keys before it serves. */
 const ETCD_START_MS_MAX = 180_000;
 
@@ -285,7 +295,7 @@ export async function startEtcdCluster(nodeCount: number, snapshot?: string): Pr
   const nodes = ports.map(({ client }) => ({ hostname: HOST, port: client }));
   const processes = new Processes(directory, commands);
   const isHealthy = async (target: Target): Promise<boolean> => {
-    const answer = await asks(`${urlOf(target)}/health`);
+    const answer = await asksAt(target, "/health");
     return answer?.ok === true && ((await answer.json()) as { health: string }).health === "true";
   };
   const complaint = async (): Promise<string | undefined> => {

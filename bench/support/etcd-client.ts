@@ -1,6 +1,5 @@
 /** The calls of etcd's gRPC API that the benches measure. The field numbers are those of its `rpc.proto` and `kv.proto`. */
-import type { Target } from "../../src/load/lane.ts";
-import type { Caller, Done } from "./caller.ts";
+import type { Caller, Done, Endpoint } from "./caller.ts";
 import { Channel, methodOf } from "./grpc.ts";
 import { bytesIn, encode, numberIn, repeatedIn } from "./protobuf.ts";
 
@@ -22,6 +21,7 @@ const TXN_RESPONSE = { succeeded: 2, responses: 3 } as const;
 const WATCH_START_REVISION = 3;
 const WATCH_RESPONSE = { created: 3, canceled: 4, events: 11 } as const;
 const EVENT_KV = 2;
+const AUTHENTICATE_TOKEN = 2;
 
 export interface Swap {
   readonly isDone: boolean;
@@ -151,12 +151,31 @@ export class EtcdClient implements Caller {
   }
 }
 
-export async function etcdClient(target: Target): Promise<EtcdClient> {
+export async function etcdClient(target: Endpoint): Promise<EtcdClient> {
   return new EtcdClient(await Channel.open(target));
 }
 
+/** Makes the cluster refuse calls without a token, and returns one. */
+export async function requireToken(target: Endpoint): Promise<string> {
+  const channel = await Channel.open(target);
+  const call = (name: string, fields: Record<number, string>): Promise<Buffer> =>
+    responseOf((done) =>
+      channel.call(methodOf(`/etcdserverpb.Auth/${name}`), encode(fields), done),
+    );
+  const user = { 1: "root", 2: crypto.randomUUID() };
+  await call("UserAdd", user);
+  await call("RoleAdd", { 1: "root" });
+  await call("UserGrantRole", { 1: "root", 2: "root" });
+  await call("AuthEnable", {});
+  const token = bytesIn(await call("Authenticate", user), AUTHENTICATE_TOKEN)!.toString();
+  const anonymous = await new Promise((done) => channel.call(RANGE, encode({ 1: "key" }), done));
+  channel.close();
+  if (typeof anonymous !== "string") throw new Error("etcd still serves calls without a token");
+  return token;
+}
+
 /** A caller whose writes succeed only for new keys. */
-export async function etcdCreator(target: Target): Promise<Caller> {
+export async function etcdCreator(target: Endpoint): Promise<Caller> {
   const client = await etcdClient(target);
   return {
     read: (key, done) => client.read(key, done),

@@ -2,8 +2,7 @@
  * A gRPC connection. The HTTP/2 frames are written by hand (RFC 9113), so that this client takes as little CPU time
  * from the servers as the load generator of hutch does. A call succeeds only with a message and `grpc-status: 0`.
  */
-import type { Target } from "../../src/load/lane.ts";
-import { type Done, Wire } from "./caller.ts";
+import { type Done, type Endpoint, Wire, counted } from "./caller.ts";
 import { StatusReader } from "./grpc-status.ts";
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, windowUpdate: 8 } as const;
@@ -43,18 +42,21 @@ export class Channel {
   /** The requests that wait for the server's flow-control window. */
   readonly #blocked = new Map<number, Upload>();
   readonly #statuses = new StatusReader();
+  #tokenHeader: Buffer | undefined;
   #isLost = false;
   #nextStream = 1;
   #sendWindowBytes = INITIAL_WINDOW_BYTES;
   #streamWindowBytes = INITIAL_WINDOW_BYTES;
   #receivedBytes = 0;
 
-  static async open(target: Target): Promise<Channel> {
+  static async open(target: Endpoint): Promise<Channel> {
     const channel = new Channel();
+    if (target.token !== undefined) channel.#tokenHeader = literalsOf({ token: target.token });
     channel.#wire = await Wire.open(
       target,
       (bytes) => channel.#parse(bytes),
       () => channel.#onLost(),
+      "h2",
     );
     const settings = Buffer.alloc(SETTING_BYTES);
     settings.writeUInt16BE(SETTING_INITIAL_WINDOW);
@@ -101,7 +103,8 @@ export class Channel {
     this.#calls.set(stream, call);
     const body = Buffer.concat([Buffer.alloc(MESSAGE_HEAD_BYTES), request]);
     body.writeUInt32BE(request.length, 1);
-    this.#wire.send(frame(FRAME.headers, FLAG.endHeaders, stream, method));
+    const headers = this.#tokenHeader ? Buffer.concat([method, this.#tokenHeader]) : method;
+    this.#wire.send(frame(FRAME.headers, FLAG.endHeaders, stream, headers));
     this.#blocked.set(stream, { unsent: body, lastFlags: flags, creditBytes: 0 });
     this.#sendUnblocked();
   }
@@ -211,17 +214,20 @@ function windowUpdate(count: number): Buffer {
   return frame(FRAME.windowUpdate, 0, 0, payload);
 }
 
-/** The request headers of a method, as HPACK literals that are not indexed (RFC 7541, section 6.2.2). */
+/** The request headers of a method. */
 export function methodOf(path: string): Buffer {
-  const headers = {
+  return literalsOf({
     ":method": "POST",
     ":scheme": "http",
     ":path": path,
     ":authority": "localhost",
     "content-type": "application/grpc",
     te: "trailers",
-  };
-  const counted = (text: string): string => String.fromCharCode(text.length) + text;
+  });
+}
+
+/** HPACK literals that are not indexed (RFC 7541, section 6.2.2). */
+function literalsOf(headers: Readonly<Record<string, string>>): Buffer {
   return Buffer.from(
     Object.entries(headers)
       .map((header) => `\0${header.map(counted).join("")}`)

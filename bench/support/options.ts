@@ -22,3 +22,8 @@ export function selected<Name extends string>(
   if (found.length === wanted.size) return found;
   return refuse(`Cannot use --${name} "${text}": want some of ${known.join()}`);
 }
+
+/** A baseline is `--base` in every bench. This translates its earlier spellings. */
+export function respelled(args: readonly string[] = process.argv.slice(2)): string[] {
+  return args.map((word) => word.replace(/^--(against|beside)(?==|$)/, "--base"));
+}

@@ -1,6 +1,8 @@
 /** `bun run docs` writes these pages from the code, and `test/docs/reference.test.ts` keeps them current. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readResults, withHeadline } from "../../bench/headline/results.ts";
+import { ratios } from "./draw-ratios.ts";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
 import { commandsPage } from "./reference/commands.ts";
 import { exitCodesPage } from "./reference/exit-codes.ts";
@@ -9,7 +11,11 @@ import { settingsPage } from "./reference/settings.ts";
 import { restPage } from "./rest-doc.ts";
 import { systemdModule } from "./systemd-files.ts";
 
+const ROOT = join(import.meta.dir, "..", "..");
+
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
+  "README.md": () => withHeadline(readFileSync(join(ROOT, "README.md"), "utf8"), readResults()),
+  "docs/images/ratios.svg": () => ratios(readResults()).toString(),
   "docs/bucket-properties.md": bucketPropertiesPage,
   "docs/commands.md": commandsPage,
   "docs/exit-codes.md": exitCodesPage,
@@ -21,4 +27,4 @@ export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
 
 if (import.meta.main)
   for (const [path, generate] of Object.entries(GENERATED_PAGES))
-    writeFileSync(join(import.meta.dir, "..", "..", path), generate());
+    writeFileSync(join(ROOT, path), generate());

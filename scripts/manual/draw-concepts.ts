@@ -15,7 +15,6 @@ import { assignLayout } from "../../src/ring/assignment.ts";
 import { addressOf, bucketPrefix, partitionBitsOf } from "../../src/ring/partition.ts";
 import { preferenceList } from "../../src/ring/preference-list.ts";
 import { SETTINGS } from "../../src/config.ts";
-import { ratios } from "./draw-ratios.ts";
 import { Svg } from "./svg.ts";
 
 export const IMAGES = join(import.meta.dir, "..", "..", "docs", "images");
@@ -25,7 +24,7 @@ const COPIES = 3;
 
 /** The pictures by the names of their files. */
 export function drawings(): ReadonlyMap<string, string> {
-  const all = { ring, quorum, siblings, hints, merkle, lsm, ratios };
+  const all = { ring, quorum, siblings, hints, merkle, lsm };
   return new Map(Object.entries(all).map(([name, draw]) => [`${name}.svg`, draw().toString()]));
 }
 

@@ -1,56 +1,34 @@
-/** The chart at the top of bench/README.md. It takes each ratio from the table in which that page reports it. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** The README's chart. A bar is the ratio of the table's two figures, and its line is the range of the rounds. */
+import { type Results, speedupOf } from "../../bench/headline/results.ts";
+import { asRatio, median } from "../../bench/support/figures.ts";
 import { Svg } from "./svg.ts";
 
-const PAGE = join(import.meta.dir, "..", "..", "bench", "README.md");
-const CLUSTER = "Three nodes against etcd";
-const STRONG = "Strong keys against etcd";
-const STORE = "One store, in process";
-const BARS: readonly (readonly [label: string, section: string, row: string, peer: string])[] = [
-  ["quorum reads / etcd", CLUSTER, "GET", "etcd"],
-  ["quorum writes / etcd", CLUSTER, "PUT", "etcd"],
-  ["rate at a p99 of 10 ms / etcd", CLUSTER, "reference workload", "etcd"],
-  ["linearizable reads / etcd", STRONG, "GET", "etcd"],
-  ["linearizable writes / etcd", STRONG, "PUT", "etcd"],
-  ["quorum reads / NATS KV (one replica)", CLUSTER, "GET", "NATS KV"],
-  ["quorum writes / NATS KV (no sync)", CLUSTER, "PUT", "NATS KV"],
-  ["Redis GET / Redis", "The Redis port", "GET", "Redis"],
-  ["durable Redis SET / Redis", "The Redis port", "SET", "Redis"],
-  ["durable puts of the store / LevelDB", STORE, "durable puts, 64 writers", "LevelDB"],
-];
-const [WIDTH, LEFT, RIGHT, TOP, ROW] = [720, 270, 660, 54, 26];
+const [WIDTH, LABELS, LEFT, RIGHT, TOP, ROW] = [760, 350, 365, 690, 54, 26];
 
-type Ratio = readonly [median: number, lowest: number, highest: number];
-
-function ratioIn(page: string, section: string, row: string, peer: string): Ratio {
-  const text = page.split(/^## /m).find((part) => part.startsWith(`${section}\n`));
-  const rows = text?.split("\n").map((line) => line.split("|").map((cell) => cell.trim())) ?? [];
-  const heading = `ratio to ${peer}`;
-  const column = rows.find((cells) => cells.includes(heading))?.indexOf(heading) ?? -1;
-  const cell = rows.find((cells) => cells[1] === row)?.[column];
-  const found = cell?.match(/([\d.]+)x \(([\d.]+) to ([\d.]+)\)/);
-  if (!found) throw new Error(`Cannot find the ${heading} of "${row}" in "${section}" in ${PAGE}`);
-  return [Number(found[1]), Number(found[2]), Number(found[3])];
-}
-
-export function ratios(): Svg {
-  const page = readFileSync(PAGE, "utf8");
-  const bars = BARS.map(([label, ...place]) => [label, ratioIn(page, ...place)] as const);
-  const widest = Math.max(...bars.flatMap(([, ratio]) => ratio));
-  const xOf = (ratio: number): number => LEFT + ((RIGHT - LEFT) * ratio) / widest;
+export function ratios({ rows, isSmokeRun }: Results): Svg {
+  const bars = rows.map((row) => {
+    const [hutch, etcd] = [row.hutch.figures, row.etcd.figures];
+    const rounds = hutch.map((figure, round) => speedupOf(row, figure, etcd[round]!));
+    return { label: row.what, ratio: speedupOf(row, median(hutch), median(etcd)), rounds };
+  });
+  const all = [0.5, 2, ...bars.flatMap(({ rounds }) => rounds)];
+  const [least, most] = [Math.min(...all), Math.max(...all)];
+  const xOf = (ratio: number): number =>
+    Math.round(LEFT + ((RIGHT - LEFT) * Math.log(ratio / least)) / Math.log(most / least));
   const bottom = TOP + bars.length * ROW;
-  const title = "The rate of hutch divided by that of a peer: median and range";
+  const title = `The speed of hutch relative to etcd, on a logarithmic scale${isSmokeRun ? " (smoke run)" : ""}`;
   const svg = new Svg(WIDTH, bottom + 6, title).text(20, 20, title, "bold");
   svg.line(xOf(1), TOP - 6, xOf(1), bottom, "line dash");
-  svg.text(xOf(1), TOP - 12, "equal", "mid small quiet");
-  for (const [at, [label, [median, lowest, highest]]] of bars.entries()) {
+  svg.text(xOf(1) - 8, TOP - 12, "slower", "end small quiet");
+  svg.text(xOf(1) + 8, TOP - 12, "faster", "small quiet");
+  for (const [at, { label, ratio, rounds }] of bars.entries()) {
     const y = TOP + at * ROW;
+    const width = Math.abs(xOf(ratio) - xOf(1));
     svg
-      .text(LEFT - 10, y + 13, label, "end small")
-      .box(LEFT, y, xOf(median) - LEFT, 18, median >= 1 ? "c faded" : "b faded", 2)
-      .line(xOf(lowest), y + 9, xOf(highest), y + 9)
-      .text(xOf(Math.max(1, highest)) + 8, y + 13, `${median.toFixed(2)}x`, "small bold");
+      .text(LABELS, y + 13, label, "end small")
+      .box(xOf(Math.min(1, ratio)), y, width, 18, ratio >= 1 ? "c faded" : "b faded", 2)
+      .line(xOf(Math.min(...rounds)), y + 9, xOf(Math.max(...rounds)), y + 9)
+      .text(xOf(Math.max(1, ...rounds)) + 8, y + 13, asRatio(ratio), "small bold");
   }
   return svg;
 }

@@ -1,4 +1,4 @@
-/** The pictures of docs/architecture.md and bench/README.md are those that the script draws, and each is on its page. */
+/** The pictures of docs/architecture.md are those that the script draws, and each is on its page. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,8 +9,7 @@ test.each([...drawings()])(
   "docs/images/%s is what `bun scripts/manual/draw-concepts.ts` draws",
   (name, text) => {
     expect(readFileSync(join(IMAGES, name), "utf8")).toBe(text);
-    const page = name === "ratios.svg" ? "bench/README.md" : "docs/architecture.md";
-    expect(pageText(page)).toContain(`images/${name})`);
+    expect(pageText("docs/architecture.md")).toContain(`images/${name})`);
     expect(text).toContain("prefers-color-scheme: dark");
   },
 );

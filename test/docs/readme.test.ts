@@ -1,5 +1,5 @@
 /** The README and the tour are walked here as a new user does: start, put, get, conflict, kill, heal, add a node, stop. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { withDirectory } from "../harness/node-process.ts";
@@ -41,12 +41,6 @@ testUnless(WHY_NO_WALK)("README.md, on the cluster that it starts", async () => 
     });
     expect(stdout.toString().trim()).toMatch(/^{\s*honey: 2,\s*tea: 2,?\s*}$/);
   });
-});
-
-test("README.md has figures of the bench as it stands", () => {
-  const figures = pageText("README.md").match(/\d+,\d{3}/g);
-  expect(figures.length).toBeGreaterThan(1);
-  for (const figure of figures) expect(pageText("bench/README.md")).toContain(` ${figure} `);
 });
 
 const NEXT_START = `

@@ -13,7 +13,7 @@
  * Nothing blocks on this work: a tree that is not ready is left out of comparisons. A tree only says where to look for
  * differences, so one that is wrong for a while costs work but no data.
  *
- * A change costs two entry hashes, a leaf, a toggle and one small entry in its batch (`bench/merkle.ts`).
+ * A change costs two entry hashes, a leaf, a toggle and one small entry in its batch.
  */
 import { EntryHasher } from "../../../merkle/entry-hash.ts";
 import type { MerkleForest } from "../../../merkle/merkle-forest.ts";

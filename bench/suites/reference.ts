@@ -1,37 +1,24 @@
 /**
- * Three nodes beside etcd over gRPC and NATS KV: bun bench/reference.ts [--only start,warm,reference] [--rounds 5 --seconds 5 --hold 30]
+ * Three nodes beside etcd over gRPC and NATS KV: bun run bench reference [--only start,warm,reference] [--rounds 5 --seconds 5 --hold 30]
  *
- *   start       PUTs in the first ten seconds of a new cluster, and 1,000 simultaneous PUTs to a new cluster of hutch
+ *   start       PUTs in the `--first` ten seconds of a new cluster, and 1,000 simultaneous PUTs to a new cluster of hutch
  *   warm        PUTs and GETs of 100 bytes in a closed loop, with the servers' CPU time
  *   reference   keys of 64 bytes, values of 1 KB and five reads for each write: the highest open-loop rate at which
  *               the p99 of the reads and of the writes stays below 10 ms for `--hold` seconds
  */
-import { parseArgs } from "node:util";
-import { Prng } from "../src/base/prng.ts";
-import { uniform } from "../src/load/key-choice.ts";
-import { Load } from "../src/load/load-generator.ts";
-import type { Tally } from "../src/load/tally.ts";
-import { KeySpace, eachKeyOnce, mixed } from "../src/load/workload.ts";
-import { type LoadShape, SYSTEMS, type System } from "./reference/systems.ts";
-import { startHutchCluster } from "./support/clusters.ts";
-import { asRatio, inMs, median, perSecond, printTable, rangeText } from "./support/figures.ts";
-import { only } from "./support/run-load.ts";
-import { ROUND_OPTIONS, orderIn } from "./support/timed-rounds.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { uniform } from "../../src/load/key-choice.ts";
+import { Load } from "../../src/load/load-generator.ts";
+import type { Tally } from "../../src/load/tally.ts";
+import { KeySpace, eachKeyOnce, mixed } from "../../src/load/workload.ts";
+import { type LoadShape, SYSTEMS, type System } from "../reference/systems.ts";
+import { startHutchCluster } from "../support/clusters.ts";
+import { asRatio, inMs, median, perSecond, printTable, rangeText } from "../support/figures.ts";
+import { only } from "../support/run-load.ts";
+import type { Driver, Suite } from "../support/driver.ts";
 
-const { values: options } = parseArgs({
-  options: {
-    ...ROUND_OPTIONS,
-    only: { type: "string", default: "start,warm,reference" },
-    hold: { type: "string", default: "30" },
-  },
-});
-const ROUNDS = Number(options.rounds);
-const SECONDS = Number(options.seconds);
-const KEYS = 20_000;
 const SMALL = { keyBytes: 12, valueBytes: 100, inFlight: 63 } as const;
 const REFERENCE = { keyBytes: 64, valueBytes: 1000, inFlight: 255 } as const;
-const START_SECONDS = 10;
-const WARMUP_SECONDS = 10;
 const BURST = 1000;
 const P99_MS_MAX = 10;
 /** Each attempt at the reference workload has this share of the rate of the one before. */
@@ -64,13 +51,12 @@ async function measured(
 
 /** Measures each system in each round, and returns one row for each system. */
 async function rowsOf(
+  driver: Driver,
   what: string,
   goal: number,
   measure: (name: string) => Promise<Figure>,
 ): Promise<object[]> {
-  const figures = new Map(NAMES.map((name) => [name, [] as Figure[]]));
-  for (let round = 0; round < ROUNDS; round++)
-    for (const name of orderIn(round, NAMES)) figures.get(name)!.push(await measure(name));
+  const figures = await driver.inRounds(NAMES, measure);
   return [...figures].map(([system, rounds]) => {
     const ratios = rounds.map(({ rate }, round) => figures.get("hutch")![round]!.rate / rate);
     return {
@@ -89,17 +75,17 @@ async function rowsOf(
   });
 }
 
-async function start(): Promise<void> {
-  const rows = await rowsOf(`PUT, first ${START_SECONDS} s`, 1.1, async (name) => {
+async function start(driver: Driver): Promise<void> {
+  const rows = await rowsOf(driver, `PUT, first ${driver.number("first")} s`, 1.1, async (name) => {
     const system = await SYSTEMS[name]!();
-    const workload = only("write", uniform(prng, KEYS));
-    return measured(system, { ...SMALL, workload, seconds: START_SECONDS }).finally(() =>
+    const workload = only("write", uniform(prng, driver.count("keys")));
+    return measured(system, { ...SMALL, workload, seconds: driver.number("first") }).finally(() =>
       system.stop(),
     );
   });
   printTable("a new cluster", rows);
   const refused: number[] = [];
-  for (let round = 0; round < ROUNDS; round++) refused.push(await refusedOfBurst());
+  for (let round = 0; round < driver.roundCount; round++) refused.push(await refusedOfBurst());
   console.log(
     `refused of ${BURST} simultaneous PUTs to a new cluster: ${rangeText(refused, String)}, goal 0`,
   );
@@ -125,6 +111,7 @@ async function refusedOfBurst(): Promise<number> {
 
 /** Starts all systems with their keys. One is under load at a time. */
 async function withSystems(
+  driver: Driver,
   sizes: Omit<LoadShape, "workload">,
   hutchFlags: string[],
   work: (systems: ReadonlyMap<string, System>) => Promise<void>,
@@ -133,14 +120,18 @@ async function withSystems(
   for (const name of NAMES) {
     const system = await SYSTEMS[name]!(hutchFlags);
     systems.set(name, system);
-    await system.run({ ...sizes, inFlight: SMALL.inFlight, workload: eachKeyOnce("write", KEYS) });
+    await system.run({
+      ...sizes,
+      inFlight: SMALL.inFlight,
+      workload: eachKeyOnce("write", driver.count("keys")),
+    });
   }
   await work(systems);
   for (const system of systems.values()) await system.stop();
 }
 
-function warm(): Promise<void> {
-  return withSystems(SMALL, [], async (systems) => {
+function warm(driver: Driver): Promise<void> {
+  return withSystems(driver, SMALL, [], async (systems) => {
     const rows: object[] = [];
     for (const [what, kind, goal] of [
       ["PUT", "write", 1.4],
@@ -149,29 +140,39 @@ function warm(): Promise<void> {
       const run = (name: string, seconds: number): Promise<Figure> =>
         measured(systems.get(name)!, {
           ...SMALL,
-          workload: only(kind, uniform(prng, KEYS)),
+          workload: only(kind, uniform(prng, driver.count("keys"))),
           seconds,
         });
-      for (const name of NAMES) await run(name, WARMUP_SECONDS);
-      rows.push(...(await rowsOf(what, goal, (name) => run(name, SECONDS))));
+      await driver.warmUp(NAMES, run);
+      rows.push(...(await rowsOf(driver, what, goal, (name) => run(name, driver.seconds))));
     }
-    printTable(`warm, ${SMALL.inFlight} requests in flight`, rows);
+    driver.print(`warm, ${SMALL.inFlight} requests in flight`, rows);
   });
 }
 
-function reference(): Promise<void> {
-  return withSystems(REFERENCE, FLUSHING_FLAGS, async (systems) => {
-    const rows = await rowsOf("reference", 2, (name) => highestRate(name, systems.get(name)!));
-    printTable(`the highest rate with a p99 below ${P99_MS_MAX} ms for ${options.hold} s`, rows);
+function reference(driver: Driver): Promise<void> {
+  return withSystems(driver, REFERENCE, FLUSHING_FLAGS, async (systems) => {
+    const rows = await rowsOf(driver, "reference", 2, (name) =>
+      highestRate(driver, name, systems.get(name)!),
+    );
+    printTable(
+      `the highest rate with a p99 below ${P99_MS_MAX} ms for ${driver.number("hold")} s`,
+      rows,
+    );
   });
 }
 
 /** Steps down from the closed loop's rate. */
-async function highestRate(name: string, system: System): Promise<Figure> {
-  const workload = mixed(prng, SHARES, uniform(prng, KEYS), new KeySpace(KEYS));
+async function highestRate(driver: Driver, name: string, system: System): Promise<Figure> {
+  const workload = mixed(
+    prng,
+    SHARES,
+    uniform(prng, driver.count("keys")),
+    new KeySpace(driver.count("keys")),
+  );
   const shape = { ...REFERENCE, workload };
-  const closed = await system.run({ ...shape, inFlight: SMALL.inFlight, seconds: SECONDS });
-  const seconds = Number(options.hold);
+  const closed = await system.run({ ...shape, inFlight: SMALL.inFlight, seconds: driver.seconds });
+  const seconds = driver.number("hold");
   for (let rate = closed.rate * RATE_STEP; rate >= RATE_MIN; rate *= RATE_STEP) {
     const isDecided = (tally: Tally): boolean => hasMissed(tally, rate * seconds);
     const attempt = await measured(system, { ...shape, ratePerSecond: rate, seconds, isDecided });
@@ -195,7 +196,14 @@ function hasMissed(tally: Tally, plannedCount: number): boolean {
   return tally.failed > 0 || isOver("read") || isOver("write");
 }
 
-console.log(`systems: ${NAMES.join(", ")} (Debian has etcd-server and nats-server)`);
-for (const [name, measure] of Object.entries({ start, warm, reference }))
-  if (options.only.split(",").includes(name)) await measure();
-process.exit(0);
+const ROWS = { start, warm, reference };
+
+export const suite: Suite = {
+  rows: Object.keys(ROWS),
+  defaults: { warmup: 10, first: 10, hold: 30, keys: 20_000 },
+  quick: { first: 1, hold: 1, keys: 1000 },
+  async measure(driver) {
+    console.log(`systems: ${NAMES.join(", ")} (Debian has etcd-server and nats-server)`);
+    for (const [name, row] of Object.entries(ROWS)) if (driver.wants(name)) await row(driver);
+  },
+};

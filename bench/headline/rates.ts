@@ -1,0 +1,120 @@
+/** The headline's closed loops. One function loads both systems, so that their data and warm-up are equal. */
+import { messageOf } from "../../src/base/errors.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { uniform } from "../../src/load/key-choice.ts";
+import { Tally } from "../../src/load/tally.ts";
+import { eachKeyOnce } from "../../src/load/workload.ts";
+import { ROWS as SHAPES } from "../shapes/rows.ts";
+import type { Driver } from "../support/driver.ts";
+import { only, runLoad, runThrough } from "../support/run-load.ts";
+import type { Measured, RowResult } from "./results.ts";
+import { STRONG_BUCKET, type SecureCluster } from "./secure-clusters.ts";
+
+const SMALL = { valueBytes: 100, connections: 63 } as const;
+const SMALL_KEYS = 10_000;
+const CALLERS = 16;
+/** Before each round, for its new connections. */
+const LEAD_SECONDS = 0.2;
+/** Not counting refusals, which are the right response of a saturated store. The README states both. */
+const FAILED_SHARE_MAX = 0.01;
+const REFUSAL = /overloaded|\b503\b|gRPC status 8\b/;
+const WRONG_RESPONSE = /wrong|not found|404|partial/;
+
+type Slice = (seconds: number) => Promise<Tally>;
+/** Writes the row's data. */
+type Prepare = (cluster: SecureCluster) => Promise<Slice>;
+
+interface RateRow {
+  readonly name: string;
+  readonly what: string;
+  readonly prepare: Prepare;
+}
+
+/** The large writes come last, because their compaction would slow the next row. */
+export const RATE_ROWS: readonly RateRow[] = [
+  { name: "get", what: "quorum reads of 100 bytes", prepare: smallKeys("reads", "read") },
+  { name: "put", what: "durable writes of 100 bytes", prepare: smallKeys("writes", "write") },
+  {
+    name: "strong-put",
+    what: "linearizable writes of 100 bytes",
+    prepare: smallKeys(STRONG_BUCKET, "write"),
+  },
+  { name: "list", what: "listings of ten values, ungrouped", prepare: shape("user-ten") },
+  { name: "put-100kb", what: "durable writes of 100 KB", prepare: shape("put-100kb") },
+];
+
+function smallKeys(bucket: string, kind: "read" | "write"): Prepare {
+  return async (cluster) => {
+    const keyCount = Math.ceil(SMALL_KEYS * cluster.setup.scale);
+    const filling = { ...SMALL, connections: CALLERS, workload: eachKeyOnce("write", keyCount) };
+    await runThrough(cluster.generator(bucket, filling));
+    const load = { ...SMALL, workload: only(kind, uniform(new Prng("bench/headline"), keyCount)) };
+    return (seconds) =>
+      runLoad(cluster.generator(bucket, load), { seconds, warmupSeconds: LEAD_SECONDS });
+  };
+}
+
+function shape(name: string): Prepare {
+  const row = SHAPES.find((each) => each.name === name)!;
+  return async (cluster) => {
+    const data = await cluster.load(row.data);
+    // The connections last as long as the cluster, so that no round has handshakes.
+    const callers = Array.from({ length: CALLERS }, (_, index) => cluster.caller(index));
+    return async (seconds) => {
+      const tally = new Tally();
+      const loops = callers.map(async (caller) => {
+        while (performance.now() < tally.startedMs + 1000 * seconds) {
+          const startMs = performance.now();
+          await row.call!(caller, data).then(
+            () => tally.latencies.read.record(performance.now() - startMs),
+            (thrown) => tally.problem(messageOf(thrown)),
+          );
+        }
+      });
+      await Promise.all(loops);
+      return tally.end();
+    };
+  };
+}
+
+export async function measureRate(
+  driver: Driver,
+  { name, what, prepare }: RateRow,
+  hutch: SecureCluster,
+  etcd: SecureCluster,
+): Promise<RowResult> {
+  const slices = new Map([
+    [hutch, await prepare(hutch)],
+    [etcd, await prepare(etcd)],
+  ]);
+  const run: (cluster: SecureCluster, seconds: number) => Promise<Tally> = (cluster, seconds) =>
+    slices.get(cluster)!(seconds);
+  await driver.warmUp([hutch, etcd], run);
+  const rounds = await driver.inRounds([hutch, etcd], async (cluster, seconds) => {
+    // What the other system has left to do must not take this one's cores.
+    await (cluster === hutch ? etcd : hutch).settle(false);
+    return run(cluster, seconds);
+  });
+  return {
+    name,
+    what,
+    unit: "a second",
+    hutch: ratesOf("hutch", rounds.get(hutch)!),
+    etcd: ratesOf("etcd", rounds.get(etcd)!),
+  };
+}
+
+/** Throws if the rounds give no honest rate. */
+export function ratesOf(system: string, tallies: readonly Tally[]): Measured {
+  const failed = tallies.reduce((sum, tally) => sum + tally.failed, 0);
+  const calls = tallies.reduce((sum, tally) => sum + tally.succeeded, failed);
+  const errors = tallies
+    .flatMap(({ problems }) => [...problems])
+    .filter(([name]) => !REFUSAL.test(name));
+  const errorCount = errors.reduce((sum, [, count]) => sum + count, 0);
+  if (errors.some(([name]) => WRONG_RESPONSE.test(name)) || errorCount > FAILED_SHARE_MAX * calls)
+    throw new Error(`${system} failed ${failed} of ${calls} calls: ${JSON.stringify(errors)}`);
+  if (tallies.some(({ succeeded }) => succeeded === 0))
+    throw new Error(`${system} completed no call in a round`);
+  return { figures: tallies.map(({ rate }) => Number(rate.toFixed(1))), calls, failed };
+}

@@ -1,0 +1,134 @@
+/** Three nodes of hutch or of etcd on loopback, with TLS for clients, mutual TLS between nodes, and a token. */
+import { join } from "node:path";
+import { Load } from "../../src/load/load-generator.ts";
+import { hutchProtocol } from "../../src/load/protocol.ts";
+import { freePorts } from "../../test/harness/free-port.ts";
+import { EtcdCaller, HutchCaller, type StoreCaller } from "../shapes/callers.ts";
+import { Contestant } from "../shapes/contestants.ts";
+import { CallLoad, type StoreLoad } from "../support/call-load.ts";
+import type { Endpoint } from "../support/caller.ts";
+import { temporaryDirectory } from "../support/cleanup.ts";
+import {
+  CHECKOUT,
+  ETCD_QUOTA_BYTES,
+  Processes,
+  asksAt,
+  complaintAboutAcks,
+} from "../support/clusters.ts";
+import { etcdTlsFlags, initMachines, tokenIn, trustIn } from "../support/credentials.ts";
+import { etcdClient, requireToken } from "../support/etcd-client.ts";
+import type { RunningLoad } from "../support/run-load.ts";
+
+/** Each machine needs an address of its own, but all certificates are also valid for `HOST`. */
+const MACHINES = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
+const HOST = "127.0.0.1";
+export const STRONG_BUCKET = "strong";
+
+interface Started {
+  readonly processes: Processes;
+  readonly targets: readonly Endpoint[];
+  readonly token: string;
+}
+
+export class SecureCluster extends Contestant {
+  readonly #started: Started;
+
+  /** @param scale multiplies the keys of large data sets */
+  static async start(name: "hutch" | "etcd", scale: number): Promise<SecureCluster> {
+    return new SecureCluster(name, await (name === "hutch" ? startHutch() : startEtcd()), scale);
+  }
+
+  private constructor(name: string, started: Started, scale: number) {
+    const targets = started.targets.map((target) => ({ ...target, token: started.token }));
+    super(name, targets, {
+      nodeCount: targets.length,
+      scale,
+      isMemoryLimited: false,
+      profiles: undefined,
+    });
+    this.#started = started;
+  }
+
+  get pids(): number[] {
+    return this.targets.map((_, index) => this.#started.processes.pid(index));
+  }
+
+  offers(): boolean {
+    return true;
+  }
+
+  caller(index: number): StoreCaller {
+    const target = this.targets[index % this.targets.length]!;
+    return this.name === "hutch" ? new HutchCaller(target) : new EtcdCaller(target);
+  }
+
+  /** In etcd, the bucket is a prefix of the keys. */
+  generator(bucket: string, load: Omit<StoreLoad, "targets">): RunningLoad {
+    const options = { ...load, targets: this.targets };
+    if (this.name === "etcd")
+      return new CallLoad(etcdClient, { ...options, keyPrefix: `${bucket}/` });
+    const headers = [`Authorization: Bearer ${this.#started.token}`];
+    return new Load({ ...options, protocol: hutchProtocol(bucket, load.valueBytes, headers) });
+  }
+
+  async discard(): Promise<void> {
+    const { processes } = this.#started;
+    await Promise.all(this.targets.map((_, index) => processes.kill(index)));
+    await processes.stop();
+  }
+}
+
+async function newMachines() {
+  const directory = temporaryDirectory("headline");
+  await initMachines(directory, MACHINES);
+  const ports = freePorts(MACHINES.length);
+  const targets = ports.map(({ client }) => ({
+    hostname: HOST,
+    port: client,
+    tls: trustIn(directory),
+  }));
+  const machines = ports.map(({ client, peer }, index) => ({
+    name: `n${index + 1}`,
+    own: join(directory, `n${index + 1}`),
+    client: `${HOST}:${client}`,
+    peer: `${HOST}:${peer}`,
+  }));
+  return { directory, targets, machines };
+}
+
+async function startHutch(): Promise<Started> {
+  const { directory, targets, machines } = await newMachines();
+  const seeds = machines.map(({ peer }) => peer).join();
+  const commands = machines.map(({ own, client, peer }) => [
+    ...[process.execPath, join(CHECKOUT, "src", "cli", "main.ts"), "serve"],
+    ...["--config", join(own, "hutch.toml"), "--data-dir", join(own, "data")],
+    ...["--listen", client, "--peer", peer, "--advertise", peer, "--seeds", seeds],
+  ]);
+  const processes = new Processes(directory, commands);
+  const headers = { Authorization: `Bearer ${tokenIn(directory, "operator")}` };
+  await processes.until("the hutch cluster", () => complaintAboutAcks(targets, headers));
+  await processes.until("the strong bucket", async () => {
+    const request = { method: "PUT", body: '{"strong":true}', headers };
+    const response = await asksAt(targets[0]!, `/v1/buckets/${STRONG_BUCKET}`, request);
+    return response?.ok ? undefined : (response?.text() ?? "no response");
+  });
+  return { processes, targets, token: tokenIn(directory, "app") };
+}
+
+async function startEtcd(): Promise<Started> {
+  const { directory, targets, machines } = await newMachines();
+  const members = machines.map(({ name, peer }) => `${name}=https://${peer}`).join();
+  const commands = machines.map(({ name, own, client, peer }) => [
+    ...["etcd", "--name", name, "--data-dir", join(own, "etcd"), "--initial-cluster", members],
+    ...[`--listen-client-urls=https://${client}`, `--advertise-client-urls=https://${client}`],
+    ...[`--listen-peer-urls=https://${peer}`, `--initial-advertise-peer-urls=https://${peer}`],
+    ...["--logger=zap", "--log-level=error", `--quota-backend-bytes=${ETCD_QUOTA_BYTES}`],
+    ...etcdTlsFlags(own),
+  ]);
+  const processes = new Processes(directory, commands);
+  for (const target of targets)
+    await processes.until("the etcd cluster", async () =>
+      (await asksAt(target, "/health"))?.ok ? undefined : `port ${target.port} is not healthy`,
+    );
+  return { processes, targets, token: await requireToken(targets[0]!) };
+}

@@ -1,0 +1,88 @@
+/**
+ * The README's figures, beside etcd: bun run bench headline
+ *
+ * A run without options writes `bench/headline/results.json`, and from it the README's table and chart. Any other run
+ * writes them only with `--write`, and marks them as a smoke run. If a row fails, nothing is written.
+ *
+ * The rates share two clusters. The latencies need root and a C compiler.
+ */
+import { availableParallelism, cpus } from "node:os";
+import { join } from "node:path";
+import { whyNoBadNetwork } from "../../test/harness/bad-network/bad-network.ts";
+import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
+import { RATE_ROWS, measureRate } from "../headline/rates.ts";
+import { RESULTS_FILE, type Results, type RowResult, lineOf } from "../headline/results.ts";
+import { SecureCluster } from "../headline/secure-clusters.ts";
+import { runProgram } from "../support/cleanup.ts";
+import { CHECKOUT, HAS_ETCD } from "../support/clusters.ts";
+import type { Driver, Suite } from "../support/driver.ts";
+import { refuse } from "../support/options.ts";
+
+export const suite: Suite = {
+  rows: [...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
+  defaults: { seconds: 2, warmup: 6, scale: 1, write: false },
+  quick: { scale: 0.02 },
+  measure,
+};
+
+const elapsedSeconds = (): number => Math.round(performance.now() / 1000);
+
+async function measure(driver: Driver): Promise<void> {
+  if (!HAS_ETCD) refuse("Cannot run the headline: etcd is not installed (Debian has etcd-server)");
+  if (driver.flag("write") && driver.rows.length < suite.rows.length)
+    refuse("Cannot use --write with --only: the README needs all rows");
+  const whyNot = LATENCY_ROWS.some(({ name }) => driver.wants(name)) && (await whyNoBadNetwork());
+  if (whyNot) refuse(`Cannot make a bad network: ${whyNot}`);
+  const origin = await originOfRun();
+  const rows = await measureRows(driver);
+  if (!driver.isStandard && !driver.flag("write"))
+    return console.log("Nothing is written, because a run with options needs --write.");
+  const results: Results = {
+    ...origin,
+    isSmokeRun: !driver.isStandard,
+    tookSeconds: elapsedSeconds(),
+    rows,
+  };
+  await Bun.write(RESULTS_FILE, `${JSON.stringify(results, undefined, 2)}\n`);
+  await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
+  console.log(`Wrote ${RESULTS_FILE}, and the README's table and chart.`);
+}
+
+/** The first row that fails ends the process. */
+async function measureRows(driver: Driver): Promise<RowResult[]> {
+  const rows: RowResult[] = [];
+  const add = async (name: string, measured: Promise<RowResult>): Promise<void> => {
+    const row = await measured.catch((error) => {
+      driver.fail(`the row ${name}, so nothing is written`, error);
+      return process.exit();
+    });
+    rows.push(row);
+    console.log(
+      `${lineOf(row)} at ${elapsedSeconds()} s, with ${row.hutch.failed} and ${row.etcd.failed} failed calls`,
+    );
+  };
+  const rates = RATE_ROWS.filter(({ name }) => driver.wants(name));
+  if (rates.length > 0) {
+    const hutch = await SecureCluster.start("hutch", driver.number("scale"));
+    const etcd = await SecureCluster.start("etcd", driver.number("scale"));
+    for (const row of rates) await add(row.name, measureRate(driver, row, hutch, etcd));
+    await Promise.all([hutch.discard(), etcd.discard()]);
+  }
+  const latencies = new Latencies(driver);
+  for (const row of LATENCY_ROWS)
+    if (driver.wants(row.name)) await add(row.name, latencies.measure(row));
+  return rows;
+}
+
+async function originOfRun(): Promise<Omit<Results, "isSmokeRun" | "tookSeconds" | "rows">> {
+  const git = async (...words: string[]): Promise<string> =>
+    (await Bun.$`git -C ${CHECKOUT} ${words}`.text()).trim();
+  return {
+    commit: await git("rev-parse", "--short=8", "HEAD"),
+    isModified: (await git("status", "--porcelain", "--", "src/*.ts", "bench/*.ts")) !== "",
+    cores: availableParallelism(),
+    processor: cpus()[0]!.model,
+    bun: Bun.version,
+    etcd: /\d[\d.]+/.exec(await Bun.$`etcd --version`.text())![0],
+  };
+}

@@ -1,0 +1,64 @@
+/** The README shows the headline's results, and the driver treats its contestants alike. */
+import { expect, test } from "bun:test";
+import { ratesOf } from "../../bench/headline/rates.ts";
+import { readResults, withHeadline } from "../../bench/headline/results.ts";
+import { suite } from "../../bench/suites/headline.ts";
+import { Driver } from "../../bench/support/driver.ts";
+import { ratios } from "../../scripts/manual/draw-ratios.ts";
+import { Tally } from "../../src/load/tally.ts";
+import { pageText } from "../harness/pages.ts";
+
+const results = readResults();
+const readme = pageText("README.md");
+
+test("the README's table and chart have the results of every row", () => {
+  expect(results.rows.map(({ name }) => name)).toEqual(suite.rows);
+  expect(suite.rows.length).toBeLessThanOrEqual(8);
+  expect(readme).toBe(withHeadline(readme, results));
+  expect(readme).toContain("(docs/images/ratios.svg)");
+  expect(pageText("docs/images/ratios.svg")).toBe(ratios(results).toString());
+});
+
+test("a cell is the median, and the caption admits a smoke run and failed calls", () => {
+  const hutch = { figures: [9, 1, 2], calls: 100, failed: 3 };
+  const etcd = { figures: [8, 8, 8], calls: 100, failed: 0 };
+  const other = {
+    ...results,
+    isSmokeRun: false,
+    rows: [{ what: "wait", unit: "ms", hutch, etcd }],
+  };
+  const page = withHeadline(readme, other);
+  expect(page).toContain("| wait | 2.00 ms | 8.00 ms |");
+  expect(page).toContain("hutch failed 3 of 100 calls");
+  expect(page).not.toContain("smoke run");
+  expect(withHeadline(readme, { ...other, isSmokeRun: true })).toContain("smoke run");
+  expect(ratios(other).toString()).toContain(">4.00x<");
+});
+
+test("a rate fails for one wrong response, many errors or an empty round", () => {
+  const rounds = (problem, count) => {
+    const tally = new Tally();
+    for (let call = 0; call < 1000; call++) tally.latencies.read.record(1);
+    tally.problem(problem, count);
+    return [tally.end()];
+  };
+  expect(ratesOf("hutch", rounds("overloaded", 20))).toMatchObject({ calls: 1020, failed: 20 });
+  expect(() => ratesOf("hutch", rounds("connection lost", 20))).toThrow("failed 20 of 1020");
+  expect(() => ratesOf("hutch", rounds("wrong body", 1))).toThrow("wrong body");
+  expect(() => ratesOf("hutch", [new Tally().end()])).toThrow("no call");
+});
+
+test("contestants get the same warm-up, and take turns", async () => {
+  const driver = new Driver(suite, ["--quick", "--warmup", "1.5", "--rounds", "2"]);
+  const turns = [];
+  const take = async (name, seconds) => turns.push(`${name} ${seconds}`);
+  await driver.warmUp(["a", "b"], take);
+  await driver.inRounds(["a", "b"], take);
+  expect(turns.join()).toBe("a 0.75,b 0.75,b 0.75,a 0.75,a 1,b 1,b 1,a 1");
+  expect([driver.isStandard, new Driver(suite, []).isStandard]).toEqual([false, true]);
+});
+
+test.each(["--base", "--against", "--beside"])("%s names the baseline", (option) => {
+  const driver = new Driver({ ...suite, defaults: { base: "" } }, [option, "abc"]);
+  expect(driver.text("base")).toBe("abc");
+});
