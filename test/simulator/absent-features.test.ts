@@ -98,11 +98,12 @@ test("counters, large values, caches and a deletion by prefix are right after an
     expect(cluster.clusterOf(at).local.store.get(PROMISE.start)).toBeUndefined();
 }, 60_000);
 
+const LINES = { headers: { Accept: "application/x-ndjson" } };
+
 function watch(cluster: SimCluster, at: number, query = "") {
   const seen = { keys: new Set<string>(), id: "" };
-  const lines = { headers: { Accept: "application/x-ndjson" } };
   const follow = async () => {
-    for await (const text of listen(cluster, at, `/v1/watch/b${query}`, lines))
+    for await (const text of listen(cluster, at, `/v1/watch/b${query}`, LINES))
       for (const line of text.trim().split("\n")) {
         const { key, id } = JSON.parse(line);
         if (key !== undefined) seen.keys.add(key);
@@ -131,7 +132,8 @@ test("a watch on an absent member misses no write to the nodes that have joined 
   // These come last, because a key that cannot be read at a quorum holds the marker back.
   expectEach(each(cluster, AWAY, "PUT b/own-", "ONE", "x"), 204);
   comeBack(cluster);
-  // The member has ended its watches when it was cut off.
+  // The member has ended its watches when it was cut off, and refuses new ones for some more seconds.
+  while (cluster.request(AWAY, "/v1/watch/b?since=1", LINES).status === 503) cluster.world.run(500);
   const back = watch(cluster, AWAY, `?since=${encodeURIComponent(away.id)}`);
   cluster.world.run(3000);
   const written = KEYS.flatMap((key) => [`own-${key}`, `new-${key}`]);
