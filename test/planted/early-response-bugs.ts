@@ -43,11 +43,11 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
     "Replicas count as equal although one has missed a touch.",
     counting(
       "import { stateDigest }",
-      'import { decodeRecord } from "../../../causality/record.ts";\nimport { stateDigest }',
+      'import { utf8 } from "../../../base/bytes.ts";\nimport { decodeRecord } from "../../../causality/record.ts";\nimport { stateDigest }',
     ),
     counting(
       "state.value ?? EMPTY_BYTES",
-      "new TextEncoder().encode(`${state.value && decodeRecord(state.value).map((one) => one.counterMax)}`)",
+      "utf8(`${state.value && decodeRecord(state.value).map((one) => one.counterMax)}`)",
     ),
   ),
   bug(

@@ -4,6 +4,9 @@ import type { RequestTimeouts } from "../../bun/socket/http-server.ts";
 import { problemDocument, problemHeaders } from "../../http/text/problem.ts";
 import type { Node } from "../../node.ts";
 
+const EVENT_STREAM = "text/event-stream";
+const RETRY_MS = 1000;
+
 export class Door {
   #node: Node | undefined;
   readonly #nodeId: string;
@@ -37,8 +40,17 @@ function notYet(request: Request, nodeId: string, state: string): Response {
   const path = URL.parse(request.url)?.pathname ?? "";
   if (path === "/healthz") return new Response("starting\n", { headers: base });
   const thrown = new HutchError("unavailable", `Cannot respond yet: the node ${state}`);
+  // Any status but 200 stops an `EventSource` for good, and it reconnects exactly while its node restarts.
+  if (path.startsWith("/v1/watch/") && isResumingEventSource(request))
+    return new Response(`: ${thrown.message}\nretry: ${RETRY_MS}\n\n`, {
+      headers: { ...base, "Content-Type": EVENT_STREAM },
+    });
   const problem = problemDocument(thrown, { path, id, bucket: "", key: undefined });
   const { status } = problem;
   const headers = { ...base, ...problemHeaders(thrown, status) };
   return new Response(`${JSON.stringify(problem)}\n`, { status, headers });
+}
+
+function isResumingEventSource({ headers }: Request): boolean {
+  return headers.get("Accept") === EVENT_STREAM && headers.has("Last-Event-ID");
 }

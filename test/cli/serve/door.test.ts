@@ -31,3 +31,15 @@ test("a node that cannot reach its seeds says so, in the words that install.sh l
   const [, words] = /case \$1 in \*"(.*?)"/.exec(SYSTEMD_FILES["install.sh"]!)!;
   expect([answer.status, await answer.text()]).toEqual([503, expect.stringContaining(words!)]);
 });
+
+test("a starting node tells a resuming EventSource to retry, and refuses other watches", async () => {
+  const watch = (headers) =>
+    new Door("n1").fetch(new Request("http://localhost/v1/watch/a", { headers }), {});
+  const resuming = await watch({ Accept: "text/event-stream", "Last-Event-ID": "17" });
+  expect([resuming.status, resuming.headers.get("Content-Type")]).toEqual([
+    200,
+    "text/event-stream",
+  ]);
+  expect(await resuming.text()).toEndWith("\nretry: 1000\n\n");
+  expect((await watch({ "Last-Event-ID": "17" })).status).toBe(503);
+});

@@ -22,7 +22,7 @@ import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { CAPABILITIES } from "../../peers/capabilities.ts";
 import { EarlyResponses } from "../request/early-responses.ts";
 import { replyOf } from "../request/forwarded-reply.ts";
-import { countedForwarder, readAgeOf } from "./forwarding-replica.ts";
+import { countedForwarder, ageOfRead } from "./forwarding-replica.ts";
 import { unavailable } from "../request/errors.ts";
 import {
   type CoordinatedWrite,
@@ -217,7 +217,7 @@ class LocalWrite implements Decision, Waiter<void> {
     const { time, data } = this.#node;
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
-    if (request.condition.kind === "command") plan.readAgeMs = readAgeOf(this.#node, this.#write);
+    if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {

@@ -62,7 +62,7 @@ export function isReadAlready(node: LocalNode, write: PendingWrite): boolean {
 }
 
 /** How long ago the read before a command began, which is at its forwarder if that has offered one. */
-export function readAgeOf({ clock, peers }: LocalNode, write: PendingWrite): number {
+export function ageOfRead({ clock, peers }: LocalNode, write: PendingWrite): number {
   const { forwarder, request, deadlineMonoMs, mintByMonoMs } = write;
   if (forwarder === undefined || forwarder.digest.length === 0)
     return clock.monoMs() - (deadlineMonoMs - request.timeoutMs);
