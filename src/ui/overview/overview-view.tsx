@@ -89,7 +89,7 @@ function Facts({ sample, pointAgeMs }: FactsProps) {
         <Fact
           name={`Watches on ${sample.node}`}
           value={formatCount(watches.open)}
-          unit={`${formatCount(watches.late)} late`}
+          unit={`open, ${formatCount(watches.late)} late`}
         />
       )}
       {pointAgeMs !== undefined && <Fact name="Recovery point" value={sinceText(pointAgeMs)} />}
