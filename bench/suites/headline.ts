@@ -44,6 +44,7 @@ async function measure(driver: Driver): Promise<void> {
     rows,
   };
   await Bun.write(RESULTS_FILE, `${JSON.stringify(results, undefined, 2)}\n`);
+  await runProgram([process.execPath, "fmt", RESULTS_FILE]);
   await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
   console.log(`Wrote ${RESULTS_FILE}, and the README's table and chart.`);
 }

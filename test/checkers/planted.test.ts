@@ -27,7 +27,8 @@ import { checkQuorumReads, checkSessionWrites, checkSessions } from "../../src/c
 import { checkProgress } from "../../src/checkers/progress.ts";
 import { checkVersions } from "../../src/checkers/versions.ts";
 import { A, B, BLIND, PLAIN, Story, seen, version } from "../support/story.ts";
-import { checkScans } from "../../src/checkers/scans.ts";
+import { checkCounts, checkNoFailures } from "../../src/checkers/usual-service.ts";
+import { checkPages, checkScans } from "../../src/checkers/scans.ts";
 
 type Check = (history: History, final: Operation) => readonly Violation[];
 
@@ -433,6 +434,29 @@ const CLUSTERS: readonly Planted[] = [
         "n1",
         isBad ? "n1" : "n2",
       ]),
+  },
+  {
+    invariant: "served page",
+    what: "a page is late",
+    run: (isBad) =>
+      checkPages([{ bucket: "b", startMs: 0, endMs: isBad ? 1001 : 1000, failure: "" }]),
+  },
+  {
+    invariant: "served page",
+    what: "a page is partial",
+    run: (isBad) =>
+      checkPages([{ bucket: "b", startMs: 0, endMs: 1, failure: isBad ? "partial" : "" }]),
+  },
+  {
+    invariant: "usual service",
+    what: "a call fails beside a sick node",
+    run: (isBad) => checkNoFailures([{ startMs: 0, failure: isBad ? "504" : "" }]),
+  },
+  {
+    invariant: "unique counts",
+    what: "a count is given twice",
+    run: (isBad) =>
+      checkCounts([1, isBad ? 1 : 2].map((count) => ({ key: "k", startMs: 0, endMs: 1, count }))),
   },
   {
     invariant: "whole scan",

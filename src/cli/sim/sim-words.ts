@@ -5,6 +5,10 @@
  * relates them to the names of the invariants.
  */
 export const INVARIANTS: Readonly<Record<string, string>> = {
+  "served page":
+    "a page of a listing is complete and quick while a quorum of its replicas is healthy",
+  "usual service": "beside one sick node, the others serve without errors and at their usual speed",
+  "unique counts": "of two increments of a key, the later one gets a higher count",
   "whole scan":
     "a listing, export or backup has each key that was live throughout, and none deleted before",
   S1: "an acknowledged write is in the final state",
