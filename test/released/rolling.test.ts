@@ -51,7 +51,8 @@ class Keys {
   }
 
   #ask(index, at, init) {
-    const headers = { "X-Consistency": "ALL" };
+    // The tests beside this one can stall the disk for seconds.
+    const headers = { "X-Consistency": "ALL", "X-Timeout": "20s" };
     return fetch(this.cluster.key(index, "b", `k${at}`), { ...init, headers });
   }
 }
