@@ -36,8 +36,8 @@ export class OwnLease {
     if (question.link !== undefined) this.#network.noteReport(caller, question.link);
     const { proven: network, lossPercent } = this.#network;
     const own = { ownMs: this.#delay.ms, network, lossPercent };
-    const isCalm = Math.max(this.#delay.recentMs, question.ownMs) < ECHO_WAIT_MS_MAX;
-    if (question.network !== undefined && isCalm) this.#network.surveyLoss("any");
+    if (question.network !== undefined && question.ownMs < ECHO_WAIT_MS_MAX)
+      this.#network.surveyLoss("any");
     const verdict = verdictOn(own, question, (aside.causeOf(id) ?? "slow") !== "slow");
     if (verdict !== undefined) this.#standAside(verdict);
     await aside.draining;

@@ -14,6 +14,7 @@ import {
   bestOf,
   worseOf,
 } from "../peers/health/link-delay.ts";
+import type { OwnDelay } from "../peers/health/own-delay.ts";
 import type { DatagramCalls } from "./datagram-calls.ts";
 import { OwnLoss, SURVEYED_MAX } from "./own-loss.ts";
 
@@ -32,10 +33,10 @@ export class OwnNetwork {
   /** When this node was last judged during its join, whose transfers fill all of its links. */
   #joiningMs = -Infinity;
 
-  constructor(node: LocalNode, calls: DatagramCalls) {
+  constructor(node: LocalNode, calls: DatagramCalls, delay: OwnDelay) {
     this.#node = node;
     this.#calls = calls;
-    this.#loss = new OwnLoss(node, calls);
+    this.#loss = new OwnLoss(node, calls, delay);
   }
 
   get lossPercent(): number | undefined {

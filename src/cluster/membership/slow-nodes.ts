@@ -79,7 +79,7 @@ export class SlowNodes implements Mechanism {
     this.#node = node;
     this.#delay = delay;
     this.#calls = calls;
-    this.#network = new OwnNetwork(node, calls);
+    this.#network = new OwnNetwork(node, calls, delay);
     this.#lease = new OwnLease(node, delay, this.#network);
     calls.answer = async (body, from) =>
       LEASE_ANSWER.encode(await this.#lease.grant(from, LEASE_QUESTION.decode(body)));
