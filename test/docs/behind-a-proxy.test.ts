@@ -204,7 +204,11 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       await throughEach(async (name, send) => {
         const value = "x".repeat(2 ** 20);
         const path = `/v1/kv/${name}/large`;
-        const put = await send(path, { method: "PUT", body: value });
+        const put = await send(path, {
+          method: "PUT",
+          body: value,
+          headers: { "X-Timeout": "30s" },
+        });
         expect([put.status, await (await send(path)).text()]).toEqual([204, value]);
         let line = 0;
         const slowly = new ReadableStream({

@@ -121,7 +121,7 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
   readonly version: number;
   isDirty = false;
   private readonly link: Link;
-  private readonly mayOnlyKnock: boolean;
+  readonly mayOnlyKnock: boolean;
   private readonly context: ServerLinkContext;
   private readonly age: LinkAge;
   /** The owner of each reply in the queue is its deadline. */

@@ -119,9 +119,10 @@ export class PeerServer {
   }
 
   private open(link: Link, hello: Hello): LinkEvents {
-    // A member has only one link to this node. An earlier one is dead, even if it was never closed.
+    // Besides its knocks, a member has one link to this node. An earlier one is dead, even if it was never closed.
     if (hello.purpose === "member")
-      for (const earlier of this.links) if (earlier.node === hello.nodeId) earlier.close();
+      for (const earlier of this.links)
+        if (earlier.node === hello.nodeId && !earlier.mayOnlyKnock) earlier.close();
     const version = commonVersion(VERSIONS, hello.versions)!; // there was no objection
     const served = new ServerLink(link, hello, version, this.context);
     this.links.add(served);
