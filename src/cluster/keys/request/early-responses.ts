@@ -26,8 +26,8 @@ export const NOTICE = message(struct({ ticket: varint, reply: anyReply }), FORMA
 const DISTANCE_MS_MIN = 1;
 /** The distance that is assumed of a link that has carried only forwarded writes lately. */
 const UNKNOWN_DISTANCE_MS = 2;
-/** With more writes in flight for each ms of distance, they wait for a processor rather than for the link. */
-const IN_FLIGHT_PER_MS_MAX = 4;
+/** With more writes in flight than this, and one for each ms of distance, they mostly wait for a processor. */
+const IN_FLIGHT_MAX = 3;
 /** A longer record is not sent once more. */
 const NOTICE_BYTES_MAX = 16 * 1024;
 /** The coordinator's reply follows in any case, so a lost notice costs only time. */
@@ -60,7 +60,7 @@ export class EarlyResponses {
   open(coordinator: NodeId, waiter: Waiter<PeerReply>): number {
     const { config, peers, ports, work } = this.#node;
     const distanceMs = peers.delayOf(coordinator)?.possible.distanceMs ?? UNKNOWN_DISTANCE_MS;
-    const isBusy = work.foreground.inFlight > IN_FLIGHT_PER_MS_MAX * distanceMs;
+    const isBusy = work.foreground.inFlight > IN_FLIGHT_MAX + distanceMs;
     if (distanceMs < DISTANCE_MS_MIN || isBusy || !config.isDurable) return 0;
     this.#lastTicket = (this.#lastTicket ?? ports.random.u32() * 2 ** 20) + 1;
     this.#tickets.set(this.#lastTicket, {
