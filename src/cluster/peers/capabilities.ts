@@ -59,6 +59,8 @@ export const CAPABILITIES = {
   networkLeases: { version: 12 },
   /** A node counts the replica that has forwarded a write as its second read and acknowledgement. */
   forwardingReplicas: { version: 12 },
+  /** The value of a slow command has the time of its read. */
+  datedCommands: { version: 12 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

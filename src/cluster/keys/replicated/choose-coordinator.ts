@@ -142,9 +142,10 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
       const wouldDisturb = dependsOnStored(request) || mayCauseDoubt(request);
       if (wouldDisturb && this.#node.cluster.health.isOwnFault(set, minter))
         return this.#awaitLink(unavailable("write", 0, request.consistency.w));
-      if (!set.isAliveForOthers(minter)) return this.#offer();
-      if (request.condition.kind === "command")
+      const isCommand = request.condition.kind === "command";
+      if (isCommand && this.#node.cluster.health.mayRunCommands(set, minter))
         return this.#awaitLink(minterUnreachable(set, minter));
+      if (!set.isAliveForOthers(minter)) return this.#offer();
       this.#lacksLink = true;
       return this.#offer();
     }

@@ -8,6 +8,7 @@
  * other's conditional writes.
  */
 import type { NodeId } from "../../../gossip/member.ts";
+import { lacks } from "../../peers/capabilities.ts";
 import { LOSSY_TAIL_MS } from "../../peers/health/aside-verdict.ts";
 import { NO_DELAY } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
@@ -107,7 +108,16 @@ export class PeerHealth {
 
   #keepsPosition(set: ReplicaSet, node: NodeId, waitsForLink: boolean): boolean {
     if (this.isOwnFault(set, node) || this.#relay.hasWayTo(node)) return true;
-    return waitsForLink && !this.#aside.has(node) && set.isAliveForOthers(node);
+    return waitsForLink && !this.#aside.has(node) && this.mayRunCommands(set, node);
+  }
+
+  /**
+   * True if no other replica may run the key's commands in its place. An older node keeps them while it is only
+   * suspected, because its refused commands would undo those of a successor (`replica/command-write.ts`).
+   */
+  mayRunCommands(set: ReplicaSet, node: NodeId): boolean {
+    if (set.isAliveForOthers(node)) return true;
+    return lacks(this.#peers.versionsOf(node)?.max, "datedCommands") && !set.isDown(node);
   }
 
   /**

@@ -68,9 +68,9 @@ function worldOf({ self = 0, liveness = {}, phase = {}, refused = [], broken = [
       return role === "primary" ? `${place}` : `${place} for ${share}`;
     });
   const aside = { has: () => false, causeOf: () => undefined };
-  const coordinators = (hasWay = false) =>
-    at(new PeerHealth(set, peers, aside, { hasWayTo: () => hasWay }).coordinators(set));
-  return { set, at, acting, coordinators };
+  const coordinators = (hasWay = false, isCommand = false) =>
+    at(new PeerHealth(set, peers, aside, { hasWayTo: () => hasWay }).coordinators(set, isCommand));
+  return { set, at, acting, coordinators, peers };
 }
 
 test("owners are the first n of the walk, down or not", () => {
@@ -107,6 +107,17 @@ test("coordinators are replicas that serve, in ring order, those behind a breake
   const some = worldOf({ phase: { 1: "syncing" }, broken: [0], self: 3 });
   expect(some.coordinators()).toEqual([2, 0]);
   expect(some.coordinators(true)).toEqual([0, 2]);
+});
+
+test("a command passes over a suspect, unless that runs a release whose commands would undo it", () => {
+  const { coordinators, peers } = worldOf({ liveness: { 0: "suspect" }, broken: [0], self: 1 });
+  peers.versionsOf = () => ({ min: 1, max: 12 });
+  expect(coordinators(false, true)).toEqual([1, 2, 0]);
+  peers.versionsOf = () => ({ min: 1, max: 11 });
+  expect([coordinators(false, true), coordinators()]).toEqual([
+    [0, 1, 2],
+    [1, 2, 0],
+  ]);
 });
 
 test("what a write can hope for counts fallbacks only where it is sloppy", () => {
