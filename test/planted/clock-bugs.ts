@@ -30,6 +30,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     ),
     firstSeed: 597512222,
   },
+  bug(
+    "disputed-clock-takes-requests",
+    "A node takes requests with a disputed clock, although a member that can decide has returned.",
+    [CHECK, "back.some(({ id }) => this.#mayDecide(id))", "false"],
+  ),
   bug("delay-taken-for-skew", "A reading of a clock counts as exact, however long it took.", [
     MESSAGES,
     "errorMs: roundTripMs / 2",

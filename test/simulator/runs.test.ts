@@ -57,6 +57,10 @@ describe("every invariant holds:", () => {
     ["expired siblings are trimmed, and keep their dots", 404585331],
   ])("%s", (_, seed) => void held(seed, { hasScans: false }), 120_000);
 
+  test("a node boots with a wrong clock while one of its links is cut", () => {
+    held(967174993, { distanceMs: 8 });
+  }, 120_000);
+
   test("seven nodes in three racks", () => {
     for (const seed of freshSeeds(1))
       held(seed, { nodes: 7, racks: 3, durationMs: 8000, changes: [] });

@@ -208,6 +208,25 @@ function noMajority(): void {
   ensure(finding.includes("n2 is 2.0 hours behind that of n1"), `the finding is "${finding}"`);
 }
 
+/** As in `hutch sim --seed 967174993 --distance 8ms`, the comparison at the start reaches one of two peers. */
+function hearsDecidingNodeLate(): void {
+  const cluster = new ClockedCluster("late");
+  const { sim } = cluster;
+  cluster.write(0, "plain", "brief", { "X-TTL": "1" });
+  cluster.run(5000);
+  const heal = sim.world.network.partition(["n2"], ["n3"]);
+  sim.after(900, heal);
+  cluster.reboot([2], -HOUR_MS);
+  ensure(cluster.logged(2, "clocks_differ"), "the comparison at the start has a verdict");
+  cluster.run(20);
+  for (let step = 0; step < 100; step++) {
+    const { status } = cluster.read(2, "plain/brief");
+    ensure(status === 503, `a node that hears all others responds with ${status}`);
+    cluster.run(10);
+  }
+  expectOutOfService(cluster, 2, "behind");
+}
+
 /** The node acknowledges writes with a clock that is ahead, while it hears no peer. */
 function ceilingInTheFuture(isRestarted: boolean): void {
   const cluster = new ClockedCluster("ceiling");
@@ -390,4 +409,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "the node of a deletion by prefix is 3 s behind": deletionOnNodeBehind,
   "a node with a wrong clock dates its hints by the majority's time": hintsOnWrongNode,
   "a node that half of the nodes have outvoted serves again in a tie": tieReturns,
+  "a node boots an hour behind, and hears the deciding node late": hearsDecidingNodeLate,
 };

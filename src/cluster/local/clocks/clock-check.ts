@@ -97,10 +97,13 @@ export class ClockCheck implements Mechanism {
     );
     events.viewChanged.on((changes) => {
       for (const { id, after } of changes) if (after === undefined) this.#told.delete(id);
-      const isAnyBack = changes.some(
+      const back = changes.filter(
         ({ before, after }) => before?.liveness !== "alive" && after?.liveness === "alive",
       );
-      if (isAnyBack && !this.#isSettled) this.#isRequested = true;
+      if (back.length === 0 || this.#isSettled) return;
+      if (back.some(({ id }) => this.#mayDecide(id)))
+        void unattended(logger, "clocks_not_compared", () => this.#decideDispute());
+      this.#isRequested = true;
     });
     // Other nodes may have moved their hybrid clocks meanwhile.
     events.declaredDown.on(() => (this.#isRequested = true));
@@ -203,6 +206,19 @@ export class ClockCheck implements Mechanism {
     const pauseMs = this.#isSettled ? SPOT_CHECK_MS : trusted.isOutvoted ? RETRY_MS : this.#retryMs;
     this.#retryMs = this.#isSettled ? RETRY_MS : Math.min(2 * this.#retryMs, SPOT_CHECK_MS);
     this.#dueMs = clock.monoMs() + pauseMs;
+  }
+
+  #mayDecide(member: NodeId): boolean {
+    const { time, view } = this.#node;
+    if (time.trusted.isVerified || time.trusted.awaitsVerdict || !this.isDisputed) return false;
+    return !this.#readings.has(member) && new ClockSample(view).members.includes(member);
+  }
+
+  /** The node may now hear a majority, so it must not decide by a clock that a member has contradicted. */
+  async #decideDispute(): Promise<void> {
+    const { trusted } = this.#node.time;
+    trusted.awaitsVerdict = true;
+    await this.compare().finally(() => (trusted.awaitsVerdict = false));
   }
 
   async #beat(): Promise<void> {

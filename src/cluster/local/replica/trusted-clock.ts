@@ -27,6 +27,8 @@ const NAP_MS = 1000;
 export class TrustedClock {
   /** A majority has contradicted the wall clock, which has not been right since. */
   isOutvoted = false;
+  /** A member has contradicted the wall clock, and a further member is being asked. */
+  awaitsVerdict = false;
   /** The time is one that a majority has agreed on. */
   isVerified = false;
   /** Until the node runs, no decision rests on the time, so a correction is no step. */
@@ -144,8 +146,14 @@ export class TrustedClock {
     return nowMs;
   }
 
-  /** Throws `clock-skew` while a majority contradicts the wall clock. */
+  /** Throws `clock-skew` while a majority contradicts the wall clock, or may be about to. */
   expectNotOutvoted(): void {
+    if (this.awaitsVerdict)
+      throw new HutchError(
+        "clock-skew",
+        "Cannot take the request: another node contradicts the clock of this one, and a third is being asked; " +
+          "retry in a second",
+      );
     if (!this.isOutvoted) return;
     throw new HutchError(
       "clock-skew",
