@@ -1,6 +1,8 @@
 import { describe, expect, test } from "bun:test";
+import { EventSource } from "eventsource";
+import { EventSource as EventSource3 } from "eventsource-3";
 import type { WatchRequest } from "../../src/quorum/operation.ts";
-import { watchLimit } from "../../src/http/exchange/watch-streams.ts";
+import { WatchStreams, watchLimit } from "../../src/http/exchange/watch-streams.ts";
 import { type Fixture, fixture, problemOf } from "./fixture.ts";
 
 const WATCH = "GET /v1/watch/demo";
@@ -41,6 +43,54 @@ describe("GET /v1/watch/{bucket}", () => {
         yield [{ kind: "marker", marker: "7" }, { kind: "ready" }];
       })();
     expect(await (await f.send(WATCH)).text()).toBe("id: 7\n\nevent: ready\ndata: {}\nid: 7\n\n");
+  });
+
+  test.each([
+    [3, EventSource3],
+    [4, EventSource],
+  ])("npm's eventsource %d resumes after a dismissal and after each event", async (_, Source) => {
+    const f = fixture();
+    const change = { kind: "change", key: new Uint8Array([97]) };
+    const [asked, heard] = [[], []];
+    f.kv.watch = async (_bucket, { since }) =>
+      (async function* events() {
+        const count = asked.push(since);
+        yield [{ kind: "marker", marker: `${count}` }, count === 1 ? { kind: "ready" } : change];
+      })();
+    f.admin.trouble = "cut-off";
+    const source = new Source("http://localhost:7001/v1/watch/demo", {
+      async fetch(url, { headers }) {
+        const response = await f.send(`GET ${url}`, null, headers);
+        f.admin.trouble = undefined;
+        return new Response(`${await response.text()}retry: 1\n\n`, response);
+      },
+    });
+    for (const type of ["message", "ready", "change"])
+      source.addEventListener(type, () => heard.push(type));
+    await new Promise((resolve) => (source.onerror = () => asked.length === 3 && resolve()));
+    source.close();
+    expect(asked).toEqual([f.kv.markerOfNow, "1", "2"]);
+    expect(heard).toEqual(["ready", "ready", "change", "change"]);
+  });
+
+  test("a token watches at most half of the node's 256 buckets", async () => {
+    const { clock, kv } = fixture();
+    const streams = new WatchStreams(clock, undefined, 1000);
+    const watch = (token, bucket, open = () => kv.watch("demo", {})) =>
+      streams.open({ token, bucket, open, mayGoOn: () => true, encode: () => "" });
+    const fill = (token) =>
+      Promise.all(Array.from({ length: 128 }, (_, at) => watch(token, `${token}${at}`)));
+    const refusal = "256 buckets, and half as many of one token";
+    await expect(watch("a", "x", () => Promise.reject(new Error("old")))).rejects.toThrow("old");
+    const [first] = await fill("a");
+    await expect(watch("a", "x")).rejects.toThrow(refusal);
+    await fill("b");
+    const second = await watch("a", "a0");
+    await watch("c", "b0");
+    await first.cancel();
+    for (const token of ["c", undefined]) await expect(watch(token, "x")).rejects.toThrow(refusal);
+    await second.cancel();
+    await watch("a", "x");
   });
 
   test("the limit follows memory and descriptors, and is never below that of 0.6.0", () => {

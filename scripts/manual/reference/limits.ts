@@ -39,8 +39,7 @@ import { SETTINGS } from "../../../src/config.ts";
 import { BODY_BOUNDS } from "../../../src/http/exchange/json-body.ts";
 import { KEY_BYTES_MAX } from "../../../src/http/exchange/key-path.ts";
 import { SUBSCRIBERS_MAX, TRANSFERS_MAX } from "../../../src/http/exchange/services.ts";
-import { WATCHES_MAX } from "../../../src/http/exchange/watch-streams.ts";
-import { WATCHED_BUCKETS_MAX } from "../../../src/cluster/whole-buckets/watching/watching.ts";
+import { WATCHED_BUCKETS_MAX, WATCHES_MAX } from "../../../src/http/exchange/watch-streams.ts";
 import * as deletion from "../../../src/administration/prefix-deletion.ts";
 import { PLACE_BYTES } from "../../../src/http/exchange/streams.ts";
 import { FAILING_LINKS_MAX } from "../../../src/http/findings/node-facts.ts";
@@ -147,8 +146,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
   "Load on one node": [
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],
     ["transfers of large values at once", `${TRANSFERS_MAX}, where an upload counts as four; half for one token`, OVERLOADED],
-    ["watches at once", `${count(WATCHES_MAX)}, or fewer with little memory or few file descriptors (\`watches-max\`); half for one token`, OVERLOADED],
-    ["watched buckets at once", `${WATCHED_BUCKETS_MAX}`, OVERLOADED],
+    ["watches at once", `${count(WATCHES_MAX)}, or as memory and file descriptors allow (\`watches-max\`); half for one token`, OVERLOADED],
+    ["watched buckets at once", `${WATCHED_BUCKETS_MAX}; half for one token`, OVERLOADED],
     ["subscriptions over HTTP at once", `${SUBSCRIBERS_MAX}; half for one token`, OVERLOADED],
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],

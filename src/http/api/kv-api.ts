@@ -106,6 +106,8 @@ interface ListingApi {
   export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
   /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
+  /** A watch that resumes from it gets all future changes, and perhaps the latest ones. */
+  readonly markerOfNow: string;
   /** The watches that copy, catch up or wait for their client. */
   readonly lateWatchCount?: number;
 }

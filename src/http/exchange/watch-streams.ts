@@ -1,5 +1,5 @@
 /**
- * The open watches of a node as responses: their limit, and one timer for all of them.
+ * The open watches of a node as responses: their limits, and one timer for all of them.
  *
  * The timer sends an empty line to a watch that has no event yet. It ends one that is no longer allowed, and under
  * memory pressure one whose client has stopped reading. That client resumes from its last id.
@@ -13,6 +13,8 @@ import type { WatchEvent, WatchEvents } from "../../quorum/operation.ts";
 import { AnswerPlaces } from "../request/answer-places.ts";
 
 export const WATCHES_MAX = 10_000;
+/** Each costs every other node a pending request. One token may watch half of them. */
+export const WATCHED_BUCKETS_MAX = 256;
 /** However short memory and descriptors are. */
 const WATCHES_MIN = 256;
 /** The memory limit has this much for each watch, of which an idle one takes a fraction. */
@@ -33,6 +35,7 @@ export function watchLimit(memoryBytes = Infinity, descriptors = Infinity): numb
 /** The request behind a stream. */
 export interface WatchClient {
   readonly token: string | undefined;
+  readonly bucket: string;
   open(): Promise<WatchEvents>;
   mayGoOn(): boolean;
   encode(event: WatchEvent): string;
@@ -44,6 +47,7 @@ export class WatchStreams {
   readonly #clock: Clock;
   readonly #memory: MemoryPressure | undefined;
   readonly #places: AnswerPlaces;
+  readonly #buckets = new WatchedBuckets();
   readonly #open = new Set<WatchStream>();
   readonly #steps = new Semaphore(STEPS_PER_TURN);
   #timer: Timer | undefined;
@@ -61,7 +65,13 @@ export class WatchStreams {
 
   /** Throws `overloaded`, and what `client.open` throws. */
   async open(client: WatchClient): Promise<ReadableStream<Uint8Array>> {
-    const release = this.#takePlace(client.token);
+    this.#buckets.requireRoom(client);
+    const releasePlace = this.#takePlace(client.token);
+    this.#buckets.count(client, 1);
+    const release = (): void => {
+      releasePlace();
+      this.#buckets.count(client, -1);
+    };
     try {
       const events = await client.open();
       await this.untilTurn();
@@ -104,6 +114,36 @@ export class WatchStreams {
       const isMemoryShort = this.#memory?.isOver === true;
       for (const stream of this.#open) stream.sweep(isMemoryShort);
     });
+  }
+}
+
+/** Counts the watches of each bucket, so that one token cannot take all buckets of the node. */
+class WatchedBuckets {
+  /** By token, and under `undefined` for the whole node. No entry is empty or zero. */
+  readonly #counts = new Map<string | undefined, Map<string, number>>();
+
+  /** Throws `overloaded`. */
+  requireRoom({ token, bucket }: WatchClient): void {
+    for (const holder of new Set([undefined, token])) {
+      const counts = this.#counts.get(holder);
+      const limit = holder === undefined ? WATCHED_BUCKETS_MAX : WATCHED_BUCKETS_MAX / 2;
+      if (counts === undefined || counts.has(bucket) || counts.size < limit) continue;
+      throw new HutchError(
+        "overloaded",
+        `Cannot watch bucket "${bucket}": this node takes ${WATCHED_BUCKETS_MAX} buckets, and ` +
+          "half as many of one token; use another node, or prefixes in fewer buckets",
+      );
+    }
+  }
+
+  count({ token, bucket }: WatchClient, change: 1 | -1): void {
+    for (const holder of new Set([undefined, token])) {
+      const counts = this.#counts.getOrInsertComputed(holder, () => new Map());
+      const count = (counts.get(bucket) ?? 0) + change;
+      if (count > 0) counts.set(bucket, count);
+      else counts.delete(bucket);
+      if (counts.size === 0) this.#counts.delete(holder);
+    }
   }
 }
 

@@ -50,6 +50,7 @@ export const WATCH_HEADERS = z.object({
 
 /** An `EventSource` that was sent away connects again after this time. */
 const RETRY_MS = 1000;
+const READY_LINES = "event: ready\ndata: {}\n";
 
 type Change = Extract<WatchEvent, { readonly kind: "change" }>;
 /** All watches of a key deliver the same event. */
@@ -82,8 +83,9 @@ function isCutOff({ services }: Exchange): boolean {
 function dismissal({ services }: Exchange, type: string, since: string): string {
   const reason = "Cannot watch: this node is cut off from most others; use another node";
   if (type !== EVENT_STREAM) throw new HutchError("unavailable", reason);
-  // The client takes its watch for open, so the next node has to begin at this moment.
-  const id = since === "" ? `id: ${Math.floor(services.clock.wallMs())}\n` : "";
+  // The client takes its watch for open, so the next node has to begin at this moment. Only an event
+  // brings that id to npm's `eventsource`, and a watch without a backlog is ready.
+  const id = since === "" ? `${READY_LINES}id: ${services.kv.listings.markerOfNow}\n` : "";
   return `: ${reason}\nretry: ${RETRY_MS}\n${id}\n`;
 }
 
@@ -104,25 +106,24 @@ function sinceOf(exchange: Exchange): Pick<WatchRequest, "since" | "isDuration">
 }
 
 class HttpWatch implements WatchClient {
+  /** As at the opening, because the grant is renewed later. */
+  readonly token: string | undefined;
+  readonly bucket: string;
   readonly #exchange: Exchange;
-  readonly #bucket: string;
   readonly #request: WatchRequest;
   readonly #type: string;
   #idLine = "";
 
   constructor(exchange: Exchange, bucket: string, request: WatchRequest, type: string) {
+    this.token = exchange.grant?.id;
+    this.bucket = bucket;
     this.#exchange = exchange;
-    this.#bucket = bucket;
     this.#request = request;
     this.#type = type;
   }
 
-  get token(): string | undefined {
-    return this.#exchange.grant?.id;
-  }
-
   open(): Promise<WatchEvents> {
-    return this.#exchange.services.kv.listings.watch(this.#bucket, this.#request);
+    return this.#exchange.services.kv.listings.watch(this.bucket, this.#request);
   }
 
   mayGoOn(): boolean {
@@ -135,8 +136,8 @@ class HttpWatch implements WatchClient {
       this.#idLine = `id: ${event.marker}\n`;
       return `${this.#idLine}\n`;
     }
-    const data = event.kind === "ready" ? "{}" : lineOf(event);
-    return `event: ${event.kind}\ndata: ${data}\n${this.#idLine}\n`;
+    const lines = event.kind === "ready" ? READY_LINES : `event: change\ndata: ${lineOf(event)}\n`;
+    return `${lines}${this.#idLine}\n`;
   }
 
   failed(thrown: unknown): void {

@@ -104,6 +104,19 @@ export const CUT_OFF_SCENES: Record<string, (seed: number) => void> = {
       sim.waitFor(wanted, () => reader.events.some(({ key }) => key === wanted), NOTICE_MS);
     }
   },
+  "a watch that a node with a fast clock sends away misses nothing"(seed) {
+    const sim = formed(seed);
+    // Watched nodes know the time of a change to the second.
+    new Reader(sim).connect(1);
+    cut(sim, 0);
+    sim.machines[0].clock.step(5000);
+    const reader = new Reader(sim);
+    reader.marker = sim.request(0, "/v1/watch/b").text.match(/(?<=^id: ).*/m)?.[0] ?? "";
+    sim.request(1, "/v1/kv/b/k", PUT);
+    sim.world.run(8000);
+    reader.connect(1);
+    sim.waitFor("the change", () => reader.events.length > 0, NOTICE_MS);
+  },
   "a client without probes leaves the node too"(seed) {
     const sim = formed(seed);
     cut(sim, 0);

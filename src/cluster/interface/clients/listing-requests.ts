@@ -28,6 +28,10 @@ export class ListingRequests {
     this.#watching = watching;
   }
 
+  get markerOfNow(): string {
+    return this.#watching.markerOfNow;
+  }
+
   get lateWatchCount(): number {
     return this.#watching.lateCount;
   }

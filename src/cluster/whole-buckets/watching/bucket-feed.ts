@@ -47,7 +47,7 @@ export class BucketFeed implements FollowedFeed {
     this.nodes = nodes;
     this.name = name;
     this.reads = new ReadQueue(nodes, name);
-    this.#position = new Marker(nodes.nowMs - nodes.node.config.driftMaxMs, new Map());
+    this.#position = nodes.markerOfNow;
   }
 
   get isIdle(): boolean {

@@ -24,6 +24,7 @@ import { expiredEtag } from "../../local/node/expiry-events.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
 import { DeliveredStates, type StateName, stateName } from "./delivered-states.ts";
 import type { FeedCursor } from "./feed-cursor.ts";
+import { Marker } from "./marker.ts";
 
 export type NodeParts = NodeWith<
   "id" | "config" | "clock" | "peers" | "cluster" | "buckets" | "view" | "nowMs"
@@ -100,6 +101,11 @@ export class WatchedNodes {
 
   get nowMs(): number {
     return this.#feed.clock.nowMs();
+  }
+
+  /** Precedes all future changes, also on a node whose clock is `drift-max` behind. */
+  get markerOfNow(): Marker {
+    return new Marker(this.nowMs - this.node.config.driftMaxMs, new Map());
   }
 
   /** Tombstones older than this may be garbage-collected. */

@@ -1,7 +1,7 @@
 /** A watch as its feed sees it: a prefix, a queue and a position. `watch.ts` drains the queue. */
 import type { HutchError } from "../../../base/errors.ts";
 import type { WatchRequest } from "../../../quorum/operation.ts";
-import { Marker } from "./marker.ts";
+import type { Marker } from "./marker.ts";
 import { PendingKeys } from "./pending-keys.ts";
 import type { ChangedName, WatchedNodes } from "./watched-nodes.ts";
 
@@ -36,7 +36,7 @@ export class Watcher {
     this.prefix = request.prefix.toHex();
     this.openedMs = request.isDuration === true ? nodes.nowMs : 0;
     this.pending = new PendingKeys(nodes);
-    this.position = since ?? new Marker(nodes.nowMs - nodes.node.config.driftMaxMs, new Map());
+    this.position = since ?? nodes.markerOfNow;
     this.isFromNow = since === undefined;
     this.isCopying = request.since === "0";
   }

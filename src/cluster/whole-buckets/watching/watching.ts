@@ -10,13 +10,10 @@ import { Marker } from "./marker.ts";
 import { Watch } from "./watch.ts";
 import { type KeyReads, type NodeParts, WatchedNodes } from "./watched-nodes.ts";
 
-/** Each costs every other node a pending request. A watch of one more bucket is `overloaded`. */
-export const WATCHED_BUCKETS_MAX = 256;
-
 export class Watching {
   readonly #feed: ChangeFeed;
   readonly #nodes: WatchedNodes;
-  /** By bucket. The REST API bounds the number of their watches. */
+  /** By bucket. The REST API bounds their number, and that of their watches. */
   readonly #feeds = new Map<string, BucketFeed>();
   #isStopped = false;
 
@@ -30,7 +27,11 @@ export class Watching {
     return this.#feeds.values().reduce((sum, feed) => sum + feed.lateCount, 0);
   }
 
-  /** Throws `bad-request`, `overloaded`, `too-old`, and `not-implemented` while a node runs an older version. */
+  get markerOfNow(): string {
+    return this.#nodes.markerOfNow.toString();
+  }
+
+  /** Throws `bad-request`, `too-old`, and `not-implemented` while a node runs an older version. */
   async open(bucket: Bucket, request: WatchRequest): Promise<WatchEvents> {
     const { since } = request;
     const marker = since === "" || since === "0" ? undefined : this.#markerOf(since);
@@ -44,12 +45,6 @@ export class Watching {
 
   #feedOf(bucket: string): BucketFeed {
     for (const [name, feed] of this.#feeds) if (feed.isClosed) this.#feeds.delete(name);
-    if (!this.#feeds.has(bucket) && this.#feeds.size >= WATCHED_BUCKETS_MAX)
-      throw new HutchError(
-        "overloaded",
-        `Cannot watch bucket "${bucket}": ${WATCHED_BUCKETS_MAX} others are watched on this node; ` +
-          "use another node, or prefixes in fewer buckets",
-      );
     return this.#feeds.getOrInsertComputed(bucket, () => new BucketFeed(this.#nodes, bucket));
   }
 

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { listen } from "../../../support/listen.ts";
+import { Reader } from "../../../support/scenarios/watch-run.ts";
 import { errorOf, OneNode } from "../../../harness/parts/one-node.ts";
 
 const DAY_MS = 86_400_000;
@@ -43,4 +44,27 @@ test("a value is told with all that a listing says of it", () => {
   const { keys } = JSON.parse(send("/v1/kv/b?values=1").text);
   expect(keys[0].siblings).toContainEqual(expect.objectContaining({ merged: true }));
   expect(JSON.parse(told)).toEqual(keys[0]);
+});
+
+test("a watch follows and catches up with a node behind a broken link", () => {
+  const cluster = new SimCluster("watched around", { nodes: 3 }).form();
+  const put = (path, body) => cluster.request(2, path, { method: "PUT", body }).status;
+  // Other replicas would report the same keys.
+  expect(put("/v1/buckets/b", '{"n":1}')).toBeLessThan(300);
+  const [staying, resuming] = [new Reader(cluster), new Reader(cluster)];
+  staying.connect(0);
+  cluster.world.run(3000);
+  resuming.marker = staying.marker;
+  cluster.world.network.partition([cluster.names[0]], [cluster.names[1]]);
+  cluster.world.run(20_000);
+  for (let key = 1; key <= 20; key++) {
+    expect(put(`/v1/kv/b/${key}`, "x")).toBe(204);
+    cluster.world.run(500);
+    expect(staying.events).toHaveLength(key);
+  }
+  resuming.connect(0);
+  cluster.world.run(3000);
+  expect(resuming.events).toHaveLength(20);
+  // No node counts as away.
+  for (const { marker } of [staying, resuming]) expect(marker).toMatch(/^\d+$/);
 });
