@@ -91,8 +91,8 @@ export const LOAD: readonly PlantedBug[] = [
     "imports-add-up",
     "Each import has its own writes in flight.",
     "http/gate/shared-slots.ts",
-    "new Semaphore(WRITES_MAX)",
-    "new Semaphore(Infinity)",
+    "new FairSlots(clock, WRITES_MAX)",
+    "new FairSlots(clock, Infinity)",
   ),
   ofCrowds(
     "stalled-export-keeps-its-turn",

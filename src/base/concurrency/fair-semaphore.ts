@@ -11,7 +11,7 @@ import { assert } from "../assert.ts";
 import { FairQueue, type Lane } from "./fair-queue.ts";
 
 /** The part of the clock's port that it uses. */
-interface Clock {
+export interface Clock {
   monoMs(): number;
   after(delayMs: number, callback: () => void): Timer;
 }

@@ -58,7 +58,7 @@ export class Admission implements Permits<Applicant> {
   readonly load: ConcurrencyLimit;
   readonly heavy: HeavyCalls;
   readonly heldRefusals: HeldRefusals;
-  readonly imports = new SharedSlots();
+  readonly imports: SharedSlots;
   readonly #clock: Clock;
   readonly #slots: FairSemaphore<Applicant>;
   readonly #refusals: LastMinute;
@@ -70,6 +70,7 @@ export class Admission implements Permits<Applicant> {
     this.#refusals = refusals;
     this.#clock = clock;
     this.#slots = new FairSemaphore(clock, this);
+    this.imports = new SharedSlots(clock);
     this.heldRefusals = new HeldRefusals(clock);
     this.load = new ConcurrencyLimit(clock, () => this.#slots.serve());
     this.heavy = new HeavyCalls(clock, new CallTimes(clock, metrics));

@@ -123,6 +123,8 @@ async function restoreKeys(exchange: Exchange): Promise<Response> {
   exchange.allowSilence(0);
   try {
     await services.room.withinStream(exchange, () => task.run());
+    // The last keys of a client that has left were skipped, so its restore is not complete.
+    exchange.requireCaller();
     if (query.flag("last") && !request.isDryRun && task.errors.length === 0) {
       exchange.grant?.requirePrefix(bucket, new Uint8Array(0));
       await backupsOf(exchange).complete(bucket, request);
@@ -161,7 +163,7 @@ class Restore {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
     await using reader = new LineReader(bodies.chunks(exchange), LINE_BYTES_MAX);
-    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange.services.admission.imports);
+    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange);
     const takesPages = this.#backups.takesPages(this.#bucket);
     const slice = turns.begin();
     try {

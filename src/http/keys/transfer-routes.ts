@@ -229,7 +229,7 @@ class Import {
   async run(): Promise<void> {
     const exchange = this.#exchange;
     const { bodies, room, limits, turns } = exchange.services;
-    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange.services.admission.imports);
+    const lanes = new KeyLanes(limits.concurrentWritesMax, exchange);
     const options = {
       ...rowOptionsOf(exchange),
       seenKeys: this.seenKeys,
@@ -285,6 +285,7 @@ class Import {
         return await run();
       } catch (thrown) {
         if (!isIdempotent || restCodeOf(thrown) !== "write-indeterminate") throw thrown;
+        if (this.#exchange.signal.aborted) throw thrown;
         if (attempt < this.#attemptsMax) continue;
         this.#attemptsMax = 1;
         throw thrown;

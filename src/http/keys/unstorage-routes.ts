@@ -10,6 +10,7 @@ import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
 import { FIRST_PAGE, type Sibling, type WriteRequest } from "../../quorum/operation.ts";
 import { wholePage } from "../../quorum/whole-page.ts";
+import { beginByMsOf } from "../exchange/admitted-request.ts";
 import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { readRequestOf, writeRequestOf } from "../exchange/headers.ts";
@@ -168,6 +169,7 @@ async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<str
       ...FIRST_PAGE,
       prefix,
       cursor,
+      patienceMs: cursor === "" ? beginByMsOf(exchange) - services.clock.monoMs() : Infinity,
       signal: exchange.signal,
       onScanned: (...work) => addCost(exchange, costOfPage(...work)),
     });

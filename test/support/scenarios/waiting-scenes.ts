@@ -1,5 +1,6 @@
 /** A request that waits does no harm: it never begins after its caller has given up, and holds nothing unused. */
 import { deepStrictEqual as same, ok } from "node:assert";
+import { HutchError } from "../../../src/base/errors.ts";
 import { FairSemaphore } from "../../../src/base/concurrency/fair-semaphore.ts";
 import { batchItem, batchRequest } from "../../../src/client/wire/request-batch.ts";
 import { FLOOD_REFUSALS, HELD_MAX, HeldRefusals } from "../../../src/http/gate/held-refusals.ts";
@@ -151,6 +152,59 @@ export const WAITING_SCENES = {
       controller.abort();
       same([statusAfterwards("k0"), statusAfterwards("k199")], [200, 404]);
     }
+  },
+  "an import repeats no write after its client has left"() {
+    const cluster = new ScriptedCluster(3);
+    const controller = new AbortController();
+    let attemptCount = 0;
+    cluster.nodes[0].clients.keys.write = async () => {
+      if (++attemptCount === 2) controller.abort();
+      throw new HutchError("write-indeterminate", "Cannot reach write quorum");
+    };
+    const { path, ...init } = WRITES.import("k");
+    void cluster.sim.send(0, path, { ...init, signal: controller.signal });
+    cluster.pass(50);
+    same(attemptCount, 2);
+  },
+  "a restore that waits for a slot ends with its client, and does not count as complete"() {
+    const source = new ScriptedCluster(3);
+    source.nodes[0].put("late", "v".repeat(20_000));
+    const body = source.sim.request(0, "/v1/export/demo").text;
+    const { cluster, send, statusAfterwards } = stalledNode();
+    const records = times(100, (at) => ({ key: `k${at}`, value: "v" }));
+    times(4, (at) => send(post(`/v1/import/b${at}`, records)));
+    cluster.pass(50);
+    const events: string[] = [];
+    cluster.nodes[0].clients.backups.complete = async () => void events.push("complete");
+    const controller = new AbortController();
+    const restore = {
+      path: "/v1/restore/demo?from=1&until=2&last=1&mode=exact",
+      method: "POST",
+      body,
+    };
+    void send(restore, { signal: controller.signal }).then(() => events.push("ended"));
+    cluster.pass(50);
+    same(events, []);
+    controller.abort();
+    cluster.pass(20);
+    events.push("free");
+    same([statusAfterwards("late"), events], [404, ["ended", "free"]]);
+    cluster.run(send(restore));
+    same([statusAfterwards("late"), events.at(-1)], [200, "complete"]);
+  },
+  "a clear stops waiting for memory with its caller's abort or timeout"() {
+    const { cluster, send, gauge } = stalledNode();
+    const controller = new AbortController();
+    cluster.nodes[0].clients.listing.memory.tryTake(2 ** 40);
+    const clear = { path: "/unstorage/demo/:", method: "DELETE" };
+    void send(clear, { signal: controller.signal });
+    void send(clear, { headers: { "X-Timeout": "200ms" } });
+    cluster.pass(50);
+    same(gauge("scans_waiting"), 2);
+    controller.abort();
+    same(gauge("scans_waiting"), 1);
+    cluster.pass(150);
+    same(gauge("scans_waiting"), 0);
   },
   "a listing stops waiting for memory with its caller's abort or timeout"() {
     const { cluster, send, gauge } = stalledNode();
