@@ -55,6 +55,22 @@ for (const queue of ["heavy", "slots"]) {
   });
 }
 
+test.each([
+  ["CPU time", "SADD", 12],
+  ["slots", "SET", 140],
+])("a closed connection leaves the queue for %s", (_, name, count) => {
+  const cluster = new SimCluster("leaving", { nodes: 3 }).form();
+  cluster.world.network.partition([cluster.names[0]!], cluster.names.slice(1));
+  const clients = Array.from({ length: count }, () => new SimRedis(cluster, 0));
+  for (const [at, client] of clients.entries()) void client.send(`${name} k${at} x`);
+  const waiting = () =>
+    /^hutch_admission_waiting (\d+)/m.exec(cluster.request(0, "/metrics").text)[1];
+  cluster.world.run(5);
+  expect(waiting()).not.toBe("0");
+  for (const { connection } of clients) connection.closed();
+  expect(waiting()).toBe("0");
+});
+
 const codeIn = (reply: unknown) => (reply as Error).message.split(" ")[0];
 
 test.each(["{}", '{"strong":true}'])("without a quorum, a bucket %s never replies ERR", (body) => {

@@ -59,3 +59,30 @@ test("a client that does not read its replies loses the turn, and small replies 
   world.run(1100);
   expect(hasTurn).toBe(true);
 });
+
+test.each(["the port", "HTTP"])(
+  "a waiting transaction of %s undoes no DEL after its client has left",
+  (way) => {
+    const cluster = new SimCluster("left", { nodes: 1 }).form();
+    const [client, other] = [new SimRedis(cluster, 0), new SimRedis(cluster, 0)];
+    other.ask(["SET", "large", VALUE]);
+    const holder = new GatheredReplies(cluster.node(0).redis.world.clock);
+    holder.count(SMALL_BYTES_MAX + 1);
+    expect(holder.whenRoom()).toBeUndefined();
+    const commands = [...Array.from({ length: 9 }, () => ["GET", "large"]), ["SET", "a", "1"]];
+    const controller = new AbortController();
+    const init = { method: "POST", body: JSON.stringify(commands), signal: controller.signal };
+    void (way === "HTTP"
+      ? cluster.send(0, "/redis/app/multi-exec", init)
+      : client.exec(...commands));
+    cluster.world.run(200);
+    expect(other.ask("EXISTS a")).toEqual([0]);
+    controller.abort();
+    client.connection.ended();
+    cluster.world.run(200);
+    const deleted = other.ask("DEL a");
+    holder.release();
+    cluster.world.run(200);
+    expect([deleted, other.ask("EXISTS a")]).toEqual([[1], [0]]);
+  },
+);

@@ -73,14 +73,14 @@ export class CommandGate implements ClientGate, Requester {
   }
 
   /** Clients of Redis do not retry, so they are held back and never refused. */
-  waitForTurn(bucket: string, onTurn: () => void): void {
+  waitForTurn(bucket: string, onTurn: () => void, signal: AbortSignal): void {
     const token = this.grant?.id ?? "";
-    const turn = { begin: onTurn, refuse: onTurn, deadlineMs: Infinity, signal: undefined };
+    const turn = { begin: onTurn, refuse: () => undefined, deadlineMs: Infinity, signal };
     this.#guards.admission.wait({ token, bucket, bytes: 0, ...turn });
   }
 
-  mayBegin(bucket: string, name: string, onTurn: () => void): boolean {
-    return this.#heavy.mayBegin(this.grant?.id ?? "", bucket, name, onTurn);
+  mayBegin(bucket: string, name: string, onTurn: () => void, signal: AbortSignal): boolean {
+    return this.#heavy.mayBegin(this.grant?.id ?? "", bucket, name, onTurn, signal);
   }
 
   begin(): () => void {

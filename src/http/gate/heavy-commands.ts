@@ -25,7 +25,13 @@ export class HeavyCommands {
     this.#heavy = heavy;
   }
 
-  mayBegin(token: string, bucket: string, name: string, onTurn: () => void): boolean {
+  mayBegin(
+    token: string,
+    bucket: string,
+    name: string,
+    onTurn: () => void,
+    signal: AbortSignal,
+  ): boolean {
     if (this.#isWaiting) return false;
     this.#name = name;
     this.#token = token;
@@ -36,7 +42,7 @@ export class HeavyCommands {
       : heavy.laneOf(name, token, bucket);
     if (lane === undefined || lane.isCheap) return true;
     // The connection asks again after each reply, and has one call at a time.
-    if (this.#end === undefined) this.#wait(lane, onTurn);
+    if (this.#end === undefined) this.#wait(lane, onTurn, signal);
     return false;
   }
 
@@ -60,7 +66,7 @@ export class HeavyCommands {
     end?.(this.#costMs);
   }
 
-  #wait(lane: CallLane, onTurn: () => void): void {
+  #wait(lane: CallLane, onTurn: () => void, signal: AbortSignal): void {
     const run = (end: (costMs: number) => void): void => {
       [this.#isWaiting, this.#isBeginning, this.#end, this.#costMs] = [false, true, end, 0];
       this.begun();
@@ -75,9 +81,9 @@ export class HeavyCommands {
       lane,
       bytes: 0,
       deadlineMs: Infinity,
-      signal: undefined,
+      signal,
       begin,
-      refuse: onTurn,
+      refuse: () => undefined,
     });
   }
 }

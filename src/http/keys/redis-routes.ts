@@ -156,7 +156,7 @@ async function runMany(
     const error = `EXECABORT Transaction discarded because of previous errors: ${mistake}`;
     return answerOf(exchange, { status: 400, error });
   }
-  const gathered = new GatheredReplies(exchange.services.clock);
+  const gathered = new GatheredReplies(exchange.services.clock, exchange);
   const replies = isTransaction ? runTransaction(exchange, queue, given, gathered) : undefined;
   const room = new ReplyRoom();
   // A read cannot be repeated once a later command may have changed its key.

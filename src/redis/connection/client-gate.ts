@@ -22,13 +22,13 @@ export interface ClientGate {
   admit(name: string): void;
   /** Admission control lets a command begin at once. */
   readonly isOpen: boolean;
-  /** Calls `onTurn` once, when some commands may begin although the node is overloaded. */
-  waitForTurn(bucket: string, onTurn: () => void): void;
+  /** Calls `onTurn` once, when some commands may begin although the node is overloaded, unless `signal` aborts. */
+  waitForTurn(bucket: string, onTurn: () => void, signal: AbortSignal): void;
   /**
    * Returns false if commands of this name are expensive, and it is not their turn. `onTurn` is then called once, and
-   * the commands that it begins count as one call.
+   * the commands that it begins count as one call. After `signal` has aborted, the connection must not ask again.
    */
-  mayBegin(bucket: string, name: string, onTurn: () => void): boolean;
+  mayBegin(bucket: string, name: string, onTurn: () => void, signal: AbortSignal): boolean;
   /** A command is in flight until the result is called. */
   begin(): () => void;
   /** It follows the token, also where that is replaced or revoked while a command runs. */

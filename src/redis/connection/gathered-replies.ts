@@ -1,21 +1,30 @@
 /**
  * Bounds the sum of the replies that transactions and HTTP pipelines gather before they send them together
  * (docs/decisions/interfaces.md). Each keeps `SMALL_BYTES_MAX` freely. Beyond that it needs the node's one turn
- * for large replies, and waits for it in order of arrival.
+ * for large replies, and waits for it in order of arrival. A transaction that writes stops waiting when its client
+ * leaves, because it could undo later writes. Only the memory guard bounds its reads then.
  *
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an
  * unanswered request, so the limits on those bound their number.
  */
-import { Semaphore } from "../../base/concurrency/semaphore.ts";
+import { FairSlots } from "../../base/concurrency/fair-slots.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
 export const SMALL_BYTES_MAX = 1024 * 1024;
 /** A client that reads its replies slowly keeps the turn no longer than this. */
 const SENDING_MS_MAX = 1000;
-const TURNS = new WeakMap<Clock, Semaphore>();
+const TURNS = new WeakMap<Clock, FairSlots>();
+
+interface Caller {
+  /** Aborts when the client has left. */
+  readonly signal: AbortSignal;
+}
 
 export class GatheredReplies {
+  /** Set by a transaction before it runs. */
+  mayWrite = false;
   readonly #clock: Clock;
+  readonly #caller: Caller | undefined;
   #bytes = 0;
   #hasTurn = false;
   /** Set from the first wait on. */
@@ -23,12 +32,13 @@ export class GatheredReplies {
   #timer: Timer | undefined;
 
   /** @param clock stands for the node, which has one */
-  constructor(clock: Clock) {
+  constructor(clock: Clock, caller?: Caller) {
+    this.#caller = caller;
     this.#clock = clock;
   }
 
-  get #turns(): Semaphore {
-    return TURNS.getOrInsertComputed(this.#clock, () => new Semaphore(1));
+  get #turns(): FairSlots {
+    return TURNS.getOrInsertComputed(this.#clock, () => new FairSlots(this.#clock, 1));
   }
 
   /** Counts a reply that cannot be produced again. Call `whenRoom` before the next commands. */
@@ -69,7 +79,10 @@ export class GatheredReplies {
   }
 
   #wait(): Promise<void> {
-    return (this.#waiting ??= this.#turns.take().then(() => void (this.#hasTurn = true)));
+    const signal = this.mayWrite ? this.#caller?.signal : undefined;
+    return (this.#waiting ??= this.#turns
+      .take("", "", { deadlineMs: Infinity, signal })
+      .then((hasTurn) => void (this.#hasTurn = hasTurn)));
   }
 
   /** All commands have ended, and the replies wait for the client. */

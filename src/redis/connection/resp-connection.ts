@@ -148,6 +148,9 @@ export class RespConnection implements SocketClient {
   #placesMax = (READING_PLACES * PENDING_BYTES) / ANSWER_BYTES;
   #isEnding = false;
   #hasInputEnded = false;
+  /** Aborts with the end of the input. */
+  readonly #waits = new AbortController();
+  readonly #signal = this.#waits.signal;
   /** Why the reader drops the command that is arriving. */
   #dropReason: HutchError | undefined;
 
@@ -182,6 +185,7 @@ export class RespConnection implements SocketClient {
   /** The connection ends after the reply to the last complete command. */
   ended(): void {
     this.#hasInputEnded = true;
+    this.#waits.abort("the input has ended");
     this.#advanceSoon();
   }
 
@@ -298,10 +302,11 @@ export class RespConnection implements SocketClient {
     if (this.#reader.heldBytes === 0 && this.#heldBack === undefined) return false;
     if (this.#isWaiting) return true;
     this.#isWaiting = true;
-    this.#gate.waitForTurn(this.#databases.selected.bucket, () => {
+    const onTurn = (): void => {
       this.#isWaiting = false;
       this.#advance(TURN_COMMANDS);
-    });
+    };
+    this.#gate.waitForTurn(this.#databases.selected.bucket, onTurn, this.#signal);
     return true;
   }
 
@@ -320,11 +325,15 @@ export class RespConnection implements SocketClient {
       (operation !== undefined || LISTING_COMMANDS.has(name)) &&
       bytes < HELD_BACK_BYTES_MAX &&
       !this.#hasInputEnded;
-    if (mayWait && !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn))
+    if (
+      mayWait &&
+      !this.#gate.mayBegin(this.#databases.selected.bucket, name, this.#onTurn, this.#signal)
+    )
       return false;
     const commandBytes = isQueued ? 0 : bytes + this.#transaction.heldBytes;
     const observed = this.#gate.observe(name, operation);
-    const gathered = name === "EXEC" ? new GatheredReplies(this.#node.world.clock) : undefined;
+    const gathered =
+      name === "EXEC" ? new GatheredReplies(this.#node.world.clock, this.#waits) : undefined;
     let reply: RespReply | Promise<RespReply>;
     try {
       this.#guard(name, words.length === 0 ? undefined : bytes);

@@ -141,6 +141,7 @@ export class Transaction {
   run(watched: readonly Watched[] = []): Promise<readonly Outcome[] | undefined> {
     const units = this.#segments.flatMap(({ steps, others }) => [...steps.values(), ...others]);
     const isReadOnly = units.every(({ parts }) => parts.every(({ placed }) => !placed.mayWrite));
+    this.#shared.gathered.mayWrite = !isReadOnly;
     const first = isReadOnly ? undefined : this.#watchedStep(watched);
     const results = (): readonly Outcome[] => this.#results.map((result) => result());
     // One step needs no reservation, so it can share a write with the transactions around it. An older node refuses a
