@@ -42,6 +42,16 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
   ]);
 });
 
+test("simulations share no batch with other files, and count with their CPU time", () => {
+  const simulation = "test/simulator/a";
+  expect(
+    batchesOf(["a", simulation, "z"], new Map([[simulation, { seconds: 90, cpuSeconds: 5 }]])),
+  ).toEqual([
+    { files: [simulation], seconds: 5, isWaiting: false },
+    { files: ["a", "z"], seconds: 2, isWaiting: false },
+  ]);
+});
+
 test("a file that runs alone exists, and has the last batch for itself", () => {
   expect(files).toEqual(expect.arrayContaining([...RUN_ALONE]));
   expect(batchesOf(["a", RUN_ALONE[0]!, "z"], new Map())).toMatchObject([

@@ -34,13 +34,17 @@ export interface BatchOptions {
   readonly scratch: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly isMeasured: boolean;
+  /** The process has the lowest priority, and each test may take the time of the whole batch. */
+  readonly isBackground: boolean;
 }
 
 export async function runBatch(files: readonly string[], options: BatchOptions): Promise<Results> {
-  const { directory, scratch, environment, isMeasured } = options;
+  const { directory, scratch, environment, isMeasured, isBackground } = options;
+  const timeoutMs = isBackground ? BATCH_MS_MAX : TEST_MS_MAX;
   const [report, log, meter] = [`${scratch}.xml`, `${scratch}.log`, `${scratch}.meter`];
   const command = [
-    ...[process.execPath, "test", `--timeout=${TEST_MS_MAX}`, "--only-failures"],
+    ...(isBackground ? ["nice", "-n", "19"] : []),
+    ...[process.execPath, "test", `--timeout=${timeoutMs}`, "--only-failures"],
     ...["--reporter=junit", "--reporter-junit-suites=flat", `--reporter-outfile=${report}`],
     ...(isMeasured ? ["--preload", join(import.meta.dir, "meter.ts")] : []),
     // Without the dot a path is a name filter, which could match other files.
@@ -49,7 +53,13 @@ export async function runBatch(files: readonly string[], options: BatchOptions):
   const descriptor = openSync(log, "w");
   const child = Bun.spawn(command, {
     cwd: directory,
-    env: { ...process.env, ...environment, BUN_BE_BUN: "1", TEST_METER: meter },
+    env: {
+      ...process.env,
+      ...environment,
+      BUN_BE_BUN: "1",
+      TEST_METER: meter,
+      TEST_TIMEOUT_MS: `${timeoutMs}`,
+    },
     stdio: ["ignore", descriptor, descriptor],
     timeout: BATCH_MS_MAX,
     killSignal: "SIGKILL",

@@ -28,20 +28,29 @@ export interface Batch {
   readonly isAlone?: true;
 }
 
+/** Such files run in virtual time, so they give the same result with any share of a core. */
+export function isSimulated(files: readonly string[]): boolean {
+  return files.every((file) => file.startsWith("test/simulator/"));
+}
+
 /** Returns the batches, the longest first, and then those that run alone. */
 export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
-    const isWaiting = seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
+    const isMostlyIdle =
+      seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
     return {
       files: [file],
-      seconds,
-      isWaiting,
+      // A simulation may have been measured at a low priority.
+      seconds: isSimulated([file]) ? cpuSeconds : seconds,
+      isWaiting: isMostlyIdle && !isSimulated([file]),
       ...(RUN_ALONE.includes(file) && { isAlone: true }),
     };
   });
   const shared = singles.filter(({ isAlone }) => !isAlone);
-  const groups = Map.groupBy(shared, ({ isWaiting }) => isWaiting);
+  const groups = Map.groupBy(shared, (batch) =>
+    isSimulated(batch.files) ? "simulated" : batch.isWaiting,
+  );
   return [
     ...[...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds),
     ...singles.filter(({ isAlone }) => isAlone),

@@ -3,15 +3,15 @@
  * was skipped, what failed, and the line `N passed, N failed, N skipped`.
  *
  * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes
- * take the batches that compute, the longest first. One more lane takes those that mostly wait. A batch
- * that runs alone follows the lanes and the checks. Every step runs even if another has failed, so that one
- * run shows all errors.
+ * take the batches that compute, the longest first. One more lane takes those that mostly wait, and then
+ * gives the idle time of the cores to simulations, at the lowest priority. A batch that runs alone follows the
+ * lanes and the checks. Every step runs even if another has failed, so that one run shows all errors.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Results, runBatch } from "./batch-run.ts";
-import type { Batch } from "./batches.ts";
+import { type Batch, isSimulated } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.ts";
 
@@ -95,12 +95,21 @@ async function runBatches(
     const environment = { ...shared, TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
     for (let batch = next(); batch !== undefined; batch = next()) {
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
-      const results = await runBatch(batch.files, { directory, scratch, environment, isMeasured });
+      const isBackground = lane === 0 && isSimulated(batch.files);
+      const options = { directory, scratch, environment, isMeasured, isBackground };
+      const results = await runBatch(batch.files, options);
       progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
   };
+  const shortestSimulation = (): Batch | undefined => {
+    const index = computing.findLastIndex(({ files }) => isSimulated(files));
+    return index < 0 ? undefined : computing.splice(index, 1)[0];
+  };
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
-    runLane(lane, () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift()),
+    runLane(
+      lane,
+      () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift() ?? shortestSimulation(),
+    ),
   );
   await Promise.all([checks, ...sideBySide]);
   const alone = batches.filter(({ isAlone }) => isAlone);

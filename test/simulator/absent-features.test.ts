@@ -96,7 +96,7 @@ test("counters, large values, caches and a deletion by prefix are right after an
   // An older release cannot read a vote that names absences.
   for (const at of [NEAR, 3])
     expect(cluster.clusterOf(at).local.store.get(PROMISE.start)).toBeUndefined();
-}, 60_000);
+});
 
 const LINES = { headers: { Accept: "application/x-ndjson" } };
 
@@ -139,4 +139,4 @@ test("a watch on an absent member misses no write to the nodes that have joined 
   const written = KEYS.flatMap((key) => [`own-${key}`, `new-${key}`]);
   const missedBy = ({ keys }) => written.filter((key) => !keys.has(key));
   expect([near, back, resumed].map(missedBy)).toEqual([[], [], []]);
-}, 60_000);
+});

@@ -8,7 +8,6 @@ test.each([1, 1003226605])(
   (seed) => {
     expect(runAbsentScenarios(seed)).toBe("");
   },
-  60_000,
 );
 
 test("a layout change completes while a member is away, and all checkers hold", () => {
@@ -20,7 +19,7 @@ test("a layout change completes while a member is away, and all checkers hold", 
   });
   expect(violations).toEqual([]);
   expect(faults["change completed"]).toBeGreaterThan(0);
-}, 60_000);
+});
 
 test("the next change completes after the returning member has caught up: seed 700044", () => {
   const plan = drawOutagePlan(700044, false);
@@ -28,7 +27,7 @@ test("the next change completes after the returning member has caught up: seed 7
   const { violations, faults } = runPlan({ ...plan, durationMs: 9000, changes });
   expect(violations).toEqual([]);
   expect(faults["change completed"]).toBe(2);
-}, 60_000);
+});
 
 const SEEDS: readonly [what: string, seed: number][] = [
   ["replicas that all wait for an old hint serve again", 2620115],
@@ -36,4 +35,4 @@ const SEEDS: readonly [what: string, seed: number][] = [
   ["a write that only a fallback node has held beyond gc-delay is quarantined", 2640012],
 ];
 
-test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""), 120_000);
+test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""));

@@ -4,9 +4,8 @@ import { REMOVAL_SCENARIOS, runRemoval } from "../support/scenarios/removal-run.
 test.each(REMOVAL_SCENARIOS.map(([name], at) => [name, at + 1] as const))(
   "automatic removal: %s",
   (_, seed) => expect(runRemoval(seed)).toBe(""),
-  120_000,
 );
 
 test("automatic removal: a change whose vote has waited for the dead node", () => {
   expect(runRemoval(105771664, 23)).toBe("");
-}, 120_000);
+});

@@ -4,5 +4,4 @@ import { BLOB_SCENARIOS, runBlobs } from "../support/scenarios/blob-run.ts";
 test.each(BLOB_SCENARIOS.map(({ name }, seed) => [name, seed] as const))(
   "large values in an ordinary bucket: %s",
   (_, seed) => expect(runBlobs(seed)).toBe(""),
-  60_000,
 );

@@ -148,7 +148,7 @@ describe("n is changed while the bucket is in use", () => {
       expect(work.complaints).toEqual([]);
       expect(work.reads).toBeGreaterThan(1000);
       expectConverged(cluster, work, 5);
-    }, 60_000);
+    });
 
   test("a node that has no share in a bucket any more keeps nothing of it; other buckets stay", () => {
     const cluster = new SimCluster("copies shrink").form();
@@ -166,7 +166,7 @@ describe("n is changed while the bucket is in use", () => {
         1, 1, 1,
       ]);
     }
-  }, 60_000);
+  });
 
   test("the owner that stays gets what only the others had", () => {
     const cluster = new SimCluster("copies fewer").form();
@@ -180,7 +180,7 @@ describe("n is changed while the bucket is in use", () => {
     change(cluster, 1, { n: 1 });
     cluster.waitFor("all follow", () => isFollowed(cluster), CHANGE_MS_MAX);
     for (const key of keys) expect(cluster.request(2, `/v1/kv/${BUCKET}/${key}`).text).toBe("1");
-  }, 60_000);
+  });
 
   test("what trees have not seen yet is not taken for handed over", () => {
     const cluster = new SimCluster("copies trees").form();
@@ -193,7 +193,7 @@ describe("n is changed while the bucket is in use", () => {
     expect(cluster.isOneLayout()).toBe(false);
     trees.isTrusted = isTrusted;
     cluster.waitFor("all follow", () => isFollowed(cluster), CHANGE_MS_MAX);
-  }, 60_000);
+  });
 
   test("a second change waits for the first, and a change of the ring for both", () => {
     const cluster = new SimCluster("copies twice").form();
@@ -216,7 +216,7 @@ describe("n is changed while the bucket is in use", () => {
     cluster.waitFor("all follow", () => isFollowed(cluster), CHANGE_MS_MAX);
     expect(cluster.request(3, `/v1/kv/${BUCKET}/a`).headers.get("X-Replies")).toStartWith("n=5,");
     change(cluster, 1, { n: 1 });
-  }, 60_000);
+  });
 
   test("a bucket that was deleted has as many copies as any new one", () => {
     const cluster = new SimCluster("copies delete").form();
@@ -231,7 +231,7 @@ describe("n is changed while the bucket is in use", () => {
     expect(cluster.request(2, `/v1/kv/${BUCKET}/a`).status).toBe(404);
     const written = cluster.request(2, `/v1/kv/${BUCKET}/a`, { method: "PUT", body: "2" });
     expect(written.headers.get("X-Acks")).toStartWith("n=3,");
-  }, 60_000);
+  });
 });
 
 test("the conflict mode is changed under concurrent writes, and the copies become equal", () => {
@@ -246,7 +246,7 @@ test("the conflict mode is changed under concurrent writes, and the copies becom
   }
   work.stop();
   expectConverged(cluster, work, 3);
-}, 60_000);
+});
 
 /** All owners of every key have the same, nobody else has anything, and it is what was acknowledged. */
 function expectConverged(cluster: SimCluster, work: SteadyWork, n: number): void {

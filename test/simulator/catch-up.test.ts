@@ -1,10 +1,8 @@
 /** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { CatchUpRun, runCatchUp } from "../support/scenarios/catch-up-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-
-setDefaultTimeout(120_000);
 
 const seed = freshSeeds(1)[0]!;
 

@@ -5,14 +5,12 @@
  *   - the count at rest has every acknowledged one, and of those without an answer at most one each
  *   - of those that create a key with NX one is told that it did, and the key keeps its value
  */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { rejectLater } from "../../src/base/concurrency/waiter.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { PeerError } from "../../src/cluster/peers/peer-messages.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { formed } from "../support/sim-requests.ts";
-
-setDefaultTimeout(60_000);
 
 const CLIENTS = 6;
 const DURATION_MS = 8000;

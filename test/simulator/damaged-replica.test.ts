@@ -2,8 +2,6 @@
 import { test } from "bun:test";
 import { CASES, runDamagedReplica } from "../support/scenarios/damaged-replica-run.ts";
 
-test.each(CASES)(
-  "one corrupt replica refuses no request: %j",
-  (each) => runDamagedReplica(1, each),
-  60_000,
+test.each(CASES)("one corrupt replica refuses no request: %j", (each) =>
+  runDamagedReplica(1, each),
 );

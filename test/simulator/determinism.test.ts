@@ -1,5 +1,5 @@
 /** One seed, one run: in this process, in two others, and for whole clusters; and what is done when it is not so. */
-import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import {
   findDifference,
   tellDifference,
@@ -10,8 +10,6 @@ import {
 } from "../support/trace-difference.ts";
 import { TraceHash } from "../../src/simulated-world/trace-hash.ts";
 import { record, recordApart, runWorld } from "./determinism.fixture.ts";
-
-setDefaultTimeout(60_000);
 
 const NOTHING: TraceWindow = { from: 0, to: 0 };
 /** Nothing of this may make a difference. */

@@ -502,4 +502,4 @@ test("the number of copies of a bucket changes while it serves, up and down", ()
     const total = cluster.present.reduce((sum, i) => sum + countAt(cluster, i), 0);
     expect(total).toBe(n * written.size);
   }
-}, 30_000);
+});

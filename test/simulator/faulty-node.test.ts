@@ -1,5 +1,5 @@
 /** One node that is faulty in any way never takes a healthy majority out of service (healthy majority). */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { FindingsReport } from "../../src/administration/findings.ts";
 import type { Heard } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
@@ -13,8 +13,6 @@ import {
   runRestartBeside,
 } from "../support/scenarios/faulty-node-run.ts";
 import { sliced } from "../support/long-run.ts";
-
-setDefaultTimeout(120_000);
 
 const FIREWALLS: readonly [nodes: number, drops: readonly FirewallRule[]][] = [
   [3, ["datagrams in"]],

@@ -1,9 +1,7 @@
 /** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/writes.md#first-attempts). */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { FIRST_ATTEMPT_SCENARIOS } from "../support/scenarios/first-attempt-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-
-setDefaultTimeout(60_000);
 
 const seed = freshSeeds(1)[0]!;
 

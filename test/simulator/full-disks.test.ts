@@ -6,17 +6,12 @@ import { RESERVE_BYTES, SmallDisks } from "../support/small-disks.ts";
 import { DiskError } from "../../src/ports/disk.ts";
 
 for (const scenario of [...FULL_DISK_SCENARIOS, ...SHORT_LIFE_SCENARIOS])
-  test.each([1, 2])(
-    `${scenario.name}, seed %d`,
-    (seed) => expect(() => scenario(seed)).not.toThrow(),
-    120_000,
+  test.each([1, 2])(`${scenario.name}, seed %d`, (seed) =>
+    expect(() => scenario(seed)).not.toThrow(),
   );
 
-test(
-  "a full node frees what it has handed over, although level 0 overlaps more than is free",
-  () => expect(() => nodesAreAdded(5)).not.toThrow(),
-  120_000,
-);
+test("a full node frees what it has handed over, although level 0 overlaps more than is free", () =>
+  expect(() => nodesAreAdded(5)).not.toThrow());
 
 test("a burst between two periodic checks leaves room for deletes", () => {
   const run = new SmallDisks("burst", 1);

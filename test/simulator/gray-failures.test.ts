@@ -1,5 +1,5 @@
 /** The faults that leave every node alive: each has its effect, and the check of recovery can fail. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type { NodeSummary } from "../../src/administration/reports.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
@@ -9,8 +9,6 @@ import { checkRecovered } from "../../src/simulator/recovery.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { runStrongBesideSlowLeader } from "../support/scenarios/strong-run.ts";
-
-setDefaultTimeout(120_000);
 
 function struckBy(fault: Pick<Fault, "kind" | "forMs" | "delayMs">): SimCluster {
   const cluster = new SimCluster(fault.kind, { nodes: 3 }).form();

@@ -12,8 +12,8 @@ function bytesOfJoinPerNode(nodes: number): number {
 
 test("a join costs each of 20 nodes no more than each of 10", () => {
   expect(bytesOfJoinPerNode(20)).toBeLessThan(1.1 * bytesOfJoinPerNode(10));
-}, 60_000);
+});
 
 test("ten nodes join in one version and one vote, and changes outlive failures", () => {
   expect(runSpread(1, 10)).toBe("");
-}, 60_000);
+});

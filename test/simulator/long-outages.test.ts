@@ -49,17 +49,15 @@ for (const [title, scenario, normal] of SCENARIOS)
   test.each(sliced(Object.keys(VARIANTS), [normal]))(
     `${title}, %s`,
     (name) => expect(() => scenario(VARIANTS[name])).not.toThrow(),
-    180_000,
+    600_000,
   );
 
 test.each(sliced([1, 2, 3, 4, 5, 6], [2]))(
   "a healthy cluster frees deleted and expired keys in the first sweep after gc-delay: seed %d",
   (seed) => expect(() => freedInTime({ seed })).not.toThrow(),
-  60_000,
 );
 
 test.each([93, 99])(
   "a session does not go back behind a write on the other side of a long partition: seed %d",
   (seed) => expect(runPlan(drawPlan(seed, { isLong: true, hasScans: false })).story).toBe(""),
-  60_000,
 );

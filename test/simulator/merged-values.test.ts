@@ -10,5 +10,4 @@ test.each([1, 910002238])(
     expect(run.run()).toBe("");
     expect(run.clients.known).toBeGreaterThan(300);
   },
-  60_000,
 );

@@ -12,7 +12,6 @@ test.each(sliced([1, 2], [2]))(
     expect(run.run()).toBe("");
     for (const { resumes } of run.mirrors) expect(resumes).toBeGreaterThan(2);
   },
-  60_000,
 );
 
 test("what a watch has told outlives a power loss", () => expect(runTold(1)).toBe(""));
@@ -24,5 +23,4 @@ test.each(["another", "the one that dies"] as const)(
     expect(told).toBe(3000);
     expect(repeated).toBeLessThan(100);
   },
-  60_000,
 );

@@ -2,4 +2,4 @@ import { test } from "bun:test";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { MOVING_SCENARIOS } from "../support/scenarios/moving-scenarios.ts";
 
-test.each(Object.entries(MOVING_SCENARIOS))("%s", (_, run) => run(freshSeed()), 120_000);
+test.each(Object.entries(MOVING_SCENARIOS))("%s", (_, run) => run(freshSeed()));

@@ -27,7 +27,7 @@ test("a node through crashes, power losses, clock steps, slow and full disks los
     "slow sync",
   ])
     expect(faults[fault]).toBeGreaterThan(0);
-}, 120_000);
+});
 
 test("the same seed gives the same trace of a whole node", () => {
   expect(nodeRun({ seed: "twice", lives: 4 })).toEqual(nodeRun({ seed: "twice", lives: 4 }));

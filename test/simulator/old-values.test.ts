@@ -21,42 +21,38 @@ const RESTORES = [
 test.each(RESTORES)(
   "after a restore of %s, all nodes serve and deleted keys stay deleted",
   (_, restore) => expect(runRestore(1, restore)).toBe(""),
-  60_000,
 );
 
 test("a join completes although one of two replicas lacks old values, and the other is syncing", () => {
   expect(runMiss(1, { n: 2, lacking: 0, fetching: [1] })).toBe("");
-}, 60_000);
+});
 
 const DAMAGES = [
   ["both of two replicas", { n: 2, damaged: [0, 1] }],
   ["a replica whose quarantine is full", { n: 3, damaged: [0], areQuarantinesFull: true }],
 ];
 
-test.each(DAMAGES)(
-  "after damage to %s, healing ends and deleted keys stay deleted",
-  (_, damage) => expect(runDamage(1, damage)).toBe(""),
-  60_000,
+test.each(DAMAGES)("after damage to %s, healing ends and deleted keys stay deleted", (_, damage) =>
+  expect(runDamage(1, damage)).toBe(""),
 );
 
 test("a restored replica keeps the keys that a passed-over member has never had", () => {
   expect(runPassedOver(1)).toBe("");
-}, 60_000);
+});
 
 test("a majority that returns from a long outage keeps the writes that the third replica has missed", () => {
   expect(runLongOutage(1)).toBe("");
-}, 60_000);
+});
 
 test("a majority that is restored from snapshots keeps the writes that the third replica has missed", () => {
   expect(runRestoredMajority(1)).toBe("");
-}, 60_000);
+});
 
 test("a replica that catches up takes no deleted key from its only peer, a restored one", () => {
   expect(runFetchFromRestored(1)).toBe("");
-}, 60_000);
+});
 
 test.each([30, 56, 2750055, 2750074])(
   "restored replicas give no deleted key to one that is catching up: seed %d",
   (seed) => expect(runOldValues(seed)).toBe(""),
-  60_000,
 );

@@ -1,5 +1,5 @@
 /** Overload in virtual time (docs/decisions/load.md#admission-control). */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { Admission } from "../../src/http/gate/admission.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { NodeSummary } from "../../src/administration/reports.ts";
@@ -7,8 +7,6 @@ import type { Answer, Heard } from "../../src/simulator/clients.ts";
 import { FloodRun, runFlood } from "../support/scenarios/flood-run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
-
-setDefaultTimeout(120_000);
 
 interface OpenApi {
   paths: Record<string, { get: { responses: { 503: { description: string } } } }>;

@@ -1,10 +1,9 @@
 import { test } from "bun:test";
 import { PAGE_SCENES, playPageScene, runPagesWithFaults } from "../support/scenarios/pages-run.ts";
 
-test.each(Object.keys(PAGE_SCENES))("pages: %s", (name) => playPageScene(name), 60_000);
+test.each(Object.keys(PAGE_SCENES))("pages: %s", (name) => playPageScene(name));
 
 test.each([1, 2, 3, 4])(
   "pages: keys are loaded and deleted while nodes join and fail (seed %d)",
   (seed) => runPagesWithFaults(seed),
-  60_000,
 );

@@ -26,13 +26,9 @@ describe("plans that once broke something", () => {
     expect(plans.filter(([title]) => title.length < 10)).toEqual([]);
   });
 
-  test.each(plans)(
-    "%s",
-    (_, plan, text) => {
-      const { violations, told, story } = runPlan(plan);
-      if (violations.length > 0) throw new Error(`${told.join("\n")}\n${story}`);
-      expect(writePlan(plan)).toBe(text);
-    },
-    60_000,
-  );
+  test.each(plans)("%s", (_, plan, text) => {
+    const { violations, told, story } = runPlan(plan);
+    if (violations.length > 0) throw new Error(`${told.join("\n")}\n${story}`);
+    expect(writePlan(plan)).toBe(text);
+  });
 });

@@ -13,7 +13,6 @@ const POST = { method: "POST" };
 test.each([EVEN, EVEN + 1])(
   "a deletion by prefix survives crashes, and keeps later writes (seed %d)",
   (seed) => expect(runPrefixDeletions(seed)).toBe(""),
-  60_000,
 );
 
 function setBucket(cluster: SimCluster, bucket: string, properties: object): void {
@@ -65,7 +64,7 @@ test("without a quorum a job fails, and any node can follow or cancel one", () =
   cluster.world.run(40_000);
   expect(cluster.json(1, jobs[0]!)).toMatchObject({ state: "cancelled" });
   expect(cluster.request(2, jobs[1]!, { method: "DELETE" }).text).toContain('"done"');
-}, 60_000);
+});
 
 test("after the response, a node whose clock is behind gives a write a later time than the job has", () => {
   const clocks = [{ offsetMs: 200 }, { offsetMs: 0 }];

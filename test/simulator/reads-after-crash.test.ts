@@ -31,5 +31,4 @@ test.each(["crash", "powerLoss"] as const)(
     expect(cluster.clusterOf(2).antiEntropy.trees.rebuilder.counters.built).toBe(0);
     expectWhole(cluster);
   },
-  30_000,
 );

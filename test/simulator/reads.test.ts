@@ -6,12 +6,12 @@ import { runUneven } from "../support/scenarios/uneven-run.ts";
 
 test("a key that everybody reads is never shown older than what was acknowledged", () => {
   expect(runHotKey(1)).toBe("");
-}, 60_000);
+});
 
 test("what was shown or acknowledged is shown from then on, also where one copy of three has it", () => {
   for (const seed of [1, 2]) expect(runUneven(seed)).toBe("");
-}, 60_000);
+});
 
 test("what was deleted is never shown again, whichever node missed the deletion while its tombstone was garbage-collected", () => {
   for (const seed of [1, 2, 25375655]) expect(runDeletions(seed)).toBe("");
-}, 60_000);
+});

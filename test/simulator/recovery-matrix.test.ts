@@ -26,21 +26,21 @@ test("every system table belongs to one feature", () => {
 for (const row of sliced(ROWS, ONE_PER_CAUSE))
   test(`${nameOf(row)}: all features recover (seed ${SEED})`, () => {
     expect(runRow(row)).toEqual([]);
-  }, 120_000);
+  });
 
 test("a write is rolled back although the victim is the first replica of few keys (seed 47459136)", () => {
   expect(runRecovery(47459136)).toBe("");
-}, 120_000);
+});
 
 for (const scenario of OWN_CLUSTERS)
   test(`in a cluster of its own: ${scenario.name} (seed ${SEED})`, () => {
     expect(() => scenario(SEED)).not.toThrow();
-  }, 60_000);
+  });
 
 test("a read at ONE shows no deleted value of a reverted node while all replicas seem to be syncing (seed 20)", () => {
   expect(runRecovery(20)).toBe("");
-}, 120_000);
+});
 
 test("a snapshot has a stalled deletion as running (seed 478674184)", () => {
   for (const scenario of OWN_CLUSTERS.slice(0, 2)) expect(() => scenario(478674184)).not.toThrow();
-}, 60_000);
+});

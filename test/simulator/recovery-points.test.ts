@@ -11,7 +11,6 @@ const SEED = freshSeed();
 test.each([SEED, SEED + 1, SEED + 2, SEED + 3])(
   "recovery points: each has the writes before it, and none after it (seed %d)",
   (seed) => expect(runPoints(seed)).toBe(""),
-  120_000,
 );
 
 function chained(nodes = 1) {

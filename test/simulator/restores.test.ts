@@ -8,5 +8,4 @@ const EVEN = 2 * (freshSeed() >>> 2);
 test.each([EVEN, EVEN + 1, 2750000])(
   "restores: the later backup wins, and deleted keys return only on request (seed %d)",
   (seed) => expect(runRestores(seed)).toBe(""),
-  120_000,
 );

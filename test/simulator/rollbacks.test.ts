@@ -9,7 +9,6 @@ import { rollBack, runRollbacks, sendInto } from "../support/scenarios/rollback-
 test.each([freshSeed()])(
   "rollback: every kind of key returns to its backup with a node down (seed %d)",
   async (seed) => expect(await runRollbacks(seed)).toBe(""),
-  120_000,
 );
 
 const FIRST = freshSeed() >>> 1;
@@ -17,7 +16,6 @@ const FIRST = freshSeed() >>> 1;
 test.each([FIRST, FIRST + 1, FIRST + 2])(
   "rollback: renewed sessions stay, and a running deletion ends (seed %d)",
   async (seed) => expect(await runHarmlessRollbacks(seed)).toBe(""),
-  120_000,
 );
 
 test("rollback: a linked cluster gets the overwrites, undeletes and deletes", async () => {

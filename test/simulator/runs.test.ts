@@ -48,23 +48,23 @@ describe("every invariant holds:", () => {
 
   test("counts: each has what was acknowledged, and nothing that nobody has asked for", () => {
     for (const seed of freshSeeds(1)) held(seed, { changes: [], counters: 3 });
-  }, 120_000);
+  });
 
   test.each([
     ["a removed table is lost only when its node stops using the map", 370796397],
     ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
     ["a node that leaves restarts behind a network partition", 904045356],
     ["expired siblings are trimmed, and keep their dots", 404585331],
-  ])("%s", (_, seed) => void held(seed, { hasScans: false }), 120_000);
+  ])("%s", (_, seed) => void held(seed, { hasScans: false }));
 
   test("a node boots with a wrong clock while one of its links is cut", () => {
     held(967174993, { distanceMs: 8 });
-  }, 120_000);
+  });
 
   test("seven nodes in three racks", () => {
     for (const seed of freshSeeds(1))
       held(seed, { nodes: 7, racks: 3, durationMs: 8000, changes: [] });
-  }, 120_000);
+  });
 });
 
 test("without faults every operation is answered, and no write has two outcomes", () => {
@@ -81,7 +81,7 @@ test("a ring that changes costs nobody a request, as long as nothing else goes w
     const { ok, operations } = held(seed, options).figures;
     expect(ok).toBeGreaterThan(0.9 * operations);
   }
-}, 120_000);
+});
 
 describe("plans", () => {
   const short: DrawOptions = { durationMs: 4000 };

@@ -12,10 +12,10 @@ test("sealed clusters keep every promise through crashes, cuts, loss, bad disks 
     if (violations.length > 0) throw new Error(`seed ${seed}\n${story}`);
     expect(figures.ok).toBeGreaterThan(figures.operations / 10);
   }
-}, 60_000);
+});
 
 test("nodes and disks come and go in a sealed cluster", () => {
   const { violations, story, figures } = runPlan(drawPlan(10, { isLong: false }), { key });
   if (violations.length > 0) throw new Error(story);
   expect(figures.ok).toBeGreaterThan(figures.operations / 10);
-}, 60_000);
+});

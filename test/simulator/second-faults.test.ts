@@ -3,4 +3,4 @@ import { test } from "bun:test";
 import { SECOND_FAULT_SCENARIOS } from "../support/scenarios/second-fault-run.ts";
 
 for (const [seed, [title, run]] of SECOND_FAULT_SCENARIOS.entries())
-  test(title, () => void run(seed), 120_000);
+  test(title, () => void run(seed));

@@ -47,10 +47,8 @@ test("the seeds of hutch sim draw every ending and large values, and a saved pla
   for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
 });
 
-test.each(freshSeeds(sliced(6, 2)))(
-  "every invariant holds under the strain of seed %d",
-  (seed) => expect(runPlan(drawStrainedPlan(seed)).story).toBe(""),
-  120_000,
+test.each(freshSeeds(sliced(6, 2)))("every invariant holds under the strain of seed %d", (seed) =>
+  expect(runPlan(drawStrainedPlan(seed)).story).toBe(""),
 );
 
 const KEPT_SEEDS = [
@@ -68,13 +66,12 @@ test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
   "every invariant holds in the shape of seed %d",
   (seed) =>
     expect(runPlan(drawShapedPlan(seed, { hasScans: !KEPT_SEEDS.includes(seed) })).story).toBe(""),
-  120_000,
 );
 
 test("a node whose wrong clock only one member has heard at its start stores no wrong expiry", () => {
   expect(runPlan(drawStrainedPlan(597512222, { hasScans: false })).story).toBe("");
-}, 120_000);
+});
 
 test("a client brings back the context of an only replica that was removed by force", () => {
   expect(runPlan(drawStrainedPlan(691412231, { hasScans: false })).story).toBe("");
-}, 120_000);
+});

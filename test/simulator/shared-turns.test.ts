@@ -3,9 +3,7 @@ import { sliced } from "../support/long-run.ts";
 import { burstsOfOneKey } from "../support/scenarios/shared-turns-run.ts";
 import { TURN_SCENARIOS } from "../support/scenarios/shared-turns-scenarios.ts";
 
-const TEST_MS_MAX = 30_000;
-
 for (const seed of sliced([1, 2, 3, 4, 5, 6, 7, 8], [1, 2, 3]))
-  test(`writes of one key share a turn, seed ${seed}`, () => burstsOfOneKey(seed), TEST_MS_MAX);
+  test(`writes of one key share a turn, seed ${seed}`, () => burstsOfOneKey(seed));
 
-for (const scenario of TURN_SCENARIOS) test(scenario.name, () => scenario(1), TEST_MS_MAX);
+for (const scenario of TURN_SCENARIOS) test(scenario.name, () => scenario(1));

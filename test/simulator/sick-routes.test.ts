@@ -12,17 +12,10 @@ test.each([
 ])(
   "routes and jobs work beside a sick node, which the findings name: %s, %d nodes",
   (failure, nodes) => expect(runRoutesBesideSick(1, failure, nodes)).toBe(""),
-  60_000,
 );
 
-test(
-  "a page that takes over ten seconds to pack is shipped",
-  () => expect(runSlowPacking(1)).toBe(""),
-  60_000,
-);
+test("a page that takes over ten seconds to pack is shipped", () =>
+  expect(runSlowPacking(1)).toBe(""));
 
-test(
-  "no route fails at a broken pair, which the findings name",
-  () => expect(runRoutesAtBrokenPair(1)).toBe(""),
-  60_000,
-);
+test("no route fails at a broken pair, which the findings name", () =>
+  expect(runRoutesAtBrokenPair(1)).toBe(""));

@@ -1,5 +1,5 @@
 /** One slow node of three, in virtual time (docs/decisions/failures.md#slow-nodes). */
-import { expect, setDefaultTimeout, spyOn, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../src/administration/reports.ts";
 import { failedReply } from "../../src/cluster/peers/peer-failure.ts";
 import type { Answer } from "../../src/simulator/clients.ts";
@@ -7,8 +7,6 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { clientBeside } from "../support/client-beside.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { TROUBLES, runSlowNode } from "../support/scenarios/slow-node-run.ts";
-
-setDefaultTimeout(120_000);
 
 test.each(freshSeeds(TROUBLES.length).map((seed, at) => [TROUBLES[at]!, seed] as const))(
   "%s: the p99 through the other nodes is at most twice the calm one, and counts stay exact: seed %d",

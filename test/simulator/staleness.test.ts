@@ -5,13 +5,9 @@ import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 import { runStaleness } from "../support/scenarios/staleness-run.ts";
 
-test.each(freshSeeds(sliced(20, 3)))(
-  "the bound holds under faults, seed %d",
-  (seed) => {
-    expect(runStaleness(seed)).toBe("");
-  },
-  60_000,
-);
+test.each(freshSeeds(sliced(20, 3)))("the bound holds under faults, seed %d", (seed) => {
+  expect(runStaleness(seed)).toBe("");
+});
 
 const JSON_TYPE = { "Content-Type": "application/json" };
 const BOUND = { "X-Max-Staleness": "1s" };

@@ -5,4 +5,4 @@ import { TOUCH_SCENARIOS } from "../support/scenarios/touch-run.ts";
 for (const scenario of TOUCH_SCENARIOS)
   test(`a touch ${scenario.name} (seed ${freshSeed()})`, () => {
     expect(() => scenario(freshSeed())).not.toThrow();
-  }, 60_000);
+  });

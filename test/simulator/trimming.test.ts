@@ -5,4 +5,4 @@ import { TRIMMING_SCENARIOS } from "../support/scenarios/trimming-run.ts";
 for (const scenario of TRIMMING_SCENARIOS)
   test(`trimming of expired values: ${scenario.name} (seed ${freshSeed()})`, () => {
     expect(() => scenario(freshSeed())).not.toThrow();
-  }, 60_000);
+  });

@@ -39,7 +39,7 @@ test("a deletion by prefix waits for the hints", () => {
   cluster.world.run(1000);
   expect(cluster.hintCount()).toBe(0);
   expect(keysOf(cluster)).toEqual([]);
-}, 60_000);
+});
 
 test("if the hints stay, a backup warns, and a deletion does what it can and fails", async () => {
   const cluster = withHiddenKey("1h");
@@ -59,4 +59,4 @@ test("if the hints stay, a backup warns, and a deletion does what it can and fai
   expect(saved.stderr).toContain("the backup may lack writes");
   expect(deleteAll(cluster)).toMatchObject({ state: "failed", problem });
   expect(keysOf(cluster)).not.toContain("seen");
-}, 60_000);
+});
