@@ -1,6 +1,6 @@
 /** `bench/soak.ts` runs for a few seconds on real nodes. Such a run is all warm-up, so its trends are not judged here. */
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { WatchedOrders } from "../../bench/soak/application/watched-orders.ts";
 import type { Results, Run } from "../../bench/soak/results.ts";
@@ -8,6 +8,8 @@ import { HutchClient } from "../../src/client/index.ts";
 import { withDirectory, withNode } from "../harness/node-process.ts";
 
 const SOAK = join(import.meta.dir, "..", "..", "bench", "soak.ts");
+/** The three nodes share one disk. If it stalls for two seconds, Redis commands rightly time out. */
+const IN_MEMORY = existsSync("/dev/shm") ? "/dev/shm" : undefined;
 const SHORT = [
   "--gb",
   "0.002",
@@ -68,7 +70,7 @@ test("soak: the application reads back its writes from three nodes", () =>
     expect(problems).toEqual({});
     expect(readBack?.losses).toEqual([]);
     expect(readBack?.acknowledgedCount).toBeGreaterThan(100);
-  }));
+  }, IN_MEMORY));
 
 test("soak: a watcher of another store is found to have missed the write", () =>
   withNode((written) =>

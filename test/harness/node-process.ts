@@ -408,8 +408,11 @@ export async function withCluster(
 }
 
 /** Runs `body` with a directory that is gone afterwards. */
-export async function withDirectory(body: (directory: string) => Promise<void>): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "hutch-e2e-"));
+export async function withDirectory(
+  body: (directory: string) => Promise<void>,
+  parent: string = tmpdir(),
+): Promise<void> {
+  const directory = mkdtempSync(join(parent, "hutch-e2e-"));
   try {
     await body(directory);
   } finally {
