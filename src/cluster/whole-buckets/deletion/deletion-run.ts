@@ -21,7 +21,7 @@ import { Semaphore } from "../../../base/concurrency/semaphore.ts";
 import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { isLive } from "../../../causality/restore-plan.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
-import { type ReadResult, emptyWrite } from "../../../quorum/operation.ts";
+import { type ReadResult, type Sibling, emptyWrite } from "../../../quorum/operation.ts";
 import { levelConsistency } from "../../../quorum/parse-consistency.ts";
 import {
   DELETED_KEYS_PER_SECOND,
@@ -256,7 +256,7 @@ export class DeletionRun {
     if (this.#interruption !== undefined) return;
     const live = found.siblings.filter(({ isDeleted }) => !isDeleted);
     if (live.length === 0) return expectRepaired(found);
-    if (live.some(({ hlc }) => hlc > job.startHlc)) {
+    if (live.map((value) => this.#writtenHlc(value)).some((hlc) => hlc > job.startHlc)) {
       job.keptCount++;
       return;
     }
@@ -266,6 +266,16 @@ export class DeletionRun {
     deletion.isContextUnused = true;
     await requests.keys.write(job.bucket, key, deletion);
     job.deletedCount++;
+  }
+
+  /**
+   * A slow command dates its value back by the wall clock (`replica/command-write.ts`), so only its dot is certain to
+   * follow the job's start. A strong value or a CRDT can get a new dot without a write.
+   */
+  #writtenHlc({ hlc, dot, isMerged }: Sibling): number {
+    const { kind } = this.#parts.node.buckets.served(this.#job.bucket);
+    const [, counter] = dot.split(".");
+    return kind.name !== "replicated" || isMerged === true ? hlc : Math.max(hlc, Number(counter));
   }
 
   /** A strict quorum whatever the bucket's default is: each read then sees every write that a quorum has taken. */
