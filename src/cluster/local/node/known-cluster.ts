@@ -50,7 +50,7 @@ export class KnownCluster {
       generationOf(views.view.members.get(node)?.record.incarnation ?? 0),
     );
     this.relay = new Relay(clock, peers, this);
-    this.health = new PeerHealth(views, peers, this.aside, this.relay);
+    this.health = new PeerHealth(views, peers, this.aside, this.relay, this.versions);
     this.steadiness = new Steadiness(clock);
   }
 

@@ -13,7 +13,7 @@ import { LOSSY_TAIL_MS } from "../../peers/health/aside-verdict.ts";
 import { NO_DELAY } from "../../peers/health/link-delay.ts";
 import type { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
-import type { Relay } from "./relay.ts";
+import type { Relay, Versions } from "./relay.ts";
 import type { ActingReplica, ReplicaSet } from "./replica-set.ts";
 import type { ViewHolder } from "./view-holder.ts";
 
@@ -29,12 +29,20 @@ export class PeerHealth {
   readonly #peers: Peers;
   readonly #aside: StandAside;
   readonly #relay: Relay;
+  readonly #versions: Versions;
 
-  constructor(views: ViewHolder, peers: Peers, aside: StandAside, relay: Relay) {
+  constructor(
+    views: ViewHolder,
+    peers: Peers,
+    aside: StandAside,
+    relay: Relay,
+    versions: Versions,
+  ) {
     this.#views = views;
     this.#peers = peers;
     this.#aside = aside;
     this.#relay = relay;
+    this.#versions = versions;
   }
 
   /** Sorts in place, by insertion because there are only a few. */
@@ -117,7 +125,7 @@ export class PeerHealth {
    */
   mayRunCommands(set: ReplicaSet, node: NodeId): boolean {
     if (set.isAliveForOthers(node)) return true;
-    return lacks(this.#peers.versionsOf(node)?.max, "datedCommands") && !set.isDown(node);
+    return lacks(this.#versions.of(node), "datedCommands") && !set.isDown(node);
   }
 
   /**

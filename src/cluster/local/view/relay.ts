@@ -41,10 +41,15 @@ const CANDIDATES_MAX = 8;
 /** A relay gives up this long before the origin, whose link to it would otherwise count a timeout. */
 const RETURN_MS = 20;
 
+/** As in `node/announced-versions.ts`, which also knows the members to which no link has opened. */
+export interface Versions {
+  of(node: NodeId): number | undefined;
+}
+
 interface Parts {
   readonly views: ViewHolder;
   readonly aside: StandAside;
-  readonly versions: { of(node: NodeId): number | undefined };
+  readonly versions: Versions;
 }
 
 export class Relay implements Caller {
