@@ -106,6 +106,8 @@ export const OWN_RUN_NAMES = [
   "sick routes",
   "sick node",
   "sick node scenes",
+  "health rules",
+  "failover rules",
   "slow node",
   "damaged replica",
   "hot values",

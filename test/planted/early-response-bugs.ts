@@ -89,4 +89,36 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
     "An older coordinator gets a message that it cannot read.",
     counting('"forwardingReplicas"', '"groups"'),
   ),
+  bug(
+    "refusal-counts-as-stored",
+    "The forwarder responds although it has refused the merge.",
+    early(
+      "=> waiter.reject(thrown)",
+      "=> (waiter.reject(thrown), this.#advance(number, from, { isStored: true }))",
+    ),
+  ),
+  bug(
+    "notice-on-quick-link",
+    "A notice is sent where it saves no time.",
+    early("distanceMs < DISTANCE_MS_MIN || ", ""),
+  ),
+  bug("notice-when-saturated", "A saturated node asks for notices.", early(" || isBusy", "")),
+  bug(
+    "unsynced-state-counts",
+    "The forwarder offers a state that a power loss would undo.",
+    counting("state.durable === undefined ?", "true ?"),
+  ),
+  bug(
+    "forwarded-read-looks-fresh",
+    "A command is dated by its arrival, and not by the forwarder's read.",
+    counting("if (forwarder === undefined || forwarder.digest.length === 0)", "if (true)"),
+  ),
+  bug(
+    "lookup-after-read",
+    "The lookup takes a round trip of its own.",
+    editOf("replicated/write-phases")(
+      "[recallElsewhere(node, write, set), reading]",
+      "[await reading, recallElsewhere(node, write, set)]",
+    ),
+  ),
 ];

@@ -1,43 +1,33 @@
 /** Mistakes beside a node that is far or lossy, and at a broken pair. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
 
-const bug = (
-  name: string,
-  what: string,
-  file: string,
-  find: string,
-  replace: string,
-): PlantedBug => ({
-  name,
-  what,
-  edits: [{ file: `cluster/${file}.ts`, find, replace }],
-  foundBy: "sick node scenes",
-});
+const bug = bugsFoundBy("sick node scenes", "cluster/");
+const runBug = bugsFoundBy("sick node", "cluster/");
+const ruleBug = bugsFoundBy("health rules", "cluster/");
+const DELAY = "peers/health/link-delay";
+const LOSS = "membership/own-loss";
+const NETWORK = "membership/own-network";
+const ROUTE = "keys/replicated/choose-coordinator";
 const VERDICT = "peers/health/aside-verdict";
 const HEALTH = "local/view/peer-health";
 const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
-  {
-    ...bug(
-      "network-not-judged",
-      "A node with a bad network keeps coordinating.",
-      VERDICT,
-      "node.network === undefined ||",
-      "true ||",
-    ),
-    foundBy: "sick node",
-  },
-  {
-    ...bug(
-      "no-way-around",
-      "A request fails at a broken link.",
-      RELAY,
-      "!this.#takesPart(target)",
-      "true",
-    ),
-    foundBy: "sick node",
-  },
+  runBug(
+    "network-not-judged",
+    "A node with a bad network keeps coordinating.",
+    VERDICT,
+    "node.network === undefined ||",
+    "true ||",
+  ),
+  runBug(
+    "no-way-around",
+    "A request fails at a broken link.",
+    RELAY,
+    "!this.#takesPart(target)",
+    "true",
+  ),
   bug(
     "coordinators-by-latency",
     "Each node forwards to the replica that it finds quickest.",
@@ -69,14 +59,14 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
   bug(
     "join-blamed-on-network",
     "A node is taken for lossy while its data arrives.",
-    "membership/own-network",
+    NETWORK,
     "this.#joiningMs < IN_USE_MS",
     "this.#joiningMs < 0",
   ),
   bug(
     "worst-link-judged",
     "One long link makes its ends stand aside.",
-    "peers/health/link-delay",
+    DELAY,
     "[links.length >> 2]",
     ".at(-1)",
   ),
@@ -163,5 +153,222 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     RELAY,
     "answerOf(thrown.outcome)",
     'answerOf("not-sent")',
+  ),
+  bug(
+    "sick-node-never-read",
+    "Reads leave out the far node, although a second one has died.",
+    "keys/replicated/coordinate-get",
+    "readOrder(acting,",
+    "readOrder(acting.filter(({ node }) => !shared.node.cluster.aside.has(node)),",
+  ),
+  bug(
+    "far-node-forwards-all",
+    "A far node forwards the writes that have a context.",
+    ROUTE,
+    "cluster.aside.isFaulty(id)",
+    "true",
+  ),
+  bug(
+    "far-node-looks-up-all",
+    "A far node looks for an attempt before the first one.",
+    "keys/replicated/recall-attempt",
+    "aside.isFaulty(node.id)",
+    "aside.has(node.id)",
+  ),
+  bug(
+    "doubt-delays-all",
+    "One doubt sends every lookup to the far node.",
+    "keys/replicated/recall-attempt",
+    "mayBeDoubted(doubted, key)",
+    "doubted.length > 0",
+  ),
+  bug(
+    "only-link-not-compared",
+    "A node that uses one link has no other to compare it with.",
+    NETWORK,
+    " ?? this.#echoWithout(peer)",
+    "",
+  ),
+  ruleBug(
+    "lossy-node-leads",
+    "A node that loses packets becomes a rival leader.",
+    "keys/strong/leader-route",
+    "if (this.isOwnFault) this.candidates.length = 0;",
+    "",
+  ),
+  ruleBug(
+    "distance-at-once",
+    "One slow second proves a distance.",
+    DELAY,
+    "shortest.length < DISTANCE_SECONDS",
+    "shortest.length < 1",
+  ),
+  ruleBug(
+    "tail-at-once",
+    "One stall proves packet loss.",
+    DELAY,
+    "ranked[TAIL_SECONDS - 1]",
+    "ranked[0]",
+  ),
+  ruleBug(
+    "timeouts-as-stalls",
+    "Lost calls prove no more than late ones.",
+    DELAY,
+    "secondWorstMs >= LOST_CALL_MS",
+    "false",
+  ),
+  ruleBug(
+    "transfer-blamed-on-network",
+    "The wait behind a transfer counts as a stall.",
+    DELAY,
+    " && !isBesideTransfer",
+    "",
+  ),
+  ruleBug(
+    "lucky-link-judged",
+    "One good link of many hides a bad network.",
+    DELAY,
+    "links.length >> 2",
+    "0",
+  ),
+  ruleBug(
+    "returns-at-the-limit",
+    "The verdict on a network has no hysteresis.",
+    VERDICT,
+    "isAside ? 2 : 1",
+    "1",
+  ),
+  ruleBug(
+    "one-direction-judged",
+    "A node trusts its own measure of a link.",
+    NETWORK,
+    "worseOf(own ?? report.delay, report.delay)",
+    "own ?? report.delay",
+  ),
+  ruleBug(
+    "own-zone-counts",
+    "The links within a far zone make it look near.",
+    NETWORK,
+    "owners.filter((node) => node !== view.self)",
+    "view.others",
+  ),
+  ruleBug(
+    "echoes-to-starved-node",
+    "The first echoes go to any neighbour.",
+    LOSS,
+    "await this.#firstToRespond(neighbours)",
+    "neighbours[0]",
+  ),
+  ruleBug(
+    "echoes-from-busy-node",
+    "A busy node adds echoes to its load.",
+    LOSS,
+    " || this.#isBusy",
+    "",
+  ),
+  ruleBug(
+    "echoes-without-pause",
+    "Each late write begins a survey.",
+    LOSS,
+    "< SURVEY_EVERY_MS",
+    "< 0",
+  ),
+  ruleBug(
+    "datagram-sent-once",
+    "One lost datagram costs a lease.",
+    "membership/datagram-calls",
+    "while (response",
+    "if (response",
+  ),
+  ruleBug(
+    "causes-not-ranked",
+    "A lossy node coordinates before a slow one.",
+    "peers/health/stand-aside",
+    "rankOf(a) - rankOf(b)",
+    "0",
+  ),
+  ruleBug(
+    "doubt-hidden-from-older-node",
+    "An older node skips the only one that knows an attempt.",
+    "membership/slow-nodes",
+    " || doubted.length > 0",
+    "",
+  ),
+  ruleBug(
+    "older-suspect-passed-over",
+    "A command gets a rival whose refused value undoes it.",
+    HEALTH,
+    '"datedCommands"',
+    '"commands"',
+  ),
+  ruleBug(
+    "older-suspect-tried-once",
+    "A command moves on when the link to an older suspect fails.",
+    ROUTE,
+    "this.#node.cluster.health.mayRunCommands(set, minter)",
+    "set.isAliveForOthers(minter)",
+  ),
+  ruleBug(
+    "release-known-by-link",
+    "A node without a link to an older one takes it for a current one.",
+    HEALTH,
+    "this.#versions.of(node)",
+    "this.#peers.versionsOf(node)?.max",
+  ),
+  ruleBug(
+    "dead-older-node-awaited",
+    "Commands wait for an older node whose process has ended.",
+    HEALTH,
+    " && !set.isDown(node)",
+    "",
+  ),
+  ruleBug(
+    "all-knows-no-relay",
+    "A write at ALL fails at a broken link.",
+    "keys/replicated/replication",
+    "w >= n || share.isNeeded",
+    "false",
+  ),
+  ruleBug(
+    "cache-knows-no-relay",
+    "A cache read fails at a broken link.",
+    "keys/cache/cache-keys",
+    "cluster.relay.call",
+    "this.node.peers.call",
+  ),
+  ruleBug(
+    "older-node-relays",
+    "An older node gets an envelope that it cannot read.",
+    RELAY,
+    'has(versions.of(node), "relays")',
+    "true",
+  ),
+  ruleBug(
+    "lossy-node-relays",
+    "A request takes its way through a lossy node.",
+    RELAY,
+    ' || aside.causeOf(node) === "lossy"',
+    "",
+  ),
+  ruleBug(
+    "relay-outlasts-restart",
+    "A write for a process that has ended is applied by the next one.",
+    RELAY,
+    " && generation === generationOf(view.incarnationOf(target))",
+    "",
+  ),
+  ruleBug(
+    "deletion-takes-slow-command",
+    "A deletion by prefix trusts the timestamp of a slow command.",
+    "whole-buckets/deletion/deletion-run",
+    "Math.max(hlc, Number(counter))",
+    "hlc",
+  ),
+  ruleBug(
+    "restart-ends-doubts",
+    "A lease rules out the attempts from before a restart.",
+    "membership/own-lease",
+    "!node.store.isNew",
+    "false",
   ),
 ];

@@ -24,12 +24,14 @@ import { crashRun, type CrashRunOptions } from "../harness/drills/crash-run.ts";
 import { runDamagedIndex } from "../support/scenarios/damaged-index-run.ts";
 import { runDeletions } from "../support/scenarios/deletion-run.ts";
 import { runEarlyResponses } from "../support/scenarios/early-response-scenes.ts";
+import { runFailoverRules } from "../support/scenarios/failover-rule-scenes.ts";
 import { runFaultyNode } from "../support/scenarios/faulty-node-run.ts";
 import { runFirstAttempts } from "../support/scenarios/first-attempt-run.ts";
 import { runFlood } from "../support/scenarios/flood-run.ts";
 import { runFullDisks } from "../support/scenarios/full-disk-run.ts";
 import { runFullManifest } from "../support/scenarios/full-manifest-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
+import { runHealthRules } from "../support/scenarios/health-rule-scenes.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
 import { runHotKey } from "../support/scenarios/hot-run.ts";
@@ -177,6 +179,8 @@ export const OWN_RUNS = {
   "sick routes": (seed) => runSickRoutes(seed),
   "sick node": (seed) => runSickNode(seed),
   "sick node scenes": (seed) => runSickNodeScenes(seed),
+  "health rules": () => runHealthRules(),
+  "failover rules": () => runFailoverRules(),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),
   "hot values": (seed) => runHotValues(seed),

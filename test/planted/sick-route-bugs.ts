@@ -1,18 +1,8 @@
 /** Mistakes of listings, jobs and reports beside a far or lossy node, and at a broken pair. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
 
-const bug = (
-  name: string,
-  what: string,
-  file: string,
-  find: string,
-  replace: string,
-): PlantedBug => ({
-  name,
-  what,
-  edits: [{ file: `cluster/${file}.ts`, find, replace }],
-  foundBy: "sick routes",
-});
+const bug = bugsFoundBy("sick routes", "cluster/");
 
 export const SICK_ROUTE_BUGS: readonly PlantedBug[] = [
   bug(

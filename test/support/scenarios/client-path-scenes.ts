@@ -25,6 +25,8 @@ function setUp(seed: number) {
     const [index, isProbe] = [sim.names.indexOf(hostname), pathname === "/readyz"];
     if (isProbe) probeCount++;
     if (pathname.startsWith("/v1/kv")) calls[index]++;
+    const { everyFifth } = paths[index];
+    if (everyFifth && !isProbe && calls[index] % 5 === 0) return everyFifth();
     await travel(index, isProbe);
     const heard = await sim.send(index, pathname + search, { ...init, signal: null });
     if (typeof heard === "string") throw new Error(heard);
@@ -91,6 +93,14 @@ const avoids =
     expectRun(2, ({ share }) => share > 0.1);
   };
 
+/** No call is seen to respond late. */
+const avoidsUnserved = (everyFifth: () => Response | Promise<Response>) => (seed: number) => {
+  const { paths, run, expectRun } = setUp(seed);
+  paths[2] = { ...NEAR, everyFifth };
+  run(3);
+  expectRun(1, ({ share }) => share === 0);
+};
+
 export const CLIENT_PATH_SCENES: Record<string, (seed: number) => void> = {
   "a node with 5 % loss on both ports is avoided": avoids("5 % loss", lossy(0.05)),
   "so is one with 25 % loss on both ports": avoids("25 % loss", lossy(0.25)),
@@ -99,6 +109,13 @@ export const CLIENT_PATH_SCENES: Record<string, (seed: number) => void> = {
   "so is one that is far from its peers alone": avoids("far"),
   "so is one whose peer links lose large packets": avoids("wrong MTU"),
   "so is one that is cut off, until it is back": avoids("cut off", NEAR, 11),
+  "so is one whose calls lose against their hedges": avoidsUnserved(() => new Promise(() => {})),
+  "so is one that lacks replicas": avoidsUnserved(() =>
+    Response.json(
+      { code: "unavailable", retryable: true },
+      { status: 503, headers: { "Content-Type": "application/problem+json" } },
+    ),
+  ),
   "a client beside a far node stays with it"(seed) {
     const { cluster, paths, run, expectRun } = setUp(seed);
     cluster.sicken([2], "far");

@@ -1,5 +1,7 @@
 /** A forwarding replica counts as the second read and the second acknowledgement only where that is safe. */
 import { deepStrictEqual as same, ok } from "node:assert";
+import { wallMsOfHlc } from "../../../src/causality/hlc.ts";
+import { maxHlc } from "../../../src/causality/lww.ts";
 import { announceRelease } from "../announce-release.ts";
 import { ScriptedCluster, type ScriptedNode, every } from "../scripted-cluster.ts";
 
@@ -130,12 +132,44 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
     cluster.down(third);
     same([ask(put()).status, early.count], [204, 1]);
   },
+  "a forwarder offers no state that is not yet durable"() {
+    const { cluster, coordinator, forwarder, ask } = apart();
+    forwarder.disk.faults.syncDelayMs = { min: 100, max: 100 };
+    ask(put(), coordinator);
+    cluster.pass(10);
+    same([ask(CREATE).status, cluster.countSent("read") > 0], [412, true]);
+  },
+  "a command that is delayed on its way has the time of the forwarder's read"() {
+    const { cluster, sim, coordinator, forwarder, ask } = apart();
+    ask(INCR, forwarder, "/redis/demo");
+    cluster.pass(100);
+    sim.world.network.path(forwarder.name, coordinator.name).faults = { delayMs: 200 };
+    const sentMs = coordinator.local.nowMs();
+    ask(INCR, forwarder, "/redis/demo");
+    const lateMs = wallMsOfHlc(maxHlc(coordinator.recordOf("k"))) - sentMs;
+    ok(Math.abs(lateMs) < 50, `${lateMs} ms`);
+  },
+  "the lookup and the read run together"() {
+    const { cluster, coordinator, ask } = apart();
+    cluster.intercept = every("read", 100);
+    const startMs = cluster.nowMs;
+    ok(ask(put({ ...CREATE.headers, "Idempotency-Key": "a" }), coordinator).status < 300);
+    ok(cluster.nowMs - startMs < 200);
+  },
+  "a saturated forwarder asks for no notices"() {
+    const { cluster, sim, forwarder } = apart();
+    cluster.run(
+      Promise.all(Array.from({ length: 40 }, () => sim.send(forwarder.index, PATH, put()))),
+    );
+    ok(cluster.countSent("notice") < 20, `${cluster.countSent("notice")} notices`);
+  },
   "a link that is too quick carries no notice"() {
     const { cluster, sim, ask } = apart();
     sim.heal();
     for (let at = 0; at < 20; at++) ask();
     cluster.pass(200);
     same([ask(put()).status, cluster.countSent("notice")], [204, 0]);
+    ok(cluster.sent.every(({ request }) => request.ticket === undefined));
   },
 };
 

@@ -1,0 +1,194 @@
+/** Single rules for sick nodes and broken pairs, which the traffic of `sick-node-scenes.ts` does not tell apart. */
+import { deepStrictEqual as same, ok } from "node:assert";
+import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../../src/cluster/membership/aside-messages.ts";
+import { OwnLoss } from "../../../src/cluster/membership/own-loss.ts";
+import { OwnNetwork } from "../../../src/cluster/membership/own-network.ts";
+import { verdictOn } from "../../../src/cluster/peers/health/aside-verdict.ts";
+import {
+  FAILING_TAIL_MS,
+  LinkDelay,
+  NO_DELAY,
+  bestOf,
+} from "../../../src/cluster/peers/health/link-delay.ts";
+import { announceRelease } from "../announce-release.ts";
+import { ScriptedCluster, type ScriptedNode } from "../scripted-cluster.ts";
+
+const INCR = ["/redis/demo", { method: "POST", body: `["INCR","k"]` }];
+const away = (ms: number) => ({ distanceMs: ms, tailMs: ms });
+
+function provenAfter(seconds: number, call: (link: LinkDelay, nowMs: number) => void) {
+  const link = new LinkDelay();
+  for (let at = 0; at < seconds; at++) call(link, 1000 * at);
+  return link.rangeAt(1000 * seconds).proven;
+}
+
+function holdLease({ local, clock }: ScriptedNode, { id }: ScriptedNode, cause: string) {
+  local.cluster.aside.set(id, { untilMs: clock.monoMs() + 15_000, hasDoubts: false, cause });
+}
+
+/** The link takes no request, while gossip still passes. */
+function breakLink(origin: ScriptedNode, target: ScriptedNode) {
+  const { peers } = origin.local;
+  peers.forget(target.id);
+  peers.isReachable = (id) => id !== target.id;
+  peers.isConnectionRefused = () => false;
+  origin.cluster.intercept = ({ from, to }) =>
+    from === origin && to === target ? "refused" : undefined;
+}
+
+export const HEALTH_RULE_SCENES: Record<string, () => void> = {
+  "three seconds prove a distance, five a tail, and two with a lost call a failing link"() {
+    const late = (link, nowMs) => link.replied(200, nowMs, false);
+    const lost = (link, nowMs) => link.lost(nowMs);
+    same([provenAfter(2, late).distanceMs, provenAfter(3, late).distanceMs], [0, 200]);
+    same([provenAfter(4, late).tailMs, provenAfter(5, late).tailMs], [0, 200]);
+    same([provenAfter(1, lost).tailMs, provenAfter(2, lost).tailMs], [0, FAILING_TAIL_MS]);
+  },
+  "calls beside a transfer prove no tail, and one good link of four no good network"() {
+    same(provenAfter(5, (link, nowMs) => link.replied(200, nowMs, true)).tailMs, 0);
+    same(bestOf([2, 70, 70, 70].map(away)), away(70));
+  },
+  "a node returns only when its network is twice as good as the limit"() {
+    const at = (ms: number) => ({ ownMs: 0, network: away(ms), lossPercent: undefined });
+    const causeAt = (ms: number, isAside: boolean) => verdictOn(at(ms), at(2), isAside)?.cause;
+    same([causeAt(15, false), causeAt(15, true), causeAt(9, true)], [undefined, "far", undefined]);
+  },
+  "a link counts by its worse direction, and only if it leads to another replica"() {
+    const [{ local }, second, third] = new ScriptedCluster(4, { racks: 3 }).nodes;
+    const network = new OwnNetwork(local);
+    // The fourth node shares the rack of the first.
+    local.peers.delayOf = () => ({ proven: NO_DELAY, possible: NO_DELAY });
+    for (const { id } of [second, third]) network.noteReport(id, away(70));
+    same(network.proven, away(70));
+  },
+  "echoes go to the quickest neighbour, at most every 3 s, and not from a busy node"() {
+    const cluster = new ScriptedCluster(1);
+    const [{ local, clock }] = cluster.nodes;
+    const echoed: string[] = [];
+    const calls = {
+      call: (node) => clock.sleep(node === "starved" ? 100 : 1).then(() => true),
+      echo: async (node) => echoed.push(node),
+    };
+    const delay = { recentMs: 0 };
+    const loss = new OwnLoss(local, calls, delay);
+    const survey = () => {
+      loss.survey("any", () => ["starved", "quick"]);
+      cluster.pass(2000);
+      return echoed.splice(0);
+    };
+    same([survey(), survey()], [Array(64).fill("quick"), []]);
+    clock.after(300, () => (delay.recentMs = 200));
+    same(survey(), []);
+  },
+  "a datagram is repeated until it is answered"() {
+    const cluster = new ScriptedCluster(2);
+    const [a, b] = cluster.nodes;
+    cluster.sim.after(150, cluster.sim.world.network.block(a.name, b.name));
+    ok(cluster.run(a.parts.membership.gossip.calls.call(b.id, new Uint8Array(), 1000, 100)));
+  },
+  "if all replicas stand aside, a slow one coordinates before a far and a lossy one"() {
+    const cluster = new ScriptedCluster(3);
+    const replicas = cluster.walk("k");
+    for (const holder of replicas)
+      ["lossy", "far", "slow"].forEach((cause, at) => holdLease(holder, replicas[at], cause));
+    replicas[1].put("k", "v");
+    same(replicas[2].clients.keys.counters.minted, 1);
+  },
+  "a lossy node fails a strong write rather than ask for another leader"() {
+    const cluster = new ScriptedCluster(3);
+    const [leader, , lossy] = cluster.walk("k", "strong");
+    const put = () => cluster.sim.request(lossy.index, "/v1/kv/strong/k", { method: "PUT" }).status;
+    lossy.setBucket("strong", { strong: true });
+    same(put(), 204);
+    cluster.intercept = ({ from, to }) => (from === lossy && to === leader ? "full" : undefined);
+    holdLease(lossy, lossy, "lossy");
+    same(put(), 503);
+  },
+  "an older node, which reads no filter, is told of any doubt, also after a restart"() {
+    const cluster = new ScriptedCluster(2);
+    const [slow, older] = cluster.nodes;
+    const hasDoubts = () => {
+      holdLease(slow, slow, "slow");
+      const { aside } = slow.parts.membership.slowNodes.topics;
+      const answer = aside(ASIDE_QUESTION.encode({ delayMs: 0 }), older.id);
+      return ASIDE_ANSWER.decode(cluster.run(answer)).hasDoubts;
+    };
+    same(hasDoubts(), false);
+    slow.local.cluster.aside.doubts.note(new Uint8Array(16), 60_000);
+    same(hasDoubts(), true);
+    slow.restart();
+    same(hasDoubts(), true);
+  },
+  "a suspected older node keeps its commands until it is down, even without a link to it"() {
+    const cluster = new ScriptedCluster(3);
+    const { sim } = cluster;
+    const [older, next] = cluster.walk("k");
+    const upgrade = announceRelease(sim, older.index, 11);
+    const incr = () => {
+      const { members } = next.local.view;
+      members.set(older.id, { ...members.get(older.id), liveness: "suspect" });
+      return sim.request(next.index, INCR[0], { ...INCR[1], headers: { "X-Timeout": "100ms" } });
+    };
+    breakLink(next, older);
+    same([incr().status, cluster.minted], [503, 0]);
+    next.local.peers.isConnectionRefused = (id) => id === older.id;
+    same(incr().status, 200);
+    breakLink(next, older);
+    upgrade();
+    same(incr().status, 200);
+  },
+  "calls at ALL and cache reads take a relay that is neither older nor lossy"() {
+    const cluster = new ScriptedCluster(3);
+    const [target, origin, third] = cluster.walk("k", "cache");
+    const { relay } = origin.local.cluster;
+    origin.setBucket("cache", { cache: { bytesMax: 2 ** 20, policy: "lru" } });
+    cluster.pass(1000);
+    target.put("k", "cached", { bucket: "cache", level: "ONE" });
+    const { context } = origin.put("k", "old", { level: "ALL" });
+    breakLink(origin, target);
+    origin.put("k", "new", { level: "ALL", context });
+    same(origin.values("k", { level: "ALL" }), ["new"]);
+    same(origin.values("k", { bucket: "cache", level: "ONE" }), ["cached"]);
+    const upgrade = announceRelease(cluster.sim, third.index, 11);
+    same(relay.hasWayTo(target.id), false);
+    upgrade();
+    holdLease(origin, third, "lossy");
+    same(relay.hasWayTo(target.id), false);
+  },
+  "a relayed request does not reach a later process of its target"() {
+    const cluster = new ScriptedCluster(3);
+    const [target, origin, third] = cluster.walk("k");
+    breakLink(origin, target);
+    origin.put("k", "v");
+    const { request } = cluster.sent.findLast(
+      ({ from, request }) => from === origin && request.kind === "relay",
+    );
+    cluster.intercept = undefined;
+    target.restart();
+    target.ask(request, third);
+    same(target.clients.keys.counters.minted, 0);
+  },
+  "a deletion by prefix keeps a later command whose value is dated before its start"() {
+    const cluster = new ScriptedCluster(3);
+    const { sim } = cluster;
+    const [first, second] = cluster.walk("k");
+    const count = () => JSON.parse(sim.request(first.index, ...INCR).text).result;
+    same(count(), 1);
+    // As with a wall clock that is 400 ms ahead.
+    second.local.data.replica.clock.tick(second.local.nowMs() + 400);
+    // The command's read is slow, and the job is slower.
+    cluster.intercept = ({ from, request }) =>
+      from === second ? 60 : request.kind === "read" ? 30 : undefined;
+    const job = sim.request(second.index, "/v1/deletions/demo?prefix=k", { method: "POST" });
+    same(count(), 2);
+    cluster.until("the job is done", () =>
+      sim.request(second.index, job.headers.get("Location")).text.includes('"state":"done"'),
+    );
+    same(count(), 3);
+  },
+};
+
+export function runHealthRules(): string {
+  for (const scene of Object.values(HEALTH_RULE_SCENES)) scene();
+  return "";
+}
