@@ -14,6 +14,7 @@ const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
 /** These files keep the cores busy on purpose, or need them for themselves. */
 export const RUN_ALONE: readonly string[] = [
+  "test/bench/soak.test.ts",
   "test/e2e/client/client-stalls.test.ts",
   "test/e2e/commands/import-busy.test.ts",
   "test/e2e/client/client-distant.test.ts",

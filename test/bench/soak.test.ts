@@ -1,6 +1,6 @@
 /** `bench/soak.ts` runs for a few seconds on real nodes. Such a run is all warm-up, so its trends are not judged here. */
 import { expect, test } from "bun:test";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { WatchedOrders } from "../../bench/soak/application/watched-orders.ts";
 import type { Results, Run } from "../../bench/soak/results.ts";
@@ -9,7 +9,7 @@ import { withDirectory, withNode } from "../harness/node-process.ts";
 
 const SOAK = join(import.meta.dir, "..", "..", "bench", "soak.ts");
 /** The three nodes share one disk. If it stalls for two seconds, Redis commands rightly time out. */
-const IN_MEMORY = existsSync("/dev/shm") ? "/dev/shm" : undefined;
+const IN_MEMORY = hasRoom("/dev/shm") ? "/dev/shm" : undefined;
 const SHORT = [
   "--gb",
   "0.002",
@@ -21,6 +21,10 @@ const SHORT = [
   "1",
   "--no-peer",
 ];
+
+function hasRoom(path: string): boolean {
+  return existsSync(path) && statfsSync(path).bavail * statfsSync(path).bsize > 4e9;
+}
 
 /** Also checks that the bench leaves no temporary directory. */
 async function soak(directory: string, ...args: string[]): Promise<Run> {
