@@ -103,7 +103,12 @@ interface ListingApi {
    * All keys after `after` (empty: from the start), in byte order, deleted ones included, from one snapshot.
    * Throws at the end where some cannot be read; with `isWhole` before the first key that may follow a missing one.
    */
-  export(bucket: string, after: Uint8Array, isWhole?: boolean): AsyncIterable<ExportedKey>;
+  export(
+    bucket: string,
+    after: Uint8Array,
+    isWhole?: boolean,
+    signal?: AbortSignal,
+  ): AsyncIterable<ExportedKey>;
   /** Throws `too-old`, and `not-implemented` while a node runs an older version. Ends with the node. */
   watch(bucket: string, request: WatchRequest): Promise<WatchEvents>;
   /** A watch that resumes from it gets all future changes, and perhaps the latest ones. */

@@ -141,6 +141,7 @@ async function* exportLines(
     bucket,
     after,
     isWhole,
+    exchange.signal,
   )) {
     exchange.grant?.requirePrefix(bucket, EMPTY_BYTES);
     yield { ...keyMember(key), record };

@@ -186,6 +186,22 @@ export const CROWD_SCENES = {
     same(begun, 6);
     ok(cluster.run(Promise.all(exports.map((keys) => keys.next()))).every(({ done }) => done));
   },
+  "an export stops waiting when its client leaves, and does not look complete"() {
+    const cluster = new ScriptedCluster(3);
+    const [node] = cluster.nodes;
+    node.put("a", "v");
+    const begin = (signal?) =>
+      node.clients.listings
+        .export("demo", EMPTY_BYTES, false, signal)
+        [Symbol.asyncIterator]()
+        .next();
+    const reading = times(READING_EXPORTS_MAX, () => begin());
+    const client = new AbortController();
+    const waiting = begin(client.signal).catch(({ code }) => code);
+    client.abort();
+    same(cluster.run(waiting), "overloaded");
+    ok(cluster.run(Promise.all(reading)).every(({ done }) => !done));
+  },
   ...WAITING_SCENES,
 };
 

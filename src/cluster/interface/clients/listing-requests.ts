@@ -49,8 +49,13 @@ export class ListingRequests {
     return this.#listing.storedKeys(this.#listable(bucketName, "list"), prefix, start, limit);
   }
 
-  export(bucketName: string, after: Uint8Array, isWhole = false): AsyncIterable<ExportedKey> {
-    return this.#listing.export(this.#listable(bucketName, "export"), after, isWhole);
+  export(
+    bucketName: string,
+    after: Uint8Array,
+    isWhole = false,
+    signal?: AbortSignal,
+  ): AsyncIterable<ExportedKey> {
+    return this.#listing.export(this.#listable(bucketName, "export"), after, isWhole, signal);
   }
 
   /** Throws `too-old`, and `not-implemented` while a node runs an older version. */

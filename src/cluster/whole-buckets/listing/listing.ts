@@ -33,7 +33,7 @@ import { Turns } from "../../../base/concurrency/turns.ts";
 import { isWithinGroup } from "../../../ring/partition.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
-import { Semaphore } from "../../../base/concurrency/semaphore.ts";
+import { FairSlots } from "../../../base/concurrency/fair-slots.ts";
 import { ExportTurn, READING_EXPORTS_MAX } from "./export-turn.ts";
 
 /** A page begins with this much memory. Beyond these bytes of values it needs that of the largest page. */
@@ -49,12 +49,13 @@ export class Listing {
   /** The simulator lowers it, so that a scan of a few keys has many pages. */
   pageKeysMax = PAGE_KEYS_MAX;
   private readonly node: LocalNode;
-  private readonly exportTurns = new Semaphore(READING_EXPORTS_MAX);
+  private readonly exportTurns: FairSlots;
 
   constructor(node: LocalNode) {
     this.answers = new ScanAnswers(node);
     this.memory = new ScanMemory(node, "pages");
     this.node = node;
+    this.exportTurns = new FairSlots(node.clock, READING_EXPORTS_MAX);
   }
 
   defineMetrics(metrics: Metrics): void {
@@ -131,14 +132,19 @@ export class Listing {
    *
    * @param isWhole a gap is reported at once: a reader that continues after its last key would miss it otherwise
    */
-  async *export(bucket: Bucket, after: Uint8Array, isWhole = false): AsyncGenerator<ExportedKey> {
+  async *export(
+    bucket: Bucket,
+    after: Uint8Array,
+    isWhole = false,
+    signal?: AbortSignal,
+  ): AsyncGenerator<ExportedKey> {
     const lower = after.length === 0 ? after : concatBytes(after, ZERO);
     const expiredByMs = trimmedByMs(this.node);
     using scan = this.scan(bucket, { lower, upper: undefined }, false, Infinity);
     using turn = new ExportTurn(this.node.clock, this.exportTurns);
     try {
       for (const slice = Turns.of(this.node.clock).begin(bucket.name); ; scan.next()) {
-        const waiting = turn.beginKey();
+        const waiting = turn.beginKey(bucket.name, signal);
         if (waiting !== undefined) await waiting;
         const settling = scan.settle();
         if (settling !== undefined) await settling;
