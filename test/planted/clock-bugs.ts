@@ -35,6 +35,12 @@ export const CLOCKS: readonly PlantedBug[] = [
     "A node takes requests with a disputed clock, although a member that can decide has returned.",
     [CHECK, "back.some(({ id }) => this.#mayDecide(id))", "false"],
   ),
+  bug(
+    "command-dated-before-older-deletion",
+    "A command is dated back before the start of a deletion that an older node runs.",
+    [CHECK, "replica.datingFloorHlc = hlc;", "void hlc;"],
+    "health rules",
+  ),
   bug("delay-taken-for-skew", "A reading of a clock counts as exact, however long it took.", [
     MESSAGES,
     "errorMs: roundTripMs / 2",

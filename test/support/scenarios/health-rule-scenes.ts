@@ -10,6 +10,7 @@ import {
   NO_DELAY,
   bestOf,
 } from "../../../src/cluster/peers/health/link-delay.ts";
+import { commonTimestamp } from "../../../src/cluster/local/clocks/common-timestamp.ts";
 import { announceRelease } from "../announce-release.ts";
 import { ScriptedCluster, type ScriptedNode } from "../scripted-cluster.ts";
 
@@ -185,6 +186,17 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       sim.request(second.index, job.headers.get("Location")).text.includes('"state":"done"'),
     );
     same(count(), 3);
+  },
+
+  "no command is dated back before the start of an older node's deletion"() {
+    const cluster = new ScriptedCluster(3);
+    const [first, older] = cluster.walk("k");
+    announceRelease(cluster.sim, older.index, 11);
+    older.local.data.replica.clock.tick(older.local.nowMs() + 400);
+    const startHlc = cluster.run(commonTimestamp(older.local));
+    cluster.intercept = ({ request }) => (request.kind === "read" ? 30 : undefined);
+    same(cluster.sim.request(first.index, ...INCR).status, 200);
+    ok(first.get("k").siblings[0].hlc > startHlc);
   },
 };
 

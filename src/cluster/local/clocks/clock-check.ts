@@ -21,6 +21,7 @@ import { unattended } from "../../../ports/logger.ts";
 import type { DistantClock, SkewedClock } from "../../../administration/findings.ts";
 import type { LocalNode } from "../node/local-node.ts";
 import type { Mechanism } from "../node/mechanism.ts";
+import { has } from "../../peers/capabilities.ts";
 import { Routine } from "../../peers/pacing/routine.ts";
 import type { PeerClient } from "../../peers/peer-client.ts";
 import type { Topics } from "../../peers/topics.ts";
@@ -347,7 +348,8 @@ export class ClockCheck implements Mechanism {
     }
     if (adoptedHlc > 0) {
       replica.observe(adoptedHlc);
-      this.#node.tick();
+      const hlc = this.#node.tick();
+      if (!has(this.#node.cluster.versions.of(from), "datedCommands")) replica.datingFloorHlc = hlc;
       await replica.writer.saveClock();
     }
     return CLOCK_ANSWER.encode({ wallMs: sentWallMs(clock), hlc: replica.clock.last });

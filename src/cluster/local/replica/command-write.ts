@@ -73,8 +73,10 @@ export function runCommand(
 export function datedByRead(
   setting: WriteSetting,
   change: WriteRequest,
+  floorHlc: number,
   readAgeMs = 0,
 ): WriteSetting {
   if (readAgeMs < STALE_READ_MS || change.kind === "delete") return setting;
-  return { ...setting, hlc: hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs)) };
+  const readHlc = hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs));
+  return { ...setting, hlc: Math.max(readHlc, Math.min(floorHlc + 1, setting.counter)) };
 }

@@ -156,6 +156,8 @@ export class Replica {
   gate: MergeGate | undefined = undefined;
   /** Is the key in a range that was lost to corruption and is not healed yet? Its local record is then ignored. */
   isLost: ((internalKey: Uint8Array) => boolean) | undefined = undefined;
+  /** No command is dated back to this timestamp. An older node may delete all values up to it, whatever their dots. */
+  datingFloorHlc = 0;
   private readonly store: Store;
   private readonly answers: KeyAnswers;
   private readonly limits: ReplicaLimits;
@@ -265,7 +267,8 @@ export class Replica {
     this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
-    const decision = decideWrite(before, change, datedByRead(setting, change, plan.readAgeMs));
+    const dated = datedByRead(setting, change, this.datingFloorHlc, plan.readAgeMs);
+    const decision = decideWrite(before, change, dated);
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);
     return write.kind === "minted" ? { ...write, result } : write;
   }
