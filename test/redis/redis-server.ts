@@ -1,12 +1,20 @@
 /** A redis-server of the machine, without persistence, and one connection to it that shows answers as they are. */
+import { once } from "node:events";
 import * as fs from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "../support/resp-text.ts";
 import { pathOf } from "../harness/prerequisites.ts";
+import { until } from "../harness/until.ts";
 
-const DEADLINE_MS = 60_000;
+function connected(path) {
+  const socket = connect(path);
+  return once(socket, "connect").then(
+    () => socket,
+    () => undefined,
+  );
+}
 
 export class RedisServer {
   #answers = [];
@@ -25,9 +33,9 @@ export class RedisServer {
     const options = ["--port", "0", "--unixsocket", path, "--save", "", "--dir", folder];
     const child = Bun.spawn([program, ...options, ...more], { stdout: "ignore", stderr: "ignore" });
     const server = new RedisServer(child, folder);
-    const endMs = performance.now() + DEADLINE_MS;
-    while (!fs.existsSync(path) && performance.now() < endMs) await Bun.sleep(10);
-    server.socket = connect(path).on("data", (chunk) => server.#take(chunk));
+    // The socket's file exists before the server listens.
+    const socket = await until("redis-server listens", () => connected(path));
+    server.socket = socket.on("data", (chunk) => server.#take(chunk));
     return server;
   }
 
