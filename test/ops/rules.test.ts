@@ -6,6 +6,7 @@ import { withDirectory } from "../harness/node-process.ts";
 import { withExportedMetrics } from "../support/exported-metrics.ts";
 import { ROOT } from "../harness/pages.ts";
 import { lacking, testUnless } from "../harness/skips.ts";
+import { sliced } from "../support/long-run.ts";
 import { metricsText } from "../../src/base/telemetry/exposition.ts";
 import { required } from "../harness/prerequisites.ts";
 
@@ -205,28 +206,30 @@ test("every alert has a cause here", () => {
   expect([...Object.keys(CAUSES), ...ofBackups]).toEqual(alerts);
 });
 
+async function expectPassed(tests: object[], interval: string): Promise<void> {
+  await withDirectory(async (directory) => {
+    const file = join(directory, "trials.yml");
+    writeFileSync(
+      file,
+      JSON.stringify({ rule_files: [RULES], evaluation_interval: interval, tests }),
+    );
+    const child = Bun.spawn([required("promtool"), "test", "rules", file], {
+      // It spends much of its time on garbage collection otherwise.
+      env: { ...process.env, GOGC: "800" },
+      stdout: "pipe",
+      stderr: "pipe",
+    });
+    const printed = (await child.stdout.text()) + (await child.stderr.text());
+    expect([await child.exited, printed]).toEqual([0, expect.stringContaining("SUCCESS")]);
+  });
+}
+
 testUnless(lacking("promtool"))(
   "promtool: each alert fires for its cause and for no other, the first time too, whatever labels targets have",
   async () => {
-    await withDirectory(async (directory) => {
-      const file = join(directory, "trials.yml");
-      const tests = [
-        trial("", CALM),
-        ...Object.entries(CAUSES).map((cause) => trial(...cause)),
-        ...BACKUP_CASES.map(backupTrial),
-      ];
-      writeFileSync(
-        file,
-        JSON.stringify({ rule_files: [RULES], evaluation_interval: "1m", tests }),
-      );
-      const child = Bun.spawn([required("promtool"), "test", "rules", file], {
-        stdout: "pipe",
-        stderr: "pipe",
-      });
-      const printed = (await child.stdout.text()) + (await child.stderr.text());
-      expect([await child.exited, printed]).toEqual([0, expect.stringContaining("SUCCESS")]);
-    });
+    const causes = Object.entries(CAUSES).map((cause) => trial(...cause));
+    await expectPassed([trial("", CALM), ...causes], "1m");
+    await expectPassed(BACKUP_CASES.map(backupTrial), sliced("1m", "5m"));
   },
-  // It computes for half a minute on an idle machine.
   600_000,
 );

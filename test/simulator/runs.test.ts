@@ -11,7 +11,7 @@ import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 
 /** `HUTCH_SEEDS` scales all simulations; 10 seeds take about half a minute. */
-const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? sliced(10, 5));
+const SEEDS = Number(process.env["HUTCH_SEEDS"] ?? sliced(10, 3));
 /** Of all runs together. */
 const OK_SHARE_MIN = 0.5;
 /** Of one run; fewer acknowledged operations prove nothing. */

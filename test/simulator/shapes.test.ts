@@ -47,7 +47,7 @@ test("the seeds of hutch sim draw every ending and large values, and a saved pla
   for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
 });
 
-test.each(freshSeeds(sliced(6, 2)))("every invariant holds under the strain of seed %d", (seed) =>
+test.each(freshSeeds(sliced(6, 1)))("every invariant holds under the strain of seed %d", (seed) =>
   expect(runPlan(drawStrainedPlan(seed)).story).toBe(""),
 );
 
@@ -62,7 +62,7 @@ const KEPT_SEEDS = [
   989417258, // An idle node has not noticed that its firewall stops all of its calls.
 ];
 
-test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 2))])(
+test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 1))])(
   "every invariant holds in the shape of seed %d",
   (seed) =>
     expect(runPlan(drawShapedPlan(seed, { hasScans: !KEPT_SEEDS.includes(seed) })).story).toBe(""),

@@ -20,6 +20,8 @@ setDefaultTimeout(240_000);
 
 const RESERVE_BYTES = 8 * 2 ** 20;
 const RECOVERY_MS_MAX = 180_000;
+/** The findings ask every node. */
+const RECOVERY_POLL_MS = 500;
 const SIZES = `--partitions 16 --disk-reserve ${RESERVE_BYTES} --memtable-bytes 512KiB --table-bytes 512KiB --level-base-bytes 1MiB`;
 const SHORT_DELAYS = "--gc-delay 10s --hint-ttl 3s --request-timeout-max 5s --drift-max 1s";
 
@@ -60,7 +62,7 @@ function untilWritable(cluster: ClusterProcess): Promise<number> {
     if (findings.includes("writes-refused")) return 507;
     return send(cluster, "PUT", 0, { "X-Consistency": "ALL" });
   };
-  return until("writes resume", put, (status) => status === 204, RECOVERY_MS_MAX);
+  return until("writes resume", put, (status) => status === 204, RECOVERY_MS_MAX, RECOVERY_POLL_MS);
 }
 
 test("with three quarters of the reserve free, the runbook's deletes and compactions let writes resume", () =>
