@@ -99,9 +99,15 @@ export class AntiEntropy implements Mechanism {
     this.topics = this.answers.answerers;
     this.log = new RepairLog(() => clock.wallMs());
     replica.writer.observers.push(this.trees);
-    events.bucketsChanged.on(() => this.trees.bucketsChanged());
-    events.layoutsChanged.on(() => {
+    const holdAll = (): void => {
       for (const partition of partitionsHeld(node)) this.trees.hold(partition);
+    };
+    events.bucketsChanged.on(() => {
+      // A higher replication factor brings partitions, and an empty one has no first record that would add it.
+      if (this.trees.bucketsChanged()) holdAll();
+    });
+    events.layoutsChanged.on(() => {
+      holdAll();
       this.trees.bucketsChanged();
     });
   }

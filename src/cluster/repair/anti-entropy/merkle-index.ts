@@ -302,12 +302,13 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.request(touched, "damage");
   }
 
-  /** Bucket properties have changed. The keys of a bucket with a new replication factor belong in other trees. */
-  bucketsChanged(): void {
+  /** Returns true if a bucket has a new replication factor. Its keys then belong in other trees. */
+  bucketsChanged(): boolean {
     const version = this.node.cluster.copies.version();
-    if (version === this.copiesVersion) return;
+    if (version === this.copiesVersion) return false;
     this.copiesVersion = version;
     this.rebuildAll("copies of a bucket");
+    return true;
   }
 
   private request(partitions: readonly MerklePartition[], reason: string): void {
