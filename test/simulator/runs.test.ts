@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { type DrawOptions, drawPlan } from "../../src/simulator/draw-plan.ts";
+import { drawStrainedPlan } from "../../src/simulator/draw-strain.ts";
 import { planSchema, readPlan, writePlan } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
@@ -58,7 +59,7 @@ describe("every invariant holds:", () => {
   ])("%s", (_, seed) => void held(seed, { hasScans: false }));
 
   test("a node boots with a wrong clock while one of its links is cut", () => {
-    held(967174993, { distanceMs: 8 });
+    expect(runPlan(drawStrainedPlan(967174993, { distanceMs: 8 })).story).toBe("");
   });
 
   test("seven nodes in three racks", () => {

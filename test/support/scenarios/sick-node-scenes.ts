@@ -105,8 +105,13 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
   "the far node is used at once when a second node dies"(seed) {
     const cluster = besideN3(seed, "far");
     cluster.end();
+    const dead = cluster.local(1).id;
     cluster.sim.crash(1);
     cluster.sim.world.run(100);
+    // A death without a reset, as in seed 490631695, fails the writes that are forwarded until it is detected.
+    const isGivenUp = (index: number) => !cluster.local(index).view.isUp(dead);
+    if (cluster.sim.world.network.isCut("n1", "n2"))
+      cluster.sim.waitFor("the silent node is down", () => [0, 2].every(isGivenUp), NOTICE_MS);
     cluster.targets = [0, 2];
     expectServed(cluster, 3000, 10 * FAR_MS);
   },
