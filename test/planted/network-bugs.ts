@@ -14,6 +14,13 @@ const HEALTH = "local/view/peer-health";
 const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
+  ruleBug(
+    "relay-hides-sick-target",
+    "A node whose requests take the relay never learns that their target stands aside.",
+    RELAY,
+    "this.#peers.onLate?.(target);",
+    "",
+  ),
   runBug(
     "network-not-judged",
     "A node with a bad network keeps coordinating.",

@@ -21,6 +21,10 @@ test.each(sliced(GRAY_FAILURES, ["25 % loss"]))(
   (failure) => expect(runBesideSick(2, failure, 6)).toBe(""),
 );
 
+test("a node that only relays to a sick zone learns of its leases", () => {
+  expect(runBesideSick(119393749, "wrong MTU", 6)).toBe("");
+});
+
 test.each(sliced([...PAIR_FAULTS], ["all packets"]))(
   "no call fails at a broken pair: %s",
   (fault) => expect(runBrokenPair(1, fault)).toBe(""),

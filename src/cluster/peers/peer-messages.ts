@@ -407,4 +407,6 @@ export interface Peers extends Caller {
   latencyMeanMs(node: NodeId, nowMs?: number): number;
   /** `undefined` unless the link is in use. */
   delayOf(node: NodeId, nowMs?: number): DelayRange | undefined;
+  /** Has the node asked for a lease, as after a late write on its link. */
+  readonly onLate?: (node: NodeId) => void;
 }

@@ -169,6 +169,16 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     target.ask(request, third);
     same(target.clients.keys.counters.minted, 0);
   },
+  "a target that the relay cannot reach either is asked for its lease"() {
+    const cluster = new ScriptedCluster(3);
+    const [origin, relay, target] = cluster.nodes;
+    const asked = [];
+    for (const node of [relay, origin]) breakLink(node, target);
+    origin.local.peers.onLate = (id) => asked.push(id);
+    const call = origin.local.cluster.relay.call(target.id, { kind: "status" }, 500, "client");
+    same([cluster.run(call.catch(({ outcome }) => outcome)), asked], ["not-sent", [target.id]]);
+  },
+
   "a deletion by prefix keeps a later command whose value is dated before its start"() {
     const cluster = new ScriptedCluster(3);
     const { sim } = cluster;

@@ -139,6 +139,8 @@ export class Relay implements Caller {
     this.sentCount++;
     const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority));
     if (typeof outcome !== "string") return outcome;
+    // The fault may be the target's, and the direct link sees no late write while requests go around it.
+    this.#peers.onLate?.(target);
     if (outcome === "unknown") throw new PeerError("unknown", "timeout", target);
     this.#firstCandidate++;
     if (!this.#peers.isReachable(target)) throw new PeerError("not-sent", "unreachable", target);
