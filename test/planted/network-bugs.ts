@@ -15,6 +15,20 @@ const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
   ruleBug(
+    "stalling-node-asked-once",
+    "A node that has asked before the verdict never learns of it.",
+    "membership/slow-nodes",
+    "FIRST_REQUESTS_MAX = 8",
+    "FIRST_REQUESTS_MAX = 1",
+  ),
+  ruleBug(
+    "passing-node-not-asked",
+    "A node keeps forwarding to one that passes its writes on.",
+    ROUTE,
+    "this.#node.peers.onLate?.(minter);",
+    "void minter;",
+  ),
+  ruleBug(
     "relay-hides-sick-target",
     "A node whose requests take the relay never learns that their target stands aside.",
     RELAY,

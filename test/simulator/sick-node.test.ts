@@ -18,7 +18,8 @@ test.each(sliced(GRAY_FAILURES, Object.keys(NETWORK_FAULTS)))(
 
 test.each(sliced(GRAY_FAILURES, ["25 % loss"]))(
   "two zones serve as usual beside a third: %s",
-  (failure) => expect(runBesideSick(2, failure, 6)).toBe(""),
+  // In this seed, one node asks a lossy one just before that stands aside.
+  (failure) => expect(runBesideSick(335136158, failure, 6)).toBe(""),
 );
 
 test("a node that only relays to a sick zone learns of its leases", () => {

@@ -15,6 +15,7 @@ import { unattended } from "../../ports/logger.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
 import { has } from "../peers/capabilities.ts";
+import { LOSSY_TAIL_MS } from "../peers/health/aside-verdict.ts";
 import type { OwnDelay } from "../peers/health/own-delay.ts";
 import { type Topics, hear } from "../peers/topics.ts";
 import {
@@ -41,6 +42,8 @@ const REPEAT_MS = { none: 300, slow: 1500, far: 500, lossy: 100 } as const;
 const RETRY_MS = 100;
 /** The nodes without a lease that are asked at a time. A further one waits for its next late reply. */
 export const ASKED_MAX = 16;
+/** The requests to a node whose link stalls, but which grants no lease. The next late reply starts over. */
+const FIRST_REQUESTS_MAX = 8;
 /** The network is a reason for a lease for this long after a late write. */
 const LATE_FOR_MS = 10_000;
 /** The caller shortens its lease by more than two clocks drift apart. */
@@ -121,8 +124,11 @@ export class SlowNodes implements Mechanism {
     const { clock, cluster } = this.#node;
     this.#firstRequestCount++;
     try {
-      await this.#ask(peer, asked);
-      await clock.sleep(ASK_EVERY_MS);
+      for (let count = 0; count < FIRST_REQUESTS_MAX && !this.#isStopped; count++) {
+        await this.#ask(peer, asked);
+        await clock.sleep(ASK_EVERY_MS);
+        if (!this.#maySoonStandAside(peer)) break;
+      }
     } finally {
       this.#firstRequestCount--;
     }
@@ -132,6 +138,14 @@ export class SlowNodes implements Mechanism {
       const isFresh = lease.untilMs - clock.monoMs() > FAR_RENEWAL_MS;
       if (lease.cause !== "far" || lease.hasDoubts || !isFresh) await this.#ask(peer, asked);
     }
+  }
+
+  /** A verdict on a network takes seconds, and writes that avoid a failing link prompt no further request. */
+  #maySoonStandAside(peer: NodeId): boolean {
+    const { cluster, peers, view } = this.#node;
+    if (cluster.aside.has(peer) || !view.isUp(peer)) return false;
+    if (!has(cluster.versions.of(peer), "networkLeases")) return false;
+    return (peers.delayOf(peer)?.possible.tailMs ?? 0) >= LOSSY_TAIL_MS;
   }
 
   #pauseMs(peer: NodeId): number {

@@ -179,6 +179,26 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same([cluster.run(call.catch(({ outcome }) => outcome)), asked], ["not-sent", [target.id]]);
   },
 
+  "a node whose link stalls is asked again, without another late write"() {
+    const cluster = new ScriptedCluster(3);
+    const [asker, sick] = cluster.nodes;
+    asker.local.peers.delayOf = () => ({ proven: NO_DELAY, possible: away(200) });
+    asker.local.peers.onLate(sick.id);
+    cluster.pass(1500);
+    holdLease(sick, sick, "lossy");
+    cluster.pass(1500);
+    same(asker.local.cluster.aside.causeOf(sick.id), "lossy");
+  },
+
+  "a node that passes a write on is asked for its lease"() {
+    const cluster = new ScriptedCluster(4);
+    const [sick, , , outsider] = cluster.walk("k");
+    holdLease(sick, sick, "lossy");
+    outsider.put("k", "v");
+    cluster.pass(300);
+    same(outsider.local.cluster.aside.causeOf(sick.id), "lossy");
+  },
+
   "a deletion by prefix keeps a later command whose value is dated before its start"() {
     const cluster = new ScriptedCluster(3);
     const { sim } = cluster;

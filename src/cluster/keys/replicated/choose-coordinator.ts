@@ -149,6 +149,9 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
       this.#lacksLink = true;
       return this.#offer();
     }
+    // Its lease spares later writes the detour.
+    if (isPassedOn(thrown) && minter !== this.#node.id && !this.#node.cluster.aside.has(minter))
+      this.#node.peers.onLate?.(minter);
     // That replica keeps coordinating other writes of the key, so the next one must not decide beside it.
     if (this.#isInsisting && isPassedOn(thrown)) return this.#fail(thrown);
     if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
