@@ -15,6 +15,13 @@ const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
   ruleBug(
+    "old-stall-counts",
+    "A healthy node stands aside for calls that a quiet link lost long ago.",
+    DELAY,
+    "nowMs - beganMs < TAIL_AGE_MS_MAX",
+    "true",
+  ),
+  ruleBug(
     "stalling-node-asked-once",
     "A node that has asked before the verdict never learns of it.",
     "membership/slow-nodes",

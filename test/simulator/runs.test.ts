@@ -62,6 +62,10 @@ describe("every invariant holds:", () => {
     expect(runPlan(drawStrainedPlan(967174993, { distanceMs: 8 })).story).toBe("");
   });
 
+  test("a node does not stand aside again for a stall that is long over", () => {
+    expect(runPlan(drawStrainedPlan(856770078, { distanceMs: 8 })).story).toBe("");
+  });
+
   test("seven nodes in three racks", () => {
     for (const seed of freshSeeds(1))
       held(seed, { nodes: 7, racks: 3, durationMs: 8000, changes: [] });

@@ -45,6 +45,14 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same([provenAfter(4, late).tailMs, provenAfter(5, late).tailMs], [0, 200]);
     same([provenAfter(1, lost).tailMs, provenAfter(2, lost).tailMs], [0, FAILING_TAIL_MS]);
   },
+  // Found by `hutch sim --seed 856770078 --distance 8ms`.
+  "a quiet link forgets its lost calls"() {
+    const quiet = (link, nowMs) => {
+      if (nowMs < 2000) link.lost(nowMs);
+      else if (nowMs % 6000 === 0) link.replied(2, nowMs, false);
+    };
+    same([provenAfter(14, quiet).tailMs, provenAfter(16, quiet).tailMs], [FAILING_TAIL_MS, 0]);
+  },
   "calls beside a transfer prove no tail, and one good link of four no good network"() {
     same(provenAfter(5, (link, nowMs) => link.replied(200, nowMs, true)).tailMs, 0);
     same(bestOf([2, 70, 70, 70].map(away)), away(70));

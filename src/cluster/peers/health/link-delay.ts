@@ -33,6 +33,8 @@ const SECONDS_KEPT = 10;
 /** A distance is proven by this many seconds in a row, and a tail by this many of those that are kept. */
 const DISTANCE_SECONDS = 3;
 const TAIL_SECONDS = 5;
+/** A quiet link keeps its seconds for long. An old stall must not outlast the lease that it has caused. */
+const TAIL_AGE_MS_MAX = 15_000;
 const RECOMPUTE_EVERY_MS = 100;
 
 interface Second {
@@ -67,7 +69,7 @@ export class LinkDelay {
   rangeAt(nowMs: number): DelayRange | undefined {
     if (nowMs < this.#recomputeAtMs) return this.#range;
     this.#recomputeAtMs = nowMs + RECOMPUTE_EVERY_MS;
-    return (this.#range = this.#isInUse(nowMs) ? rangeOf(this.#seconds) : undefined);
+    return (this.#range = this.#isInUse(nowMs) ? rangeOf(this.#seconds, nowMs) : undefined);
   }
 
   #isInUse(nowMs: number): boolean {
@@ -84,12 +86,14 @@ export class LinkDelay {
   }
 }
 
-function rangeOf(seconds: readonly Second[]): DelayRange {
+function rangeOf(seconds: readonly Second[], nowMs: number): DelayRange {
   const shortest = seconds
     .map(({ shortestMs }) => shortestMs)
     .filter(Number.isFinite)
     .slice(0, DISTANCE_SECONDS);
-  const longest = seconds.map(({ longestMs }) => longestMs);
+  const longest = seconds
+    .filter(({ beganMs }) => nowMs - beganMs < TAIL_AGE_MS_MAX)
+    .map(({ longestMs }) => longestMs);
   const ranked = longest.toSorted((a, b) => b - a);
   // One bad second, such as that of a garbage collection, counts only while it is recent.
   const secondWorstMs = ranked[1] ?? 0;
