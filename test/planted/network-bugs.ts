@@ -130,8 +130,8 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "datagram-to-older-node",
     "An older node gets a datagram that it drops.",
     "membership/slow-nodes",
-    'has(cluster.versions.of(peer), "networkLeases")',
-    "true",
+    'granted = has(cluster.versions.of(peer), "networkLeases")',
+    "granted = true",
   ),
   bug(
     "doubted-retry-skips-node",
