@@ -47,6 +47,8 @@ export interface AmnestyOptions {
 export class Amnesty {
   private readonly options: AmnestyOptions;
   private readonly byKey: ReadonlyMap<string, readonly Operation[]>;
+  /** The acknowledged writes that `forgive` has marked as indeterminate. */
+  private readonly forgiven = new Set<Operation>();
 
   constructor(history: History, options: AmnestyOptions) {
     this.options = options;
@@ -114,8 +116,9 @@ export class Amnesty {
    * context of a write. Returns the end of the first such write, before which that disk lacked the dot.
    */
   private broughtBackMs(place: string, dot: string, removedMs: number): number {
+    const wasServed = (own: Operation): boolean => own.outcome === "ok" || this.forgiven.has(own);
     const since = (this.byKey.get(place) ?? []).filter(
-      ({ bucket, outcome, endMs }) => bucket.n === 1 && outcome === "ok" && endMs >= removedMs,
+      (own) => own.bucket.n === 1 && wasServed(own) && own.endMs >= removedMs,
     );
     const read = since.find((own) => !isWrite(own) && own.primary === 0 && covers(own.seen, dot));
     if (read === undefined) return -Infinity;
@@ -137,6 +140,7 @@ export class Amnesty {
       );
       if (!isGone) continue;
       write.outcome = "info";
+      this.forgiven.add(write);
       count++;
     }
     return count;

@@ -75,3 +75,7 @@ test("a node whose wrong clock only one member has heard at its start stores no 
 test("a client brings back the context of an only replica that was removed by force", () => {
   expect(runPlan(drawStrainedPlan(691412231, { hasScans: false })).story).toBe("");
 });
+
+test("the write that brings back such a context is lost with a later disk", () => {
+  expect(runPlan(drawStrainedPlan(150646576, { distanceMs: 20 })).story).toBe("");
+});
