@@ -305,9 +305,13 @@ export class SimCluster {
     const machine = this.machines[index]!;
     if (life?.node === undefined || !machine.isUp) return Promise.resolve("refused");
     const { app } = life.node;
-    const answer = new Promise<T>((resolve, reject) => {
+    // A process that is killed inside a disk call unwinds into an HTTP 500, which a real one could not send
+    // (`hutch sim --seed 150646655 --distance 20ms`).
+    const hear = (response: Response): Promise<T> | "lost" =>
+      response.status === 500 && !machine.isUp ? "lost" : read(response);
+    const answer = new Promise<T | "lost">((resolve, reject) => {
       machine.clock.after(delayMs, () => {
-        Promise.resolve(app.fetch(request)).then(read).then(resolve, reject);
+        Promise.resolve(app.fetch(request)).then<T | "lost">(hear).then(resolve, reject);
       });
     });
     return Promise.race([answer, life.ended.promise]);
