@@ -15,6 +15,27 @@ const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
   ruleBug(
+    "far-lease-renewed-often",
+    "Each node of a far zone is asked every second.",
+    "membership/slow-nodes",
+    "FAR_RENEWAL_MS = 10_000",
+    "FAR_RENEWAL_MS = 15_000",
+  ),
+  ruleBug(
+    "lossy-lease-renewed-late",
+    "The lease of a suspected lossy node is too old to spare it a lookup.",
+    "membership/slow-nodes",
+    "UNSTEADY_RENEWAL_MS = 250",
+    "UNSTEADY_RENEWAL_MS = 1000",
+  ),
+  ruleBug(
+    "brief-wait-hides-loss",
+    "A lossy node counts as slow after a brief wait for its disk.",
+    "membership/own-lease",
+    "isMinor && lease !== undefined",
+    "false",
+  ),
+  ruleBug(
     "old-stall-counts",
     "A healthy node stands aside for calls that a quiet link lost long ago.",
     DELAY,

@@ -1,6 +1,7 @@
 /** Single rules for sick nodes and broken pairs, which the traffic of `sick-node-scenes.ts` does not tell apart. */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../../src/cluster/membership/aside-messages.ts";
+import { OwnLease } from "../../../src/cluster/membership/own-lease.ts";
 import { OwnLoss } from "../../../src/cluster/membership/own-loss.ts";
 import { OwnNetwork } from "../../../src/cluster/membership/own-network.ts";
 import { verdictOn } from "../../../src/cluster/peers/health/aside-verdict.ts";
@@ -205,6 +206,31 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     outsider.put("k", "v");
     cluster.pass(300);
     same(outsider.local.cluster.aside.causeOf(sick.id), "lossy");
+  },
+
+  "a far lease is renewed seldom, and a lossy one often while the members change"() {
+    const [far, lossy] = ["far", "lossy"].map((cause) => {
+      const cluster = new ScriptedCluster(3);
+      const [asker, sick] = cluster.nodes;
+      const { calls } = cluster.sim.clusterOf(sick.index).membership.gossip;
+      const { answer } = calls;
+      let count = 0;
+      calls.answer = (...question) => (count++, answer(...question));
+      asker.local.cluster.steadiness.isSteady = () => false;
+      holdLease(sick, sick, cause);
+      asker.local.peers.onLate(sick.id);
+      cluster.pass(4000);
+      return count;
+    });
+    same([far, lossy > 8], [1, true]);
+  },
+
+  "a brief wait for the disk does not replace the cause of a lossy lease"() {
+    const cluster = new ScriptedCluster(3);
+    const [asker, sick] = cluster.nodes;
+    holdLease(sick, sick, "lossy");
+    const lease = new OwnLease(sick.local, { ms: 30 }, { proven: away(500) });
+    same(cluster.run(lease.grant(asker.id, { ownMs: 0 })).cause, "lossy");
   },
 
   "a deletion by prefix keeps a later command whose value is dated before its start"() {
