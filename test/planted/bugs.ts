@@ -50,6 +50,7 @@ import { WENT_BACK } from "./went-back-bugs.ts";
 import { CHANNEL_BUGS } from "./channel-bugs.ts";
 import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
+import { RELAY_BUGS } from "./relay-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -107,6 +108,7 @@ export const OWN_RUN_NAMES = [
   "sick node",
   "sick node scenes",
   "health rules",
+  "relays",
   "failover rules",
   "slow node",
   "damaged replica",
@@ -839,6 +841,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...CHANNEL_BUGS,
   ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,
+  ...RELAY_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,

@@ -102,6 +102,11 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
     "A notice is sent where it saves no time.",
     early("distanceMs < DISTANCE_MS_MIN || ", ""),
   ),
+  bug(
+    "notice-of-any-size",
+    "A long record crosses the link a third time.",
+    early("> NOTICE_BYTES_MAX", "> Infinity"),
+  ),
   bug("notice-when-saturated", "A saturated node asks for notices.", early(" || isBusy", "")),
   bug(
     "unsynced-state-counts",

@@ -56,13 +56,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "this.#node.peers.onLate?.(minter);",
     "void minter;",
   ),
-  ruleBug(
-    "relay-hides-sick-target",
-    "A node whose requests take the relay never learns that their target stands aside.",
-    RELAY,
-    "this.#peers.onLate?.(target);",
-    "",
-  ),
   runBug(
     "network-not-judged",
     "A node with a bad network keeps coordinating.",
@@ -372,41 +365,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "",
   ),
   ruleBug(
-    "all-knows-no-relay",
-    "A write at ALL fails at a broken link.",
-    "keys/replicated/replication",
-    "w >= n || share.isNeeded",
-    "false",
-  ),
-  ruleBug(
-    "cache-knows-no-relay",
-    "A cache read fails at a broken link.",
-    "keys/cache/cache-keys",
-    "cluster.relay.call",
-    "this.node.peers.call",
-  ),
-  ruleBug(
-    "older-node-relays",
-    "An older node gets an envelope that it cannot read.",
-    RELAY,
-    'has(versions.of(node), "relays")',
-    "true",
-  ),
-  ruleBug(
-    "lossy-node-relays",
-    "A request takes its way through a lossy node.",
-    RELAY,
-    ' || aside.causeOf(node) === "lossy"',
-    "",
-  ),
-  ruleBug(
-    "relay-outlasts-restart",
-    "A write for a process that has ended is applied by the next one.",
-    RELAY,
-    " && generation === generationOf(view.incarnationOf(target))",
-    "",
-  ),
-  ruleBug(
     "deletion-takes-slow-command",
     "A deletion by prefix trusts the timestamp of a slow command.",
     "whole-buckets/deletion/deletion-run",
@@ -419,5 +377,12 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "membership/own-lease",
     "!node.store.isNew",
     "false",
+  ),
+  ruleBug(
+    "link-closes-knock",
+    "A member's new link ends its knock before the response.",
+    "peers/peer-server",
+    " && !earlier.mayOnlyKnock",
+    "",
   ),
 ];

@@ -31,6 +31,7 @@ import { runFlood } from "../support/scenarios/flood-run.ts";
 import { runFullDisks } from "../support/scenarios/full-disk-run.ts";
 import { runFullManifest } from "../support/scenarios/full-manifest-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
+import { runRelayScenes } from "../support/scenarios/relay-scenes.ts";
 import { runHealthRules } from "../support/scenarios/health-rule-scenes.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
@@ -180,6 +181,7 @@ export const OWN_RUNS = {
   "sick node": (seed) => runSickNode(seed),
   "sick node scenes": (seed) => runSickNodeScenes(seed),
   "health rules": () => runHealthRules(),
+  relays: () => runRelayScenes(),
   "failover rules": () => runFailoverRules(),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
 import { HEALTH_RULE_SCENES } from "../support/scenarios/health-rule-scenes.ts";
+import { RELAY_SCENES } from "../support/scenarios/relay-scenes.ts";
 import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/scenarios/sick-cluster.ts";
 import {
   PAIR_FAULTS,
@@ -38,3 +39,5 @@ test.each([1, 2])("the checkers hold while faults come and go, seed %d", (seed) 
 test.each(Object.keys(SICK_NODE_SCENES))("%s", (name) => SICK_NODE_SCENES[name](1));
 
 test.each(Object.keys(HEALTH_RULE_SCENES))("rule: %s", (name) => HEALTH_RULE_SCENES[name]());
+
+test.each(Object.keys(RELAY_SCENES))("relay: %s", (name) => RELAY_SCENES[name]());

@@ -163,6 +163,14 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
     );
     ok(cluster.countSent("notice") < 20, `${cluster.countSent("notice")} notices`);
   },
+  "a long record is not sent again in a notice"() {
+    const { cluster, ask } = apart();
+    const add = (members) =>
+      ask({ method: "PATCH", body: JSON.stringify({ add: members }) }).status;
+    same([add(["short"]), cluster.countSent("notice")], [200, 1]);
+    const many = Array.from({ length: 200 }, (_, at) => `${at}`.padEnd(100, "x"));
+    same([add(many), cluster.countSent("notice")], [200, 1]);
+  },
   "a link that is too quick carries no notice"() {
     const { cluster, sim, ask } = apart();
     sim.heal();

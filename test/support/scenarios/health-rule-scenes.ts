@@ -1,9 +1,10 @@
-/** Single rules for sick nodes and broken pairs, which the traffic of `sick-node-scenes.ts` does not tell apart. */
+/** Single rules for sick nodes, which the traffic of `sick-node-scenes.ts` does not tell apart. */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../../src/cluster/membership/aside-messages.ts";
 import { OwnLease } from "../../../src/cluster/membership/own-lease.ts";
 import { OwnLoss } from "../../../src/cluster/membership/own-loss.ts";
 import { OwnNetwork } from "../../../src/cluster/membership/own-network.ts";
+import { EMPTY_KNOCK } from "../../../src/cluster/peers/peer-knock.ts";
 import { verdictOn } from "../../../src/cluster/peers/health/aside-verdict.ts";
 import {
   FAILING_TAIL_MS,
@@ -13,7 +14,8 @@ import {
 } from "../../../src/cluster/peers/health/link-delay.ts";
 import { commonTimestamp } from "../../../src/cluster/local/clocks/common-timestamp.ts";
 import { announceRelease } from "../announce-release.ts";
-import { ScriptedCluster, type ScriptedNode } from "../scripted-cluster.ts";
+import { ScriptedCluster } from "../scripted-cluster.ts";
+import { breakLink, holdLease } from "../scripted-health.ts";
 
 const INCR = ["/redis/demo", { method: "POST", body: `["INCR","k"]` }];
 const away = (ms: number) => ({ distanceMs: ms, tailMs: ms });
@@ -22,20 +24,6 @@ function provenAfter(seconds: number, call: (link: LinkDelay, nowMs: number) => 
   const link = new LinkDelay();
   for (let at = 0; at < seconds; at++) call(link, 1000 * at);
   return link.rangeAt(1000 * seconds).proven;
-}
-
-function holdLease({ local, clock }: ScriptedNode, { id }: ScriptedNode, cause: string) {
-  local.cluster.aside.set(id, { untilMs: clock.monoMs() + 15_000, hasDoubts: false, cause });
-}
-
-/** The link takes no request, while gossip still passes. */
-function breakLink(origin: ScriptedNode, target: ScriptedNode) {
-  const { peers } = origin.local;
-  peers.forget(target.id);
-  peers.isReachable = (id) => id !== target.id;
-  peers.isConnectionRefused = () => false;
-  origin.cluster.intercept = ({ from, to }) =>
-    from === origin && to === target ? "refused" : undefined;
 }
 
 export const HEALTH_RULE_SCENES: Record<string, () => void> = {
@@ -147,47 +135,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     upgrade();
     same(incr().status, 200);
   },
-  "calls at ALL and cache reads take a relay that is neither older nor lossy"() {
-    const cluster = new ScriptedCluster(3);
-    const [target, origin, third] = cluster.walk("k", "cache");
-    const { relay } = origin.local.cluster;
-    origin.setBucket("cache", { cache: { bytesMax: 2 ** 20, policy: "lru" } });
-    cluster.pass(1000);
-    target.put("k", "cached", { bucket: "cache", level: "ONE" });
-    const { context } = origin.put("k", "old", { level: "ALL" });
-    breakLink(origin, target);
-    origin.put("k", "new", { level: "ALL", context });
-    same(origin.values("k", { level: "ALL" }), ["new"]);
-    same(origin.values("k", { bucket: "cache", level: "ONE" }), ["cached"]);
-    const upgrade = announceRelease(cluster.sim, third.index, 11);
-    same(relay.hasWayTo(target.id), false);
-    upgrade();
-    holdLease(origin, third, "lossy");
-    same(relay.hasWayTo(target.id), false);
-  },
-  "a relayed request does not reach a later process of its target"() {
-    const cluster = new ScriptedCluster(3);
-    const [target, origin, third] = cluster.walk("k");
-    breakLink(origin, target);
-    origin.put("k", "v");
-    const { request } = cluster.sent.findLast(
-      ({ from, request }) => from === origin && request.kind === "relay",
-    );
-    cluster.intercept = undefined;
-    target.restart();
-    target.ask(request, third);
-    same(target.clients.keys.counters.minted, 0);
-  },
-  "a target that the relay cannot reach either is asked for its lease"() {
-    const cluster = new ScriptedCluster(3);
-    const [origin, relay, target] = cluster.nodes;
-    const asked = [];
-    for (const node of [relay, origin]) breakLink(node, target);
-    origin.local.peers.onLate = (id) => asked.push(id);
-    const call = origin.local.cluster.relay.call(target.id, { kind: "status" }, 500, "client");
-    same([cluster.run(call.catch(({ outcome }) => outcome)), asked], ["not-sent", [target.id]]);
-  },
-
   "a node whose link stalls is asked again, without another late write"() {
     const cluster = new ScriptedCluster(3);
     const [asker, sick] = cluster.nodes;
@@ -231,6 +178,19 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     holdLease(sick, sick, "lossy");
     const lease = new OwnLease(sick.local, { ms: 30 }, { proven: away(500) });
     same(cluster.run(lease.grant(asker.id, { ownMs: 0 })).cause, "lossy");
+  },
+
+  "a member's new link does not close its own knock"() {
+    const cluster = new ScriptedCluster(2);
+    const [{ local }, other] = cluster.nodes;
+    cluster.sim.world.network.disturb({ delayMs: 5 });
+    const { peerAddress } = local.view.members.get(other.id).record;
+    local.peers.forget(other.id);
+    const knocking = local.peers.knock(peerAddress, EMPTY_KNOCK, 1000);
+    cluster.pass(2);
+    const calling = local.peers.call(other.id, { kind: "status" }, 1000, "client");
+    const [{ hello }] = cluster.run(Promise.all([knocking, calling]));
+    same(hello.nodeId, other.id);
   },
 
   "a deletion by prefix keeps a later command whose value is dated before its start"() {
