@@ -51,6 +51,7 @@ import { CHANNEL_BUGS } from "./channel-bugs.ts";
 import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { RELAY_BUGS } from "./relay-bugs.ts";
+import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -109,6 +110,8 @@ export const OWN_RUN_NAMES = [
   "sick node scenes",
   "health rules",
   "relays",
+  "second troubles",
+  "stalls",
   "failover rules",
   "slow node",
   "damaged replica",
@@ -842,6 +845,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,
   ...RELAY_BUGS,
+  ...SECOND_TROUBLE_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,

@@ -32,6 +32,7 @@ import { runFullDisks } from "../support/scenarios/full-disk-run.ts";
 import { runFullManifest } from "../support/scenarios/full-manifest-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
 import { runRelayScenes } from "../support/scenarios/relay-scenes.ts";
+import { runSecondTroubles } from "../support/scenarios/second-trouble-scenes.ts";
 import { runHealthRules } from "../support/scenarios/health-rule-scenes.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
 import { runHorizonWaiters } from "../support/scenarios/horizon-waiters-run.ts";
@@ -72,7 +73,7 @@ import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
 import { runChannels } from "../support/scenarios/channels-run.ts";
 import { runSickRoutes } from "../support/scenarios/sick-routes.ts";
-import { runSickNode } from "../support/scenarios/sick-node-run.ts";
+import { runSickNode, runStalls } from "../support/scenarios/sick-node-run.ts";
 import { runSickNodeScenes } from "../support/scenarios/sick-node-scenes.ts";
 import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
@@ -182,6 +183,8 @@ export const OWN_RUNS = {
   "sick node scenes": (seed) => runSickNodeScenes(seed),
   "health rules": () => runHealthRules(),
   relays: () => runRelayScenes(),
+  "second troubles": () => runSecondTroubles(),
+  stalls: (seed) => runStalls(seed),
   "failover rules": () => runFailoverRules(),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),

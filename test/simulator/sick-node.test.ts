@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
 import { HEALTH_RULE_SCENES } from "../support/scenarios/health-rule-scenes.ts";
 import { RELAY_SCENES } from "../support/scenarios/relay-scenes.ts";
+import { SECOND_TROUBLE_SCENES } from "../support/scenarios/second-trouble-scenes.ts";
 import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/scenarios/sick-cluster.ts";
 import {
   PAIR_FAULTS,
@@ -9,6 +10,7 @@ import {
   runBrokenPair,
   runChangingFaults,
   runPlanBesideFaults,
+  runStalls,
 } from "../support/scenarios/sick-node-run.ts";
 import { SICK_NODE_SCENES } from "../support/scenarios/sick-node-scenes.ts";
 
@@ -41,3 +43,11 @@ test.each(Object.keys(SICK_NODE_SCENES))("%s", (name) => SICK_NODE_SCENES[name](
 test.each(Object.keys(HEALTH_RULE_SCENES))("rule: %s", (name) => HEALTH_RULE_SCENES[name]());
 
 test.each(Object.keys(RELAY_SCENES))("relay: %s", (name) => RELAY_SCENES[name]());
+
+test.each(Object.keys(SECOND_TROUBLE_SCENES))("beside a lossy node: %s", (name) =>
+  SECOND_TROUBLE_SCENES[name](),
+);
+
+test.each(["25 % loss", "pair"])("brief stalls of two nodes fail no call: %s", (fault) =>
+  expect(runStalls(2, fault)).toBe(""),
+);

@@ -87,7 +87,8 @@ const TROUBLES: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER:
     "it does not speak TLS: all nodes need peer-cert, peer-key and peer-ca, or none",
   ECONNRESET:
-    "it closed the connection during the handshake: its peer-ca may not be the authority of this node",
+    "it closed the connection during the handshake: its peer-ca may not be the authority of this node, " +
+    "or the network loses packets",
 };
 
 /**

@@ -37,7 +37,7 @@ const answer = struct({
 export type LeaseQuestion = ValueOf<typeof question>;
 export type LeaseAnswer = ValueOf<typeof answer>;
 
-/** These travel in datagrams. */
+/** These travel in datagrams, and at a broken link also through a relay. */
 export const LEASE_QUESTION = message(question, FORMAT);
 export const LEASE_ANSWER = message(answer, FORMAT);
 

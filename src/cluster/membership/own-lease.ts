@@ -43,7 +43,8 @@ export class OwnLease {
     await aside.draining;
     const nowMs = clock.monoMs();
     const { untilMs = nowMs, cause = "slow", delayMs = 0 } = aside.leaseOf(id) ?? {};
-    const hasDoubts = aside.doubts.hasUnnamed;
+    // A lossy caller gets no promise, because a write would have to wait for its revocation.
+    const hasDoubts = aside.doubts.hasUnnamed || aside.isLossy(caller);
     if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
     const doubted = untilMs > nowMs ? aside.doubts.filter : EMPTY_BYTES;
     const losesPackets = 2 * (lossPercent ?? 0) >= LOSS_PERCENT_MIN;

@@ -24,6 +24,7 @@ import {
   LEASE_ANSWER,
   LEASE_QUESTION,
   type LeaseAnswer,
+  type LeaseQuestion,
 } from "./aside-messages.ts";
 import type { DatagramCalls } from "./datagram-calls.ts";
 import { OwnLease } from "./own-lease.ts";
@@ -61,11 +62,11 @@ type Granted = Pick<LeaseAnswer, "leaseMs" | "hasDoubts"> & Partial<LeaseAnswer>
 export class SlowNodes implements Mechanism {
   readonly topics: Topics = {
     aside: async (body, from) => {
-      const ownMs = ASIDE_QUESTION.decode(body).delayMs;
-      const question = { ownMs, network: undefined, lossPercent: undefined, link: undefined };
+      const question = withoutNetwork(ASIDE_QUESTION.decode(body).delayMs);
       const { leaseMs, hasDoubts, doubted } = await this.#lease.grant(from, question);
       return ASIDE_ANSWER.encode({ leaseMs, hasDoubts: hasDoubts || doubted.length > 0 });
     },
+    lease: (body, from) => this.#answer(body, from),
     revoke: async (_, from) => this.#stopSparing(from),
   };
   readonly #node: LocalNode;
@@ -84,8 +85,11 @@ export class SlowNodes implements Mechanism {
     this.#calls = calls;
     this.#network = new OwnNetwork(node, calls, delay);
     this.#lease = new OwnLease(node, delay, this.#network);
-    calls.answer = async (body, from) =>
-      LEASE_ANSWER.encode(await this.#lease.grant(from, LEASE_QUESTION.decode(body)));
+    calls.answer = (body, from) => this.#answer(body, from);
+  }
+
+  async #answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
+    return LEASE_ANSWER.encode(await this.#lease.grant(from, LEASE_QUESTION.decode(body)));
   }
 
   stop(): void {
@@ -180,8 +184,22 @@ export class SlowNodes implements Mechanism {
     const { lossPercent } = this.#network;
     const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, lossPercent, link });
     const repeatMs = REPEAT_MS[this.#node.cluster.aside.causeOf(peer) ?? "none"];
-    const answer = await this.#calls.call(peer, question, ASK_TIMEOUT_MS, repeatMs);
-    return answer && LEASE_ANSWER.decode(answer);
+    const direct = this.#calls
+      .call(peer, question, ASK_TIMEOUT_MS, repeatMs)
+      .then((answer) => answer && LEASE_ANSWER.decode(answer));
+    const { relay } = this.#node.cluster;
+    if (!relay.goesAround(peer)) return direct;
+    // A broken pair passes no datagram, whereas a lossy node may respond to nothing else.
+    const plain = LEASE_QUESTION.encode(withoutNetwork(this.#ownMs));
+    const around = hear(
+      relay,
+      peer,
+      { topic: "lease", body: plain },
+      LEASE_ANSWER,
+      ASK_TIMEOUT_MS,
+      "client",
+    );
+    return (await Promise.race([direct, around])) ?? direct;
   }
 
   async #askOnLink(peer: NodeId): Promise<Granted | undefined> {
@@ -208,4 +226,9 @@ export class SlowNodes implements Mechanism {
     if (asked !== undefined) asked.hasRevoked = true;
     return EMPTY_BYTES;
   }
+}
+
+/** Such a question gets a lease that exists, or one for slowness, and blames no link. */
+function withoutNetwork(ownMs: number): LeaseQuestion {
+  return { ownMs, network: undefined, lossPercent: undefined, link: undefined };
 }

@@ -8,7 +8,7 @@
  *     some                       they are being delivered; ask again
  *     some were dropped          fetch the local partitions from the other replicas (`anti-entropy.ts`), then done
  *     no response                the node is down, so do not wait; it delivers its hints when it returns
- *     no progress                the node is up, but cannot be called or cannot deliver; once a majority is done,
+ *     no progress                the node is lossy, cannot be called or cannot deliver; once a majority is done,
  *                                fetch the local partitions from the other replicas instead (healthy majority)
  *   all done                     `serving`
  *
@@ -264,6 +264,7 @@ export class Syncing {
   private givesUpOn(awaited: readonly NodeId[], session: SyncSession): boolean {
     const { view, clock, logger } = this.node;
     const isStuck = (node: NodeId): boolean => {
+      if (this.node.cluster.aside.isLossy(node)) return true;
       const isFaulty = !view.isServing(node) || this.peers.cannotCall(node);
       const waitedMs = clock.monoMs() - session.progressMs.get(node)!; // `ask` has set it
       return waitedMs >= (isFaulty ? FAULTY_PATIENCE_MS : PATIENCE_MS);
@@ -279,7 +280,9 @@ export class Syncing {
   private async ask(node: NodeId, session: SyncSession): Promise<boolean> {
     const { peers, clock, events } = this.node;
     const askedMs = clock.monoMs();
-    session.progressMs.getOrInsert(node, askedMs);
+    const waitedMs = askedMs - session.progressMs.getOrInsert(node, askedMs);
+    // A node that does not serve may send no write that would be late, and so learn of no lease.
+    if (waitedMs >= ASK_TIMEOUT_MS) this.peers.onLate(node);
     try {
       const reply = await peers.call(node, this.question(false), ASK_TIMEOUT_MS, "replica");
       if (reply.kind !== "hints-held") return false;

@@ -77,6 +77,7 @@ export const REPLY_CODES = {
   partitions: 166,
   relay: 167,
   notice: 168,
+  lease: 169,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

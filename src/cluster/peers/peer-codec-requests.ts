@@ -82,6 +82,7 @@ export const REQUEST_CODES = {
   partitions: 42,
   relay: 43,
   notice: 44,
+  lease: 45,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

@@ -189,6 +189,8 @@ export const TOPIC_KINDS = {
   relay: BODY,
   /** The coordinator has a forwarded write on its own disk (`request/early-responses.ts`). */
   notice: BODY,
+  /** The datagram that asks for a lease, on its way around a broken link (`slow-nodes.ts`). */
+  lease: BODY,
 };
 
 const SCAN_FIELDS = {

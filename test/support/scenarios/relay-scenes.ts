@@ -1,10 +1,12 @@
 /** Each request for a key that needs one certain node finds its way around a broken link. */
 import { deepStrictEqual as same } from "node:assert";
 import { RETRIES_MAX } from "../../../src/causality/timeline.ts";
+import { checkNoFailures } from "../../../src/checkers/usual-service.ts";
 import { groupOf } from "../../../src/causality/timeline.ts";
 import { announceRelease } from "../announce-release.ts";
 import { ScriptedCluster, type ScriptedNode } from "../scripted-cluster.ts";
 import { breakLink, holdLease } from "../scripted-health.ts";
+import { NETWORK_FAULTS, SickCluster } from "./sick-cluster.ts";
 
 const PATH = "/v1/kv/demo/k";
 
@@ -113,6 +115,48 @@ export const RELAY_SCENES: Record<string, () => void> = {
     first.cluster.pass(1000);
     breakLink(first, leader);
     same([increment(first, "b"), promisedLeader(first)], ["2", leader.name]);
+  },
+  "a replica behind the link learns of a new leader"() {
+    const replicas = threeNodes({ strong: true });
+    const [first, next] = replicas;
+    same(increment(first, "a"), "1");
+    for (const holder of replicas) holdLease(holder, first, "slow");
+    breakLink(next, first);
+    same(increment(next, "b"), "2");
+    first.cluster.pass(50);
+    same(promisedLeader(first), next.name);
+  },
+  "a leader's lease reaches the other end, although no datagram does"() {
+    const [leader, origin] = threeNodes({ strong: true });
+    const { cluster } = origin;
+    cluster.sim.world.network.block(origin.name, leader.name);
+    breakLink(origin, leader);
+    holdLease(leader, leader, "far");
+    ask(origin, { method: "PUT" });
+    cluster.pass(100);
+    same(origin.local.cluster.aside.causeOf(leader.id), "far");
+  },
+  "a question through the relay makes no node stand aside for the broken link"() {
+    const [target, origin] = threeNodes();
+    origin.cluster.sim.world.network.block(origin.name, target.name);
+    breakLink(origin, target);
+    origin.local.peers.delayOf = (id) => {
+      const delay = { distanceMs: 1, tailMs: id === target.id ? 2000 : 1 };
+      return { proven: delay, possible: delay };
+    };
+    target.local.peers.delayOf = () => undefined;
+    origin.local.peers.onLate(target.id);
+    origin.cluster.pass(500);
+    same(target.local.cluster.aside.all, []);
+  },
+  "strong writes alone keep a link avoided that loses packets"() {
+    const cluster = new SickCluster(1);
+    const { network } = cluster.sim.world;
+    Object.assign(cluster, { kinds: ["strong PUT", "strong INCR"], callsPerSecond: 30 });
+    network.path("n1", "n3").faults = network.path("n3", "n1").faults = NETWORK_FAULTS["25 % loss"];
+    cluster.run(12_000);
+    const calls = cluster.run(20_000);
+    same([...cluster.end(), ...checkNoFailures(calls)], []);
   },
   "two strong replicas vote, archive their retries and look them up"() {
     const replicas = threeNodes({ strong: true, n: 2 });

@@ -2,6 +2,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import type { Violation } from "../../../src/checkers/history.ts";
 import { checkNoFailures, checkUsualSpeed } from "../../../src/checkers/usual-service.ts";
+import { SYNC_DELAY_MS } from "../../../src/simulator/disks.ts";
 import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { announceRelease } from "../announce-release.ts";
@@ -63,6 +64,32 @@ export function runBrokenPair(seed: number, fault: string, nodes = 3): string {
   const violations = [...cluster.end(), ...checkNoFailures([...broken, ...healed])];
   if (cluster.verdicts.size > 0) return `${fault}: ${[...cluster.verdicts]} for one broken pair`;
   return summaryOf(`${fault} among ${nodes}`, [...violations, ...cluster.checkTotals(0)]);
+}
+
+const STALL_FAULTS = ["25 % loss", "wrong MTU", "pair"];
+
+/** Beside a lasting fault, the disks of two nodes stall in turn, so that both stand aside for a while. */
+export function runStalls(seed: number, fault = STALL_FAULTS[seed % STALL_FAULTS.length]): string {
+  const cluster = new SickCluster(seed);
+  const { sim, prng } = cluster;
+  const end = prng.below(3);
+  if (fault === "pair") sim.world.network.partition([sim.names[end]], [sim.names[(end + 1) % 3]]);
+  else cluster.sicken([2], fault);
+  cluster.run(NOTICE_MS);
+  const fromMs = sim.nowMs;
+  for (const index of [1, 0]) {
+    const { faults } = sim.machines[index].disk;
+    faults.syncDelayMs = { min: 25, max: 30 };
+    cluster.run(3000);
+    faults.syncDelayMs = SYNC_DELAY_MS;
+    cluster.run(index === 0 ? RETURN_MS : NOTICE_MS);
+  }
+  const violations = [...cluster.end(), ...cluster.checkTotals(0)];
+  const judged = cluster.calls.filter(
+    ({ node, startMs }) => startMs >= fromMs && (fault === "pair" || node !== "n3"),
+  );
+  if (!cluster.verdicts.has("n2 slow")) return `${fault}: the stall was not noticed`;
+  return summaryOf(`stalls beside ${fault}`, [...violations, ...checkNoFailures(judged)]);
 }
 
 /** Faults come and go, a second node dies, and one node may be of 0.6.0. Calls may fail, but counts stay right. */

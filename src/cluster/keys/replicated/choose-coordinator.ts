@@ -114,10 +114,17 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     if (attemptsLeft === 0 || leftMs <= 0) return this.#insist();
     const node = this.#node;
     const minter = this.#minters[this.#attempt]!;
+    if (this.#wouldPassOn(minter)) return this.reject(standingAside());
     const isLast = attemptsLeft === 1 || this.#isInsisting;
     if (minter !== node.id) this.#forwardTo(minter).begin(leftMs, isLast);
     else if (isPassingOn(node, this.#set, this.#write)) passOn(node, this.#write, this);
     else this.#here.coordinate(this.#write, this.#set, this);
+  }
+
+  /** A lossy node ranks after one that has passed the write on, and its silence would leave the outcome unknown. */
+  #wouldPassOn(minter: NodeId): boolean {
+    if (this.#passing.length === 0 || this.#isInsisting) return false;
+    return this.#node.cluster.aside.isLossy(minter);
   }
 
   #forwardTo(minter: NodeId): ForwardedWrite {

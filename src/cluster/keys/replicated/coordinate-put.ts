@@ -165,7 +165,7 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   resolve(): void {
-    if (mayCauseDoubt(this.#write.request)) this.#node.cluster.aside.doubts.inFlightCount--;
+    if (mayCauseDoubt(this.#write.request)) this.#endDoubt();
     this.#respond();
   }
 
@@ -224,6 +224,13 @@ class LocalWrite implements Decision, Waiter<void> {
       plan.takenBack();
       throw thrown;
     }
+  }
+
+  /** A lookup relies on W replicas, and asks no fallback node once those are back. */
+  #endDoubt(): void {
+    const { quorums } = this.#plan!;
+    if (quorums.counts().primary < quorums.reported.needed.w) this.#leaveDoubt();
+    else this.#node.cluster.aside.doubts.inFlightCount--;
   }
 
   #leaveDoubt(): void {

@@ -54,7 +54,7 @@ export function isRemembered(node: LocalNode, key: Uint8Array): boolean {
 /**
  * Stores the idempotency entry of an earlier attempt here, if another replica has one. All replicas are asked, because
  * an attempt with an unknown outcome may exist at only one. A node that stands aside is skipped if it has coordinated
- * no such attempt.
+ * no such attempt. If the quorum needs such nodes, the quickest of them suffice.
  */
 export async function recallElsewhere(
   node: LocalNode,
@@ -74,8 +74,9 @@ export async function recallElsewhere(
     spared.length === 0 ? others : others.filter((replica) => !spared.includes(replica));
   let found = await askFor(node, write, key, first, unaware);
   const { n, w } = request.consistency;
-  if (spared.length > 0 && unaware.owners < Math.max(quorumOf(n), w, n - w + 1))
-    found ??= await askFor(node, write, key, spared, unaware);
+  const needed = Math.max(quorumOf(n), w, n - w + 1);
+  if (spared.length > 0 && unaware.owners < needed)
+    found ??= await askFor(node, write, key, spared, unaware, needed);
   if (found === undefined) return expectUnaware(request, unaware);
   // The write itself follows it in the log, and reports a failure.
   if (!isRemembered(node, key))
@@ -95,13 +96,14 @@ function rulesOutAttempts(
 
 const NOTHING = new Error("the replica does not know it");
 
-/** The first idempotency entry that a replica returns; `undefined` if none returns one. */
+/** The first idempotency entry that a replica returns; `undefined` if none does, or once `enough` owners have none. */
 function askFor(
   node: LocalNode,
   { request, deadlineMonoMs }: PendingWrite,
   key: Uint8Array,
   replicas: readonly ActingReplica[],
   unaware: Unaware,
+  enough = Infinity,
 ): Promise<Uint8Array | undefined> {
   const { cluster, config, clock } = node;
   const message = {
@@ -118,7 +120,8 @@ function askFor(
       return reply.record;
     unaware.all++;
     if (role === "primary") unaware.owners++;
-    throw NOTHING;
+    if (unaware.owners < enough) throw NOTHING;
+    return undefined;
   });
   return Promise.any(asking).catch(() => undefined);
 }

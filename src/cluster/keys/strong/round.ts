@@ -75,8 +75,8 @@ export class Round implements Expiring {
     if (timeoutMs <= 0) return this.#end();
     if (question.kind === "accept") this.#writtenKey = question.internalKey;
     const request = { kind: "strong", body: STRONG_QUESTION.encode(question) } as const;
-    // A majority of three or more replicas does without one whose link is broken.
-    const way = owners.length > 2 ? peers : cluster.relay;
+    // Accepts that a majority can spare keep measuring a broken link. Promises tell its other end of a new leader.
+    const way = owners.length > 2 && question.kind === "accept" ? peers : cluster.relay;
     // No reply arrives before `send` has returned.
     for (const owner of owners) {
       if (owner === id) continue;

@@ -8,7 +8,7 @@ import { hasExpired } from "../../../causality/expired.ts";
 import type { Dotted } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
-import { type OwnerSets, type Told, agreedOn } from "../../../quorum/agreement.ts";
+import { type OwnerSets, type Told, agreedOn, isMajority } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { StrongOwners } from "./owners.ts";
@@ -110,11 +110,11 @@ export class StrongReads {
     const { aside } = this.node.cluster;
     const startedMs = clock.monoMs();
     const candidates = this.node.cluster.health.quickestFirst(holdersOf(sets));
-    const firstCount = sets.length > 1 ? candidates.length : (candidates.length >> 1) + 1;
+    const first = this.askedFirst(candidates, sets);
     const answers: Shown[] = [];
-    for (const asked of [candidates.slice(0, firstCount), candidates.slice(firstCount)]) {
+    for (const asked of [first, candidates.filter((node) => !first.includes(node))]) {
       if (asked.length === 0) break;
-      if (answers.length === firstCount && asked.some((node) => aside.has(node))) break;
+      if (answers.length === first.length && asked.some((node) => aside.has(node))) break;
       const heard = await this.look(place, asked, deadlineMonoMs);
       for (const [from, word] of heard) answers.push(this.shownIn(place, from, word));
       const agreed = agreedOn(sets, answers);
@@ -122,6 +122,13 @@ export class StrongReads {
         return clock.monoMs() - startedMs > ROUND_MS_MAX ? undefined : agreed;
     }
     return undefined;
+  }
+
+  /** During a layout change, a new replica may lack the key, so all are asked that do not stand aside. */
+  private askedFirst(candidates: readonly NodeId[], sets: OwnerSets): readonly NodeId[] {
+    if (sets.length === 1) return candidates.slice(0, (candidates.length >> 1) + 1);
+    const isFit = (node: NodeId): boolean => !this.node.cluster.aside.has(node);
+    return isMajority(sets, isFit) ? candidates.filter(isFit) : candidates;
   }
 
   /** A replica with the same version as this node does not send its record. */

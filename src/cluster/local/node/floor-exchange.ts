@@ -28,7 +28,7 @@ import {
 import type { KeyPlace } from "../buckets/bucket-properties.ts";
 import { ask, hear, isExpected, survey } from "../../peers/topics.ts";
 import type { NodeWith } from "./local-node.ts";
-import { canReach, isLastChoice } from "./peer-choice.ts";
+import { canReach, choiceRankOf } from "./peer-choice.ts";
 
 type NodeParts = NodeWith<"id" | "logger" | "peers" | "cluster" | "events" | "buckets" | "view">;
 
@@ -132,19 +132,20 @@ export class FloorExchange {
     const { bucket, partition } = place;
     const body = FLOOR_QUESTION.encode({ kind: "one", bucket: bucket.name, partition });
     const owners = view.ownersOf(place);
-    const holders = view.holdersOf(place);
-    const last = holders.filter((holder) => !view.isChanging && isLastChoice(this.#node, holder));
-    const first = holders.filter((holder) => !last.includes(holder));
-    let answers = await this.#askEach(first, body);
-    const lacksMajority = (): boolean =>
-      2 * owners.filter((owner) => answers.has(owner)).length <= owners.length;
-    if (lacksMajority()) answers = new Map([...answers, ...(await this.#askEach(last, body))]);
-    if (lacksMajority())
-      throw new HutchError(
-        "unavailable",
-        "Cannot tell whether the key was deleted: a majority of its replicas does not respond",
-      );
-    return [...answers.values()].reduce(joinFloors);
+    const ranks = Map.groupBy(view.holdersOf(place), (holder) =>
+      view.isChanging ? 0 : choiceRankOf(this.#node, holder),
+    );
+    const answers = new Map<NodeId, Floors>();
+    for (const [, holders] of [...ranks].sort(([a], [b]) => a - b)) {
+      for (const [holder, floors] of await this.#askEach(holders, body))
+        answers.set(holder, floors);
+      if (2 * owners.filter((owner) => answers.has(owner)).length > owners.length)
+        return [...answers.values()].reduce(joinFloors);
+    }
+    throw new HutchError(
+      "unavailable",
+      "Cannot tell whether the key was deleted: a majority of its replicas does not respond",
+    );
   }
 
   /** The floors as all nodes that are up know them. */

@@ -95,6 +95,11 @@ export class Relay implements Caller {
     return this.#relayTo(target) !== undefined;
   }
 
+  /** Whether a request would take a relay now. */
+  goesAround(target: NodeId): boolean {
+    return !this.#isSound(target) && this.hasWayTo(target);
+  }
+
   #isSound(node: NodeId): boolean {
     const peers = this.#peers;
     return peers.isReachable(node) && (peers.delayOf(node)?.proven.tailMs ?? 0) < FAILING_TAIL_MS;
@@ -114,7 +119,7 @@ export class Relay implements Caller {
   #takesPart(node: NodeId): boolean {
     const { views, versions, aside } = this.#cluster;
     if (views.view.members.get(node)?.liveness !== "alive") return false;
-    if (this.#peers.isConnectionRefused(node) || aside.causeOf(node) === "lossy") return false;
+    if (this.#peers.isConnectionRefused(node) || aside.isLossy(node)) return false;
     return has(versions.of(node), "relays");
   }
 
@@ -137,6 +142,8 @@ export class Relay implements Caller {
       request: encoded,
     });
     this.sentCount++;
+    // A leader that stands aside passes no write on, so without its lease this node would depose its successor.
+    if (request.kind === "strong") this.#peers.onLate?.(target);
     const outcome = outcomeOf(await this.#hand(relay, body, timeoutMs, priority));
     if (typeof outcome !== "string") return outcome;
     // The fault may be the target's, and the direct link sees no late write while requests go around it.

@@ -69,6 +69,10 @@ export class StandAside {
     return (this.causeOf(node) ?? "far") !== "far";
   }
 
+  isLossy(node: NodeId): boolean {
+    return this.causeOf(node) === "lossy";
+  }
+
   /** The order in which nodes that stand aside coordinate if no other one does. */
   byCause(nodes: readonly NodeId[]): readonly NodeId[] {
     if (nodes.length === 1) return nodes;

@@ -314,7 +314,8 @@ export class AntiEntropy implements Mechanism {
   }
 
   /**
-   * Repairs local partitions from all of their other replicas that are up and can be called.
+   * Repairs local partitions from all of their other replicas that are up and can be called. A lossy one is asked only
+   * if the others do not suffice.
    *
    * @returns true if, for each tree, enough replicas completed the exchange to cover every acknowledged write.
    * Otherwise the caller retries, which resumes where this call ended.
@@ -332,9 +333,12 @@ export class AntiEntropy implements Mechanism {
 
   /** The serving replicas take turns by partition. After a failure, the exchange that follows does the work. */
   private async fetchMissed({ tree }: SharedTree, sinceMs: number): Promise<void> {
-    const { view, peers, id } = this.node;
+    const { view, peers, id, cluster } = this.node;
     const isSource = (peer: NodeId): boolean =>
-      peer !== id && view.isServing(peer) && peers.isReachable(peer);
+      peer !== id &&
+      view.isServing(peer) &&
+      peers.isReachable(peer) &&
+      !cluster.aside.isLossy(peer);
     const sources = view.owners(tree.partition, tree.n).filter(isSource);
     const peer = sources[tree.partition % sources.length];
     if (peer === undefined) return;
@@ -349,11 +353,15 @@ export class AntiEntropy implements Mechanism {
     const { heal, hasForgotten = heal !== undefined } = options;
     const how = { direction: "both", isBulk: true, isVerified: true, heal } as const;
     const mayHoldDeleted = hasForgotten || this.node.data.state.owesComparison;
+    const needed = witnessesNeeded(others.length, hasForgotten);
     let complete = 0;
     let heard = 0;
     let asked = 0;
     for (const peer of this.votersFirst(tree, others)) {
       if (!this.node.view.isUp(peer) || !this.node.peers.isReachable(peer)) continue;
+      // During a layout change, the count may include new replicas that are still empty.
+      const isSpare = complete >= needed && !this.node.view.isChanging;
+      if (isSpare && this.node.cluster.aside.isLossy(peer)) continue;
       asked++;
       const result = await this.exchange(peer, tree, how);
       // An intact node has no deleted keys to withdraw, and a verdict may need its vote as a serving replica.
@@ -364,7 +372,7 @@ export class AntiEntropy implements Mechanism {
     if (heal !== undefined && others.length > 0 && heard === others.length) return true;
     if (complete === asked && !hasForgotten && this.canSpare(tree, others.length - asked))
       return true;
-    return complete >= witnessesNeeded(others.length, hasForgotten);
+    return complete >= needed;
   }
 
   /**
@@ -381,9 +389,11 @@ export class AntiEntropy implements Mechanism {
 
   /** Serving replicas know the GC floor. Without it, restored and new replicas exchange deleted keys unchecked. */
   private votersFirst({ partition, n }: TreeId, peers: readonly NodeId[]): NodeId[] {
-    const { view } = this.node;
+    const { view, cluster } = this.node;
     const voters = view.owners(partition, n).filter((id) => view.isServing(id));
-    return peers.toSorted((a, b) => Number(voters.includes(b)) - Number(voters.includes(a)));
+    return cluster.aside
+      .byCause(peers)
+      .toSorted((a, b) => Number(voters.includes(b)) - Number(voters.includes(a)));
   }
 
   /** The trees of these partitions, each with its other replicas, whether up or down. */

@@ -40,7 +40,7 @@ import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import { isDigest, isDigestOf } from "./record-digest.ts";
 import { PAGE_BYTES_MAX, trimmed } from "./scan-answer.ts";
 import { type ScanPlan, ScanSource, isEmptyRange } from "./scan-source.ts";
-import { canReach, isLastChoice } from "../../local/node/peer-choice.ts";
+import { canReach, choiceRankOf } from "../../local/node/peer-choice.ts";
 
 export const BUFFERED_BYTES_MAX = 8 * 1024 * 1024;
 const PAGE_BYTES_MIN = 4096;
@@ -116,7 +116,7 @@ export class ClusterScan implements KeyScan {
       view,
       this.copies,
       (node) => this.mayAsk(node),
-      (node) => isLastChoice(this.plan.local, node),
+      (node) => choiceRankOf(this.plan.local, node),
     );
     this.hasGap ||= !coverage.partial.isEmpty || !coverage.missing.isEmpty;
     this.addSources(coverage.nodes, range);
@@ -373,7 +373,7 @@ export class ClusterScan implements KeyScan {
       partitions: source.partitions.members(),
       copies: 1,
       mayAsk: (node, partition) => this.mayAsk(node) && !this.isSource(node, partition),
-      isLastChoice: (node) => isLastChoice(this.plan.local, node),
+      rankOf: (node) => choiceRankOf(this.plan.local, node),
     });
   }
 

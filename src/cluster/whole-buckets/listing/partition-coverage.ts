@@ -35,7 +35,8 @@ export interface CoverageWanted {
   readonly copies: number;
   /** Filters the serving replicas. */
   readonly mayAsk: (node: NodeId, partition: number) => boolean;
-  readonly isLastChoice?: (node: NodeId) => boolean;
+  /** A node is chosen only if none of a lower rank can help. */
+  readonly rankOf?: (node: NodeId) => number;
 }
 
 interface KeptCoverage {
@@ -51,18 +52,18 @@ export function coverByQuorum(
   view: ClusterView,
   n: ReplicaCount,
   mayAsk: (node: NodeId) => boolean,
-  isLastChoice: (node: NodeId) => boolean = () => false,
+  rankOf: (node: NodeId) => number = () => 0,
 ): Coverage {
   let exceptions = "";
   for (const node of view.planned.keys())
     if (!view.isServing(node) || !mayAsk(node)) exceptions += `-${node}`;
-    else if (isLastChoice(node)) exceptions += `?${node}`;
+    else if (rankOf(node) > 0) exceptions += `?${node}:${rankOf(node)}`;
   const byCopies = keptByView.getOrInsertComputed(view, () => new Map());
   const kept = byCopies.get(n);
   if (kept?.exceptions === exceptions) return kept.coverage;
   const copies = Math.floor(view.effectiveN(n) / 2) + 1;
   const partitions = PartitionSet.all(view.layout.q).members();
-  const coverage = cover(view, { n, partitions, copies, mayAsk, isLastChoice });
+  const coverage = cover(view, { n, partitions, copies, mayAsk, rankOf });
   byCopies.set(n, { exceptions, coverage });
   return coverage;
 }
@@ -70,12 +71,10 @@ export function coverByQuorum(
 export function cover(view: ClusterView, wanted: CoverageWanted): Coverage {
   const search = new CoverSearch(view, wanted);
   const nodes: CoveringNode[] = [];
-  const last = new Set(search.helps.keys().filter((node) => wanted.isLastChoice?.(node)));
-  const next = (): NodeId | undefined => search.mostHelpful(last) ?? search.mostHelpful();
-  let chosen = search.helps.has(view.self) ? view.self : next();
+  let chosen = search.helps.has(view.self) ? view.self : search.mostHelpful();
   while (chosen !== undefined) {
     nodes.push({ node: chosen, partitions: search.choose(chosen) });
-    chosen = next();
+    chosen = search.mostHelpful();
   }
   return { nodes, ...search.shortage() };
 }
@@ -83,13 +82,14 @@ export function cover(view: ClusterView, wanted: CoverageWanted): Coverage {
 class CoverSearch {
   /** For each node not yet chosen, the number of its partitions that still need a replica. */
   readonly helps = new Map<NodeId, number>();
+  private readonly ranks = new Map<NodeId, number>();
   private readonly partitionCount: number;
   private readonly copies: number;
   /** The eligible replicas of each partition. */
   private readonly owners = new Map<number, readonly NodeId[]>();
   private readonly shortOf = new Map<number, number>();
 
-  constructor(view: ClusterView, { n, partitions, copies, mayAsk }: CoverageWanted) {
+  constructor(view: ClusterView, { n, partitions, copies, mayAsk, rankOf }: CoverageWanted) {
     this.partitionCount = view.layout.q;
     this.copies = copies;
     const isServing = new Map<NodeId, boolean>();
@@ -102,17 +102,21 @@ class CoverSearch {
       this.shortOf.set(partition, copies);
       for (const owner of owners) this.helps.set(owner, (this.helps.get(owner) ?? 0) + 1);
     }
+    for (const node of this.helps.keys()) this.ranks.set(node, rankOf?.(node) ?? 0);
   }
 
-  /** The first of the nodes that cover the most partitions, or `undefined` if none covers any. */
-  mostHelpful(except?: ReadonlySet<NodeId>): NodeId | undefined {
+  /** The first of the nodes of the lowest rank that cover the most partitions, or `undefined` if none covers any. */
+  mostHelpful(): NodeId | undefined {
     let best: NodeId | undefined;
     let most = 0;
-    for (const [node, count] of this.helps)
-      if (count > most && except?.has(node) !== true) {
-        best = node;
-        most = count;
-      }
+    let lowest = Infinity;
+    for (const [node, count] of this.helps) {
+      const rank = this.ranks.get(node)!;
+      if (count === 0 || rank > lowest || (rank === lowest && count <= most)) continue;
+      best = node;
+      most = count;
+      lowest = rank;
+    }
     return best;
   }
 
