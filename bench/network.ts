@@ -5,7 +5,7 @@
  *   --only hutch,base,etcd also `etcd-follower`, and `mixed` or `mixed-sick`, whose first or sick node runs the base
  *   --base 9848517         a commit or a checkout
  *   --checkout DIR         runs in place of this checkout
- *   --kinds put,incr       of `network/plan.ts`; without it, all but `put-keyed` and `hot-incr`
+ *   --kinds put,incr       of `network/plan.ts`; without it, all but `put-keyed`, `hot-incr` and `few-incr`
  *   --nodes 3              in three zones; 6 for the fault of a zone
  *   --round-trips 2        between healthy nodes, in ms; a list gives a run for each
  *   --rate 20              calls a second of each kind

@@ -103,6 +103,8 @@ export function hutchKind(plain: PlainBucket, client: HutchClient): Kind {
     "client-update": () => writes((key, value) => texts.update(key, () => value), readBack),
     "put-keyed": () => writes(putKeyed, readBack),
     "hot-incr": () => incr(1),
+    // The sick node probably coordinates one of these counters.
+    "few-incr": () => incr(7),
   };
   return makers[plain.name]();
 }

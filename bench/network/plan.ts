@@ -14,7 +14,7 @@ export const USUAL_KINDS = [
   "client-patch",
   "client-update",
 ] as const;
-export const KINDS = [...USUAL_KINDS, "put-keyed", "hot-incr"] as const;
+export const KINDS = [...USUAL_KINDS, "put-keyed", "hot-incr", "few-incr"] as const;
 export type KindName = (typeof KINDS)[number];
 
 export const ZONE_COUNT = 3;
