@@ -22,6 +22,7 @@ import { formatAddress } from "../config/setting-kinds.ts";
 import type { ClusterNode } from "../cluster/cluster-node.ts";
 import { type Node, startNode } from "../node.ts";
 import type { PeerPorts, PeerAddress } from "../ports/transport.ts";
+import { DiskError } from "../ports/disk.ts";
 import { SimCrash } from "../simulated-world/crash.ts";
 import type { PowerLossProfile } from "../simulated-world/disk-power-loss.ts";
 import { seededEndOfTurn } from "../simulated-world/end-of-turn.ts";
@@ -209,8 +210,9 @@ export class SimCluster {
       await node.drain();
       await node.close();
     } catch (thrown) {
-      // The process was killed during its shutdown, which its machine has recorded.
-      if (!(thrown instanceof SimCrash)) throw thrown;
+      // A kill is recorded by its machine. A disk error ends the process, and needs an injected fault as its excuse.
+      if (thrown instanceof DiskError) this.failed(index, life, thrown);
+      else if (!(thrown instanceof SimCrash)) throw thrown;
     }
     if (this.lives[index] === life) this.crash(index);
   }

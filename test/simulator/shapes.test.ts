@@ -79,3 +79,7 @@ test("a client brings back the context of an only replica that was removed by fo
 test("the write that brings back such a context is lost with a later disk", () => {
   expect(runPlan(drawStrainedPlan(150646576, { distanceMs: 20 })).story).toBe("");
 });
+
+test("a sync fails during the shutdown of a node that has left", () => {
+  expect(runPlan(drawStrainedPlan(537374637, { distanceMs: 4 })).story).toBe("");
+});
