@@ -1,6 +1,12 @@
 /** Faults that need a second event, or a cluster of a certain shape. */
 import { test } from "bun:test";
-import { SECOND_FAULT_SCENARIOS } from "../support/scenarios/second-fault-run.ts";
+import {
+  SECOND_FAULT_SCENARIOS,
+  lateWriteIsWatched,
+} from "../support/scenarios/second-fault-run.ts";
 
 for (const [seed, [title, run]] of SECOND_FAULT_SCENARIOS.entries())
   test(title, () => void run(seed));
+
+test("a late write reaches the connected watcher long after its arrival", () =>
+  lateWriteIsWatched(397805500));

@@ -1,4 +1,5 @@
 /** Faults that need a second event, or a cluster of a certain shape. Each scenario throws what is wrong. */
+import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Effects } from "../../../src/gossip/effects.ts";
 import { MemberStates } from "../../../src/gossip/member-states.ts";
@@ -186,8 +187,8 @@ function watch(sim: SimCluster, index: number, query = ""): () => string {
   return () => told;
 }
 
-/** One watcher stays connected. The other resumes when the horizon has passed the late write. */
-function lateWriteIsWatched(seed: number): void {
+/** One watcher stays connected. Others resume from before the late write's arrival, once the horizon has passed it. */
+export function lateWriteIsWatched(seed: number): void {
   const run = new OutageCluster("watched", 5, { seed });
   const { cluster } = run;
   const majority = cluster.ownersOf("plain", "late");
@@ -203,14 +204,26 @@ function lateWriteIsWatched(seed: number): void {
   cluster.world.run(2 * GC_DELAY_MS);
   cluster.heal();
   let sinceMs = local.nowMs();
+  const { internalKey } = local.buckets.placeOf(local.buckets.get("plain"), utf8("late"));
+  const hasArrived = (at: number) => cluster.node(at).inside.store.get(internalKey) !== undefined;
   const hasPassed = (): boolean => {
-    if (!connected().includes('"late"')) sinceMs = local.nowMs() - 500;
+    if (!majority.some(hasArrived)) sinceMs = local.nowMs();
     return majority.every((at) => cluster.clusterOf(at).local.time.horizon.reachedMs > writtenMs);
   };
   cluster.waitFor("the horizon passes the write", hasPassed, 3 * GC_DELAY_MS);
   ensure(connected().includes('"late"'), "the connected watcher has missed the write");
-  const resumed = watch(cluster, near, `?since=${sinceMs}`)();
-  ensure(/"late"|too-old/.test(resumed), "the watcher that resumes has missed the write");
+  const lastId = [
+    ...connected()
+      .split('"late"')[0]
+      .matchAll(/"id":"(.*?)"/g),
+  ].at(-1)[1];
+  for (const since of [sinceMs, lastId]) {
+    const resumed = watch(cluster, near, `?since=${encodeURIComponent(since)}`)();
+    ensure(
+      /"late"|too-old/.test(resumed),
+      `the watcher that resumes at ${since} has missed the write`,
+    );
+  }
 }
 
 /** n1 starts alone and three days ahead, and is corrected when the others have started. */
