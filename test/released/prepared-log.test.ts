@@ -11,6 +11,7 @@ import { RELEASES } from "./releases.ts";
 import { testUnless } from "../harness/skips.ts";
 
 const KEYS = 30;
+const SPARE_BYTES = 1024;
 
 for (const release of RELEASES.map((path) => basename(path)))
   testUnless(lackingHistory(release))(`${release} has every write of a node that was killed`, () =>
@@ -23,15 +24,20 @@ for (const release of RELEASES.map((path) => basename(path)))
         await cluster.kill(0, "SIGTERM");
         program = ROOT;
         await cluster.restart(0, ["--table-version", "1"]);
-        for (let at = 0; at < KEYS; at++)
-          expect((await fetch(url(at), { method: "PUT", body: `v${at}` })).status).toBe(204);
-        await cluster.kill(0, "SIGKILL");
         const disk = new BunDisk(cluster.dataDir(0));
-        const { bytes, soundEnd } = readLog(disk, filesOf(disk, "wal").at(-1)!.name);
-        expect(bytes.length).toBeGreaterThan(soundEnd);
+        const zeroCount = (): number => {
+          const { bytes, soundEnd } = readLog(disk, filesOf(disk, "wal").at(-1)!.name);
+          return bytes.length - soundEnd;
+        };
+        let count = 0;
+        // The mark after a commit may use up the last zeros, and prepares no new ones.
+        for (; count < KEYS || (count < 2 * KEYS && zeroCount() < SPARE_BYTES); count++)
+          expect((await fetch(url(count), { method: "PUT", body: `v${count}` })).status).toBe(204);
+        await cluster.kill(0, "SIGKILL");
+        expect(zeroCount()).toBeGreaterThan(0);
         program = released;
         await cluster.restart(0);
-        for (let at = 0; at < KEYS; at++)
+        for (let at = 0; at < count; at++)
           expect(await (await fetch(url(at))).text()).toBe(`v${at}`);
       } finally {
         await cluster.stop();
