@@ -43,6 +43,12 @@ export interface Doubt {
   readonly kind: "far-future" | "superseded" | "duplicate";
 }
 
+/** A probe has reached its member, but only by a repeated ping or through a helper. */
+export interface LostPings {
+  readonly member: NodeId;
+  readonly lost: "first" | "all";
+}
+
 /**
  * The result of one call of `Membership`: first the effects for the driver, then the datagrams that the call still has
  * to build.
@@ -60,6 +66,8 @@ export class Effects {
   accuser: NodeId | undefined = undefined;
   /** The member that has sent the current datagram, and whether it fails to open links to this node. */
   sender: { readonly id: NodeId; readonly cannotCall: boolean } | undefined = undefined;
+  /** The current datagram has ended a probe that lost pings. */
+  lostPings: LostPings | undefined = undefined;
   /** This node's record after a refutation. Handshakes must show it from now on. */
   refutedAs: MemberRecord | undefined = undefined;
 

@@ -401,7 +401,7 @@ export class Membership {
     if (kind === "ping") return this.#builder.sendTo(entry, "ack", effects, sequence, to);
     if (kind === "ping-request") this.#prober.help(entry, target, sequence, effects);
     else if (kind === "ack") this.#prober.hearAck(entry, sequence, effects);
-    else if (kind === "indirect-ack") this.#prober.hearIndirectAck(message);
+    else if (kind === "indirect-ack") this.#prober.hearIndirectAck(message, effects);
     const asks = entry.isBehind && effects.nowMs - entry.askedMs >= this.#intervalMs;
     if (asks) entry.askedMs = effects.nowMs;
     const owes = effects.owesRecord && this.#mayDefend(entry, effects);

@@ -8,10 +8,10 @@
  * A helper that cannot reach the target reports that, which distinguishes an isolated prober from a dead target
  * (Lifeguard).
  */
-import type { Effects } from "./effects.ts";
+import type { Effects, LostPings } from "./effects.ts";
 import type { MemberStates } from "./member-states.ts";
 import type { MessageBuilder } from "./message-builder.ts";
-import type { NodeId } from "./member.ts";
+import { type NodeId, generationOf } from "./member.ts";
 import type { Entry } from "./member-table.ts";
 import type { Message } from "./message.ts";
 
@@ -35,6 +35,8 @@ const SMALL_CLUSTER = 8;
 interface Probe {
   readonly entry: Entry;
   readonly sequence: number;
+  /** Repeated pings have their own number, so that an ack tells a lost ping from a late one. */
+  repeatSequence: number | undefined;
   /** The target's incarnation when it was probed. A later incarnation never received the probe. */
   readonly incarnation: number;
   /** The next time to ask helpers. */
@@ -123,6 +125,7 @@ export class Prober {
     this.#probes.push({
       entry,
       sequence,
+      repeatSequence: undefined,
       incarnation: entry.incarnation,
       askMs: nowMs + DIRECT_SHARE * unitMs,
       stepMs: AGAIN_SHARE * unitMs,
@@ -160,8 +163,10 @@ export class Prober {
       const letter = { kind: "ping-request", to, target: entry.id, sequence, receiver } as const;
       this.#builder.send(letter, effects);
     }
-    this.#builder.sendTo(entry, "ping", effects, sequence);
+    probe.repeatSequence ??= this.#nextSequence();
+    this.#builder.sendTo(entry, "ping", effects, probe.repeatSequence);
     // A node whose name still resolves to its former address would otherwise have to refute in every interval.
+    // That is no packet loss, so this ping has the first number.
     const { heardFrom, record } = entry;
     if (heardFrom !== undefined && heardFrom !== record.peerAddress)
       this.#builder.sendTo(entry, "ping", effects, sequence, heardFrom);
@@ -177,9 +182,13 @@ export class Prober {
     if (helperCount > 0 && !hasAnswer) this.#states.health.worsen();
   }
 
-  #succeed(probe: Probe): void {
+  #succeed(probe: Probe, lost: LostPings["lost"] | undefined, effects: Effects): void {
+    const { entry, incarnation } = probe;
     this.#end(probe);
     this.#states.health.improve();
+    // A process that has started meanwhile was not there for the first ping.
+    if (lost !== undefined && generationOf(incarnation) === generationOf(entry.incarnation))
+      effects.lostPings = { member: entry.id, lost };
   }
 
   #end(probe: Probe): void {
@@ -207,21 +216,26 @@ export class Prober {
 
   hearAck(entry: Entry, sequence: number, effects: Effects): void {
     const probe = this.#find(sequence, entry.id);
-    if (probe !== undefined) return this.#succeed(probe);
+    if (probe !== undefined)
+      return this.#succeed(probe, sequence === probe.sequence ? undefined : "first", effects);
     const at = this.#relays.findIndex(
       (relay) => relay.sequence === sequence && relay.target === entry.id,
     );
     if (at >= 0) this.#answerRelay(this.#relays.splice(at, 1)[0]!, true, effects);
   }
 
-  hearIndirectAck({ sequence, target, isReached }: Message): void {
+  hearIndirectAck({ sequence, target, isReached }: Message, effects: Effects): void {
     const probe = this.#find(sequence, target);
     if (probe === undefined) return;
-    if (isReached) this.#succeed(probe);
+    if (isReached) this.#succeed(probe, "all", effects);
     else probe.hasAnswer = true;
   }
 
   #find(sequence: number, target: NodeId): Probe | undefined {
-    return this.#probes.find((probe) => probe.sequence === sequence && probe.entry.id === target);
+    return this.#probes.find(
+      (probe) =>
+        probe.entry.id === target &&
+        (probe.sequence === sequence || probe.repeatSequence === sequence),
+    );
   }
 }

@@ -52,6 +52,7 @@ import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { RELAY_BUGS } from "./relay-bugs.ts";
 import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
+import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -112,6 +113,7 @@ export const OWN_RUN_NAMES = [
   "relays",
   "second troubles",
   "stalls",
+  "idle faults",
   "failover rules",
   "slow node",
   "damaged replica",
@@ -846,6 +848,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...NETWORK_BUGS,
   ...RELAY_BUGS,
   ...SECOND_TROUBLE_BUGS,
+  ...IDLE_FAULT_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,

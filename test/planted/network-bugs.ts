@@ -130,7 +130,7 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "far-lease-never-lapses",
     "A lease is renewed without writes.",
     "membership/slow-nodes",
-    "sentMs - asked.lateMs < LATE_FOR_MS",
+    "sentMs - Math.max(asked.lateMs, asked.lossMs) < LATE_FOR_MS",
     "true",
   ),
   bug(

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
 import { HEALTH_RULE_SCENES } from "../support/scenarios/health-rule-scenes.ts";
+import { IDLE_FAULT_SCENES } from "../support/scenarios/idle-fault-scenes.ts";
 import { RELAY_SCENES } from "../support/scenarios/relay-scenes.ts";
 import { SECOND_TROUBLE_SCENES } from "../support/scenarios/second-trouble-scenes.ts";
 import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/scenarios/sick-cluster.ts";
@@ -43,6 +44,8 @@ test.each(Object.keys(SICK_NODE_SCENES))("%s", (name) => SICK_NODE_SCENES[name](
 test.each(Object.keys(HEALTH_RULE_SCENES))("rule: %s", (name) => HEALTH_RULE_SCENES[name]());
 
 test.each(Object.keys(RELAY_SCENES))("relay: %s", (name) => RELAY_SCENES[name]());
+
+test.each(Object.keys(IDLE_FAULT_SCENES))("idle: %s", (name) => IDLE_FAULT_SCENES[name]());
 
 test.each(Object.keys(SECOND_TROUBLE_SCENES))("beside a lossy node: %s", (name) =>
   SECOND_TROUBLE_SCENES[name](),

@@ -17,7 +17,7 @@ import { DELAY } from "../peers/health/link-delay.ts";
 const FORMAT = 1;
 
 const question = struct({
-  /** The caller's `Condition`. It omits its network if no write of its own has been late lately. */
+  /** The caller's `Condition`. It omits its network without a recent late write or lost ping. */
   ownMs: whole,
   network: optional(DELAY),
   lossPercent: optional(whole),

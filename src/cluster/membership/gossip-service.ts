@@ -9,7 +9,7 @@
  */
 import { messageOf } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
-import type { Doubt, Effects, MemberChange } from "../../gossip/effects.ts";
+import type { Doubt, Effects, LostPings, MemberChange } from "../../gossip/effects.ts";
 import {
   NO_ADDRESS,
   type NamedMember,
@@ -181,6 +181,13 @@ export class GossipService {
     const effects = this.membership.receive(bytes, from, this.#nowMs());
     this.#carryOut(effects);
     if (effects.sender !== undefined) this.#checkLinks(effects.sender);
+    if (effects.lostPings !== undefined) this.#noteLoss(effects.lostPings);
+  }
+
+  /** Without calls, only the probes show a lossy member or a broken pair. */
+  #noteLoss({ member, lost }: LostPings): void {
+    if (lost === "all") this.#peers.checkIdleLink(member);
+    this.#node.events.pingLost.tell(member);
   }
 
   #checkLinks({ id, cannotCall }: NonNullable<Effects["sender"]>): void {

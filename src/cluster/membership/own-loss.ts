@@ -2,7 +2,7 @@
  * Measures the packet loss of this node's network, by echoes to a few neighbours. TCP hides a loss of some percent
  * behind quick retransmissions, and stalls too seldom for the calls to prove it. Each such stall can still fail writes.
  *
- * A survey runs only on demand, after a late write, and its cost does not grow with the cluster.
+ * A survey runs only on demand, after a late write or a lost ping, and its cost does not grow with the cluster.
  */
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";

@@ -11,6 +11,7 @@ import {
   type Delay,
   FAILING_TAIL_MS,
   IN_USE_MS,
+  NO_DELAY,
   bestOf,
   worseOf,
 } from "../peers/health/link-delay.ts";
@@ -54,18 +55,19 @@ export class OwnNetwork {
       this.#reports.set(from, { delay, atMs: this.#node.clock.monoMs() });
   }
 
-  /** The network is at least this bad; `undefined` without a link in use. */
+  /** The network is at least this bad; `undefined` while this node joins. */
   get proven(): Delay | undefined {
     const { clock, peers, view } = this.#node;
     if (view.isChanging && !view.readLayout.members.some(({ id }) => id === view.self))
       this.#joiningMs = clock.monoMs();
     if (clock.monoMs() - this.#joiningMs < IN_USE_MS) return undefined;
-    return this.#best((node) => {
+    const best = this.#best((node) => {
       const own = peers.delayOf(node)?.proven;
       const report = this.#reports.get(node);
       if (report === undefined || clock.monoMs() - report.atMs > IN_USE_MS) return own;
       return worseOf(own ?? report.delay, report.delay);
     });
+    return best ?? NO_DELAY;
   }
 
   /** The network is at most this bad without `peer`; `undefined` if no other neighbour responds. */
@@ -85,15 +87,19 @@ export class OwnNetwork {
     return echo && { distanceMs: clock.monoMs() - sentMs, tailMs: FAILING_TAIL_MS / WORSE_RATIO };
   }
 
-  /** The neighbours take turns. Those that are lossy or very slow would tell nothing about this node. */
+  /**
+   * The neighbours take turns, and very slow ones are spared. Lossy ones come last: if one has healed, it may be the
+   * only proof that a new loss is not this node's.
+   */
   #nextEchoed(count: number, except?: NodeId): NodeId[] {
     const { versions, aside } = this.#node.cluster;
-    const isFit = (node: NodeId): boolean =>
-      node !== except &&
-      has(versions.of(node), "networkLeases") &&
-      (aside.leaseOf(node)?.delayMs ?? 0) < ECHO_WAIT_MS_MAX;
-    const fit = this.#neighbours().filter(isFit).toArray();
-    return fit.slice(0, count).map(() => fit[this.#echoCount++ % fit.length]!);
+    const able = this.#neighbours()
+      .filter((node) => node !== except && has(versions.of(node), "networkLeases"))
+      .toArray();
+    const fit = able.filter((node) => (aside.leaseOf(node)?.delayMs ?? 0) < ECHO_WAIT_MS_MAX);
+    const next = fit.slice(0, count).map(() => fit[this.#echoCount++ % fit.length]!);
+    const lossy = able.filter((node) => aside.isLossy(node) && !next.includes(node));
+    return [...next, ...lossy].slice(0, count);
   }
 
   #best(delayOf: (node: NodeId) => Delay | undefined): Delay | undefined {

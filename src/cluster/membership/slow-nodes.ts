@@ -2,6 +2,7 @@
  * Asks a node that is slow, far or lossy to stand aside (docs/decisions/failures.md#slow-nodes).
  *
  *   a reply to a write is late     ask that node, with this node's own delay and that of its network
+ *   a ping of gossip is lost       the same, so that the first writes after an idle time avoid a lossy node
  *   that node is much worse        it finishes its coordinated writes and grants a lease (`own-lease.ts`)
  *   while it stays so              the caller renews the lease
  *
@@ -45,14 +46,20 @@ const RETRY_MS = 100;
 export const ASKED_MAX = 16;
 /** The requests to a node whose link stalls, but which grants no lease. The next late reply starts over. */
 const FIRST_REQUESTS_MAX = 8;
-/** The network is a reason for a lease for this long after a late write. */
+/** The network is a reason for a lease for this long after a late write or a sign of loss. */
 const LATE_FOR_MS = 10_000;
+/** A node is asked for this long after a sign of loss, so that the echoes of both nodes can end. */
+const SURVEY_MS = 3000;
+/** After a sign of loss has led to no lease, lost pings are ignored for this long. Every network loses a few. */
+const PINGS_IGNORED_MS = 60_000;
 /** The caller shortens its lease by more than two clocks drift apart. */
 const MARGIN_MS = 50;
 
 interface Asked {
   /** When its reply to a write was last late. */
   lateMs: number;
+  /** When it last lost a ping, or reported lost echoes without granting a lease. */
+  lossMs: number;
   /** It has sent a revocation since the last request, which may have overtaken the response. */
   hasRevoked: boolean;
 }
@@ -77,6 +84,7 @@ export class SlowNodes implements Mechanism {
   /** At most one for each member. */
   readonly #asked = new Map<NodeId, Asked>();
   #firstRequestCount = 0;
+  #pingsIgnoredUntilMs = -Infinity;
   #isStopped = false;
 
   constructor(node: LocalNode, delay: OwnDelay, calls: DatagramCalls) {
@@ -86,6 +94,7 @@ export class SlowNodes implements Mechanism {
     this.#network = new OwnNetwork(node, calls, delay);
     this.#lease = new OwnLease(node, delay, this.#network);
     calls.answer = (body, from) => this.#answer(body, from);
+    node.events.pingLost.on((peer) => this.#lostPing(peer));
   }
 
   async #answer(body: Uint8Array, from: NodeId): Promise<Uint8Array> {
@@ -113,11 +122,26 @@ export class SlowNodes implements Mechanism {
 
   /** The peer's reply to a write was late or missing. */
   wasLate(peer: NodeId): void {
+    this.#noteSign(peer, "lateMs");
+  }
+
+  #lostPing(peer: NodeId): void {
+    const { clock, cluster } = this.#node;
+    if (clock.monoMs() < this.#pingsIgnoredUntilMs && !cluster.aside.has(peer)) return;
+    if (has(cluster.versions.of(peer), "networkLeases")) this.#noteSign(peer, "lossMs");
+  }
+
+  #noteSign(peer: NodeId, sign: "lateMs" | "lossMs"): void {
     const { clock, logger, view } = this.#node;
     const known = this.#asked.get(peer);
-    if (known !== undefined) return void (known.lateMs = clock.monoMs());
+    if (known !== undefined) return void (known[sign] = clock.monoMs());
     if (this.#isStopped || this.#firstRequestCount >= ASKED_MAX || !view.isUp(peer)) return;
-    const asked = { lateMs: clock.monoMs(), hasRevoked: false };
+    const asked = {
+      lateMs: -Infinity,
+      lossMs: -Infinity,
+      [sign]: clock.monoMs(),
+      hasRevoked: false,
+    };
     this.#asked.set(peer, asked);
     void unattended(logger, "slow_node_not_asked", () =>
       this.#holdLease(peer, asked).finally(() => this.#asked.delete(peer)),
@@ -131,11 +155,13 @@ export class SlowNodes implements Mechanism {
       for (let count = 0; count < FIRST_REQUESTS_MAX && !this.#isStopped; count++) {
         await this.#ask(peer, asked);
         await clock.sleep(ASK_EVERY_MS);
-        if (!this.#maySoonStandAside(peer)) break;
+        if (!this.#maySoonStandAside(peer, asked)) break;
       }
     } finally {
       this.#firstRequestCount--;
     }
+    if (asked.lossMs > -Infinity && !cluster.aside.has(peer))
+      this.#pingsIgnoredUntilMs = clock.monoMs() + PINGS_IGNORED_MS;
     for (; !this.#isStopped; await clock.sleep(this.#pauseMs(peer))) {
       const lease = cluster.aside.leaseOf(peer);
       if (lease === undefined) return;
@@ -145,10 +171,11 @@ export class SlowNodes implements Mechanism {
   }
 
   /** A verdict on a network takes seconds, and writes that avoid a failing link prompt no further request. */
-  #maySoonStandAside(peer: NodeId): boolean {
-    const { cluster, peers, view } = this.#node;
+  #maySoonStandAside(peer: NodeId, { lossMs }: Asked): boolean {
+    const { clock, cluster, peers, view } = this.#node;
     if (cluster.aside.has(peer) || !view.isUp(peer)) return false;
     if (!has(cluster.versions.of(peer), "networkLeases")) return false;
+    if (clock.monoMs() - lossMs < SURVEY_MS) return true;
     return (peers.delayOf(peer)?.possible.tailMs ?? 0) >= LOSSY_TAIL_MS;
   }
 
@@ -163,13 +190,18 @@ export class SlowNodes implements Mechanism {
     const generation = (): number => generationOf(this.#node.view.incarnationOf(peer));
     const askedGeneration = generation();
     const sentMs = clock.monoMs();
+    const isSuspect = sentMs - Math.max(asked.lateMs, asked.lossMs) < LATE_FOR_MS;
     asked.hasRevoked = false;
     const granted = has(cluster.versions.of(peer), "networkLeases")
-      ? await this.#askByDatagram(peer, sentMs - asked.lateMs < LATE_FOR_MS)
+      ? await this.#askByDatagram(peer, isSuspect)
       : await this.#askOnLink(peer);
     if (granted === undefined || generation() !== askedGeneration) return;
     const { leaseMs, hasDoubts, losesPackets, ...verdict } = granted;
-    if (losesPackets === true) this.#network.surveyLoss("whole");
+    if (isSuspect && losesPackets === true) {
+      // A lease must not renew itself, or all of its holders would send echoes as long as any loss lasts.
+      if (leaseMs === 0) asked.lossMs = clock.monoMs();
+      this.#network.surveyLoss("whole");
+    }
     cluster.aside.set(peer, {
       ...verdict,
       untilMs: sentMs + leaseMs - MARGIN_MS,
@@ -178,8 +210,8 @@ export class SlowNodes implements Mechanism {
     });
   }
 
-  async #askByDatagram(peer: NodeId, isLate: boolean): Promise<Granted | undefined> {
-    const network = isLate ? await this.#network.possibleWithout(peer) : undefined;
+  async #askByDatagram(peer: NodeId, isSuspect: boolean): Promise<Granted | undefined> {
+    const network = isSuspect ? await this.#network.possibleWithout(peer) : undefined;
     const link = this.#node.peers.delayOf(peer)?.proven;
     const { lossPercent } = this.#network;
     const question = LEASE_QUESTION.encode({ ownMs: this.#ownMs, network, lossPercent, link });

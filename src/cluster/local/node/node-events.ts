@@ -35,6 +35,8 @@ export class NodeEvents {
   readonly accused = new Signal<NodeId>();
   /** This node hears the other members, but most links with them cannot be opened. */
   readonly linksBroken = new Signal();
+  /** A ping to a member that is alive was lost, or its ack. */
+  readonly pingLost = new Signal<NodeId>();
   /** A member has responded to a question of this syncing node, which was sent at that monotonic time. */
   readonly responded = new Signal<{ readonly member: NodeId; readonly askedMs: number }>();
   /** A replica did not acknowledge a write of this key. It is sent the state of the key later. */
