@@ -12,6 +12,7 @@
  *   --seconds 10           of the phase after the onset
  *   --healthy 10           seconds before the fault; as `--seconds` without it
  *   --onset 10             the first seconds of the fault, which are reported apart
+ *   --idle-onset           no call begins in those seconds
  *   --rounds 1             each with a new cluster; the contestants take turns
  *   --out DIR              for the logs of the nodes, and each result as JSON
  *
@@ -55,6 +56,7 @@ const { values: options } = parseArgs({
     seconds: { type: "string", default: "10" },
     healthy: { type: "string" },
     onset: { type: "string", default: "10" },
+    "idle-onset": { type: "boolean", default: false },
     rounds: { type: "string", default: "1" },
     out: { type: "string", default: join(".hutch", "network") },
   },
@@ -73,6 +75,7 @@ const pace = {
   settledSeconds: positive("seconds", options.seconds),
   healthySeconds: positive("healthy", options.healthy ?? options.seconds),
   onsetSeconds: positive("onset", options.onset),
+  isOnsetIdle: options["idle-onset"],
 };
 const whyNot = await whyNoBadNetwork();
 if (whyNot !== undefined) refuse(`Cannot make a bad network: ${whyNot}`);

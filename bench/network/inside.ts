@@ -11,6 +11,8 @@ import { EtcdStore, HutchStore } from "./stores.ts";
 const WARMUP_CALLS = 4000;
 /** The open loop runs this long before its calls count. */
 const LEAD_SECONDS = 2;
+/** Before an idle onset, the calls end this early, so that none meets the fault. */
+const DRAIN_MS = 500;
 
 const plan: Plan = JSON.parse(process.argv[2]!);
 const directory = process.argv[3]!;
@@ -53,6 +55,10 @@ function note(kind: string, failure: Sample["failure"]): void {
   if (failure && !notes.has(title)) notes.set(title, failure.message);
 }
 
+function isIdleAt(dueMs: number): boolean {
+  return plan.isOnsetIdle === true && dueMs >= faultAtMs - DRAIN_MS && dueMs < settledAtMs;
+}
+
 function phasesOf(samples: readonly Sample[]): Result["kinds"][string] {
   const phaseOf = ({ dueMs }: Sample): Phase =>
     dueMs < faultAtMs ? "healthy" : dueMs < settledAtMs ? "onset" : "settled";
@@ -77,7 +83,7 @@ const idleMs = (): number => cpus().reduce((sum, core) => sum + core.times.idle,
 const [startMs, idleBeforeMs] = [performance.now(), idleMs()];
 const faultEpochMs = Date.now() + faultAtMs;
 const [samples] = await Promise.all([
-  openLoop(kinds, { firstIndex, callCount, ratePerSecond }),
+  openLoop(kinds, { firstIndex, callCount, ratePerSecond, isIdleAt }),
   strike(),
 ]);
 notes.set("idle cores", ((idleMs() - idleBeforeMs) / (performance.now() - startMs)).toFixed(2));

@@ -31,11 +31,13 @@ export interface Schedule {
   /** Of each kind. */
   readonly callCount: number;
   readonly ratePerSecond: number;
+  /** No call begins at these times. */
+  readonly isIdleAt?: (dueMs: number) => boolean;
 }
 
 export async function openLoop(
   kinds: readonly (readonly [string, Kind])[],
-  { firstIndex, callCount, ratePerSecond }: Schedule,
+  { firstIndex, callCount, ratePerSecond, isIdleAt }: Schedule,
 ): Promise<Sample[]> {
   const samples: Promise<Sample>[] = [];
   const startMs = performance.now();
@@ -43,6 +45,7 @@ export async function openLoop(
   for (let index = 0; index < callCount; index++)
     for (const [place, [kind, calls]] of kinds.entries()) {
       const dueMs = (1000 * (index + place / kinds.length)) / ratePerSecond;
+      if (isIdleAt?.(dueMs)) continue;
       if (dueMs > nowMs()) await Bun.sleep(Math.ceil(dueMs - nowMs()));
       const sinceMs = Math.min(nowMs(), dueMs + TIMER_SLACK_MS);
       const ended = failureOf(calls.call(firstIndex + index));

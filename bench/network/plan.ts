@@ -34,6 +34,8 @@ export interface Plan {
   readonly ratePerSecond: number;
   readonly healthySeconds: number;
   readonly onsetSeconds: number;
+  /** The nodes have to find the fault without calls. */
+  readonly isOnsetIdle?: boolean;
   readonly settledSeconds: number;
   /** etcd gets TLS and a token, which hutch always has. */
   readonly isEtcdSecure?: boolean;
