@@ -25,8 +25,8 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "lossy-lease-renewed-late",
     "The lease of a suspected lossy node is too old to spare it a lookup.",
     "membership/slow-nodes",
-    "UNSTEADY_RENEWAL_MS = 250",
-    "UNSTEADY_RENEWAL_MS = 1000",
+    "LOSSY_RENEWAL_MS = 350",
+    "LOSSY_RENEWAL_MS = 1000",
   ),
   ruleBug(
     "brief-wait-hides-loss",

@@ -26,6 +26,10 @@ test.each(sliced(GRAY_FAILURES, ["25 % loss"]))(
   (failure) => expect(runBesideSick(335136158, failure, 6)).toBe(""),
 );
 
+test("a lease whose renewal was repeated often is still recent at a change of members", () => {
+  expect(runBesideSick(235890031, "25 % loss")).toBe("");
+});
+
 test("a node that only relays to a sick zone learns of its leases", () => {
   expect(runBesideSick(119393749, "wrong MTU", 6)).toBe("");
 });

@@ -36,7 +36,7 @@ const ASK_EVERY_MS = 1000;
 /** The lease of a node that is only far is renewed when this much of it is left, because a whole zone may have one. */
 const FAR_RENEWAL_MS = 10_000;
 /** Gossip often suspects a lossy node, and after such a change only a recent lease spares it the lookup of retries. */
-const UNSTEADY_RENEWAL_MS = 250;
+const LOSSY_RENEWAL_MS = 350;
 const ASK_TIMEOUT_MS = 3000;
 /** The wait before a datagram is repeated, by the cause that is known. A slow node would only get more work. */
 const REPEAT_MS = { none: 300, slow: 1500, far: 500, lossy: 100 } as const;
@@ -162,11 +162,14 @@ export class SlowNodes implements Mechanism {
     }
     if (asked.lossMs > -Infinity && !cluster.aside.has(peer))
       this.#pingsIgnoredUntilMs = clock.monoMs() + PINGS_IGNORED_MS;
-    for (; !this.#isStopped; await clock.sleep(this.#pauseMs(peer))) {
+    while (!this.#isStopped) {
       const lease = cluster.aside.leaseOf(peer);
       if (lease === undefined) return;
+      // A lease ages from its request on, however often that is repeated.
+      const pause = clock.sleep(lease.cause === "lossy" ? LOSSY_RENEWAL_MS : ASK_EVERY_MS);
       const isFresh = lease.untilMs - clock.monoMs() > FAR_RENEWAL_MS;
       if (lease.cause !== "far" || lease.hasDoubts || !isFresh) await this.#ask(peer, asked);
+      await pause;
     }
   }
 
@@ -177,12 +180,6 @@ export class SlowNodes implements Mechanism {
     if (!has(cluster.versions.of(peer), "networkLeases")) return false;
     if (clock.monoMs() - lossMs < SURVEY_MS) return true;
     return (peers.delayOf(peer)?.possible.tailMs ?? 0) >= LOSSY_TAIL_MS;
-  }
-
-  #pauseMs(peer: NodeId): number {
-    const { aside, steadiness } = this.#node.cluster;
-    const isUrgent = aside.causeOf(peer) === "lossy" && !steadiness.isSteady(this.#node.view);
-    return isUrgent ? UNSTEADY_RENEWAL_MS : ASK_EVERY_MS;
   }
 
   async #ask(peer: NodeId, asked: Asked): Promise<void> {

@@ -155,7 +155,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(outsider.local.cluster.aside.causeOf(sick.id), "lossy");
   },
 
-  "a far lease is renewed seldom, and a lossy one often while the members change"() {
+  "a far lease is renewed seldom, and a lossy one often"() {
     const [far, lossy] = ["far", "lossy"].map((cause) => {
       const cluster = new ScriptedCluster(3);
       const [asker, sick] = cluster.nodes;
@@ -163,7 +163,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       const { answer } = calls;
       let count = 0;
       calls.answer = (...question) => (count++, answer(...question));
-      asker.local.cluster.steadiness.isSteady = () => false;
       holdLease(sick, sick, cause);
       asker.local.peers.onLate(sick.id);
       cluster.pass(4000);
