@@ -10,6 +10,9 @@
  * nodes. Once all nodes have reported syncAck for a version, the older versions retire, because no node reads from them
  * or holds data that only they would find.
  *
+ * A node pushes only for the newest version, so its sync may skip others. Invariant: the least sync is no version that
+ * a report has skipped, because the replicas of that version lack its data (`maySync`).
+ *
  * A node has implicitly acknowledged and synced all versions before the first active one that contains it, because it
  * coordinated and stored nothing then. A joining node therefore does not move reads back to an older version. It must
  * report syncAck itself, because until then it reads from the oldest version that it knows. A permanently lost node
@@ -88,6 +91,24 @@ export class LayoutTrackers {
   /** The version that this node may report as its `syncAck`. */
   syncedByAll(): number {
     return this.least("sync");
+  }
+
+  /** The newest superseded layout at which the sync of some node stands; 0 for none. */
+  syncedBySome(): number {
+    const behind = this.behind("sync", this.newest.version);
+    return Math.max(0, ...behind.map((node) => this.syncedBy(node)));
+  }
+
+  /**
+   * False while the node would skip a layout at which another one stands. That one reports first, and no node arrives
+   * there later, because all have acknowledged the newest version.
+   */
+  maySync(node: string): boolean {
+    return this.syncedBy(node) >= this.syncedBySome();
+  }
+
+  private syncedBy(node: string): number {
+    return this.newestAmong(this.counted(node, "sync")).version;
   }
 
   /** The oldest layout that any node needs. Older ones may retire. */

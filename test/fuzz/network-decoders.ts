@@ -1,8 +1,9 @@
-/** The messages beside a sick node, and around a broken link. */
+/** The messages beside a sick node, around a broken link, and for retries after a move. */
 import fc from "fast-check";
 import { NOTICE } from "../../src/cluster/keys/request/early-responses.ts";
 import { LEASE_ANSWER, LEASE_QUESTION } from "../../src/cluster/membership/aside-messages.ts";
 import { CALL_CONTENT, CALL_DATAGRAM } from "../../src/cluster/membership/datagram-calls.ts";
+import { ATTEMPTS } from "../../src/cluster/membership/layout/hand-over-attempts.ts";
 import { ASIDE_CAUSES } from "../../src/cluster/peers/health/aside-verdict.ts";
 import {
   RELAYED_REPLY,
@@ -38,6 +39,20 @@ export const NETWORK_DECODERS = [
     "keys/request/early-responses.ts NOTICE",
     NOTICE,
     fc.record({ ticket: fc.nat(), reply: arbitraryReply }),
+  ),
+  row(
+    "moved idempotency entries",
+    "membership/layout/hand-over-attempts.ts ATTEMPTS",
+    ATTEMPTS,
+    fc.record({
+      partition: fc.nat(65_535),
+      attempts: fc.array(
+        fc.record({
+          digest: fc.uint8Array({ minLength: 16, maxLength: 16 }),
+          value: fc.uint8Array(),
+        }),
+      ),
+    }),
   ),
   row(
     "request for a lease",

@@ -52,6 +52,7 @@ import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { RELAY_BUGS } from "./relay-bugs.ts";
 import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
+import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
@@ -114,6 +115,7 @@ export const OWN_RUN_NAMES = [
   "second troubles",
   "stalls",
   "idle faults",
+  "handover gaps",
   "failover rules",
   "slow node",
   "damaged replica",
@@ -529,7 +531,7 @@ const FURTHER: readonly PlantedBug[] = [
     foundBy: "moving ring",
     edits: [
       {
-        file: "cluster/membership/layout/handover.ts",
+        file: "cluster/local/view/handover-targets.ts",
         find: "(isToAll || !reading.includes(target))",
         replace: "isToAll && !reading.includes(target)",
       },
@@ -849,6 +851,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...RELAY_BUGS,
   ...SECOND_TROUBLE_BUGS,
   ...IDLE_FAULT_BUGS,
+  ...HANDOVER_GAP_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,

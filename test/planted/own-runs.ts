@@ -33,6 +33,7 @@ import { runFullManifest } from "../support/scenarios/full-manifest-run.ts";
 import { runHasty } from "../support/scenarios/hasty-run.ts";
 import { runRelayScenes } from "../support/scenarios/relay-scenes.ts";
 import { runSecondTroubles } from "../support/scenarios/second-trouble-scenes.ts";
+import { runHandoverGaps } from "../support/scenarios/handover-gap-scenes.ts";
 import { runIdleFaults } from "../support/scenarios/idle-fault-scenes.ts";
 import { runHealthRules } from "../support/scenarios/health-rule-scenes.ts";
 import { runHorizon } from "../support/scenarios/horizon-run.ts";
@@ -187,6 +188,7 @@ export const OWN_RUNS = {
   "second troubles": () => runSecondTroubles(),
   stalls: (seed) => runStalls(seed),
   "idle faults": () => runIdleFaults(),
+  "handover gaps": () => runHandoverGaps(),
   "failover rules": () => runFailoverRules(),
   "slow node": (seed) => runSlowNode(seed),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),

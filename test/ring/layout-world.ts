@@ -35,6 +35,8 @@ export class LayoutWorld {
   readonly seen: LayoutState[];
   /** Whether versions are forced: made by whoever likes, without a vote. */
   readonly #isForced: boolean;
+  /** The layouts for which some node has not pushed, although it has synced a later one. */
+  readonly #skipped: number[] = [];
   #hlc = 0;
 
   constructor({ isForced }: { readonly isForced: boolean }) {
@@ -137,12 +139,21 @@ export class LayoutWorld {
     const { version } = node.state.newest;
     if (node.state.trackers.nodes.has(id)) {
       this.#become(node, node.state.report(id, { ack: version }));
-      if (node.state.trackers.ackedByAll() >= version)
-        this.#become(node, node.state.report(id, { sync: version }));
+      if (node.state.trackers.ackedByAll() >= version && node.state.trackers.maySync(id))
+        this.#sync(node, version);
       const syncAck = node.state.trackers.syncedByAll();
       this.#become(node, node.state.report(id, { syncAck }));
     }
+    if (!this.#isForced) expect(this.#skipped).not.toContain(node.state.readLayout.version);
     this.#retire(node);
+  }
+
+  #sync(node: WorldNode, version: number): void {
+    const { id } = node.member;
+    const { layouts, trackers } = node.state;
+    const between = layouts.slice(1, -1).filter((layout) => layout.version > trackers.of(id).sync);
+    this.#skipped.push(...between.map((layout) => layout.version));
+    this.#become(node, node.state.report(id, { sync: version }));
   }
 
   /** Nobody who is waited for still reads from what is let go. */

@@ -80,6 +80,10 @@ test("the write that brings back such a context is lost with a later disk", () =
   expect(runPlan(drawStrainedPlan(150646576, { distanceMs: 20 })).story).toBe("");
 });
 
+test("a hinted delete reaches the only replica after that has pushed to a new node", () => {
+  expect(runPlan(drawStrainedPlan(394269457, { distanceMs: 20 })).story).toBe("");
+});
+
 test("a sync fails during the shutdown of a node that has left", () => {
   expect(runPlan(drawStrainedPlan(537374637, { distanceMs: 4 })).story).toBe("");
 });

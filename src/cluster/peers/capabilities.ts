@@ -61,6 +61,8 @@ export const CAPABILITIES = {
   forwardingReplicas: { version: 12 },
   /** The value of a slow command has the time of its read. */
   datedCommands: { version: 12 },
+  /** A node takes the idempotency entries of a partition that moves to it. */
+  movedAttempts: { version: 12 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

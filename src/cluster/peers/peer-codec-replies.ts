@@ -78,6 +78,7 @@ export const REPLY_CODES = {
   relay: 167,
   notice: 168,
   lease: 169,
+  attempts: 170,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

@@ -83,6 +83,7 @@ export const REQUEST_CODES = {
   relay: 43,
   notice: 44,
   lease: 45,
+  attempts: 46,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

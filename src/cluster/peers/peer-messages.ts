@@ -191,6 +191,8 @@ export const TOPIC_KINDS = {
   notice: BODY,
   /** The datagram that asks for a lease, on its way around a broken link (`slow-nodes.ts`). */
   lease: BODY,
+  /** Idempotency entries for a new replica (`hand-over-attempts.ts`). */
+  attempts: BODY,
 };
 
 const SCAN_FIELDS = {

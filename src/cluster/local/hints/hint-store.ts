@@ -75,7 +75,7 @@ export interface HintOptions {
   readonly hintBytesMax: number;
 }
 
-type HintRefusal = "disabled" | "window" | "bytes" | "total-bytes" | "too-large";
+type HintRefusal = "disabled" | "departing" | "window" | "bytes" | "total-bytes" | "too-large";
 
 /** The state of a key according to the hints. Values are views, valid until the reader's next `await`. */
 export interface HintedRecord {
@@ -93,6 +93,8 @@ export interface HintPage {
 export class HintStore {
   /** For the metrics. `dropped` counts expired hints that the local replica covers, and `removed` delivered ones. */
   readonly counters = { stored: 0, refused: 0, dropped: 0, removed: 0, takenBack: 0 };
+  /** While this holds, new hints are refused, because they would leave the cluster with this node. */
+  isDeparting: () => boolean = () => false;
   private readonly store: Store;
   private readonly options: HintOptions;
   private readonly clock: Clock;
@@ -228,6 +230,7 @@ export class HintStore {
   ): HintRefusal | undefined {
     const { hintWindowMs, hintTtlMs, hintBytesMax } = this.options;
     if (hintWindowMs === 0) return "disabled";
+    if (this.isDeparting()) return "departing";
     if (nowMs - account.oldestMs > Math.min(hintWindowMs, hintTtlMs)) return "window";
     if (valueBytes > VALUE_BYTES_MAX) return "too-large";
     if (account.bytes + addedBytes > hintBytesMax) return "bytes";
@@ -257,9 +260,10 @@ export class HintStore {
     if (fetching !== undefined) await fetching;
     const batch = new WriteBatch();
     if (this.addTo(batch, target, internalKey, record, side) === "added") return this.apply(batch);
+    const cause = this.isDeparting() ? "this node is leaving" : "a limit is reached";
     throw new HutchError(
       "unavailable",
-      `Cannot keep a hint for node "${target}": a limit is reached; use a node with space for hints`,
+      `Cannot keep a hint for node "${target}": ${cause}; use a node with space for hints`,
     );
   }
 

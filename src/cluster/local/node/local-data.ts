@@ -91,6 +91,7 @@ export class LocalData {
     const replica = new Replica(writer, name, this.answers, limits, logger, TurnWork.of(clock));
     this.replica = replica;
     this.hints = new HintStore(store, config, time.trusted.asClock(), logger);
+    this.hints.isDeparting = () => views.view.isDeparting;
     this.terms = new Terms(store);
     this.keyCount = new KeyCount(store, clock);
     this.state = new ReplicaState({ directory, config, views, replica, clock, logger });

@@ -91,6 +91,14 @@ export class ClusterView {
     return this.isChanging && this.isMember && !this.isStaying(this.self);
   }
 
+  /** True once reads have moved away from this leaving node. Its disk is about to be discarded. */
+  get isDeparting(): boolean {
+    if (this.state.removed.has(this.self)) return true;
+    return (
+      this.isLeaving && !idsOfLayouts.getOrInsertComputed(this.readLayout, idsIn).has(this.self)
+    );
+  }
+
   /** True if the newest layout contains the node. */
   isStaying(node: NodeId): boolean {
     return idsOfLayouts.getOrInsertComputed(this.layout, idsIn).has(node);

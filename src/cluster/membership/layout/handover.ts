@@ -26,11 +26,11 @@
  */
 import { EMPTY_BYTES, prefixSuccessor } from "../../../base/bytes.ts";
 import { messageOf } from "../../../base/errors.ts";
-import type { NodeId } from "../../../gossip/member.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { handoverTargets } from "../../local/view/handover-targets.ts";
 import { handOverTerms } from "../../keys/strong/hand-over-terms.ts";
 import { forEachConcurrently } from "../../peers/pacing/for-each-concurrently.ts";
 import type { ReplicaCount } from "../../local/buckets/replica-count.ts";
@@ -38,6 +38,7 @@ import type { KeyRange } from "../../local/keyspace/key-scan.ts";
 import { PartitionScan, boundsIn, whenPageCached } from "../../local/keyspace/partition-scan.ts";
 import type { ScannedEntry } from "../../peers/peer-messages.ts";
 import { type Push, Shipments } from "../shipping/shipments.ts";
+import { handOverAttempts } from "./hand-over-attempts.ts";
 import { StrandedRecords } from "./stranded-records.ts";
 
 /** Concurrent pushes. A push spends most of its time waiting for a remote disk. */
@@ -107,6 +108,11 @@ export class Handover {
     return this.areHintsDelivered();
   }
 
+  /** A node that leaves was a fallback node until reads moved. Returns false if this must be retried. */
+  giveUpHints(): Promise<boolean> {
+    return this.stranded.copyLastHints(() => !this.isStopped);
+  }
+
   private get isServing(): boolean {
     return this.node.data.state.phase === "serving";
   }
@@ -121,7 +127,7 @@ export class Handover {
 
   /**
    * Covers the hints that existed when the handover began. Later writes also have a quorum among the new
-   * replicas, because all nodes had acknowledged the layout.
+   * replicas or their fallback nodes, because all nodes had acknowledged the layout.
    */
   private async areHintsDelivered(): Promise<boolean> {
     const { view } = this.node;
@@ -133,22 +139,11 @@ export class Handover {
     const { view, id } = this.node;
     const { copies } = this.node.cluster;
     const pushes = new Map<string, Push>();
-    const { absences } = view.state;
-    const isPassedOver = (node: NodeId): boolean =>
-      absences.get(node)?.version === view.layout.version;
     for (const n of copies.all())
-      for (let partition = 0; partition < view.layout.q; partition++) {
-        const holders = view.holders(partition, n);
-        if (!holders.includes(id)) continue;
-        const reading = view.owners(partition, n);
-        const isFirst = reading.find((node) => view.isUp(node)) === id;
-        const next = view.nextOwners(partition, n);
-        const areFewer = next.length < reading.length;
-        const isMoving = view.ownerSets(partition, n).length > 1;
-        const isToAll = areFewer || (isMoving && holders.some((node) => absences.has(node)));
-        for (const target of next)
-          if (target !== id && !isPassedOver(target) && (isToAll || !reading.includes(target)))
-            pushes.set(`${partition}/${target}`, { partition, target, isFirst });
+      for (const partition of view.held(n)) {
+        const isFirst = view.owners(partition, n).find((node) => view.isUp(node)) === id;
+        for (const target of handoverTargets(view, partition, n))
+          if (target !== id) pushes.set(`${partition}/${target}`, { partition, target, isFirst });
       }
     return [...pushes.values()];
   }
@@ -165,11 +160,13 @@ export class Handover {
     try {
       const { isComplete, bytesSent } = await this.antiEntropy.push(partition, target);
       if (isComplete) await handOverTerms(this.node, partition, target);
+      if (isComplete) await handOverAttempts(this.node, partition, target);
       this.exchangedBytes += bytesSent;
       if (isComplete) this.done++;
       else this.node.logger.debug("push_incomplete", { partition, target });
       return isComplete;
     } catch (thrown) {
+      this.node.store.reportDamage(thrown);
       this.node.logger.info("handover_waits", { partition, target, reason: messageOf(thrown) });
       return false;
     }

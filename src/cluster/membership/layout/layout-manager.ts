@@ -57,6 +57,8 @@ export class LayoutManager {
   private readonly saving = new OneByOne();
   /** The version for which foreign partitions have been dropped. */
   private droppedFor = 0;
+  /** The version whose handover is complete. Its report may have to wait for other nodes. */
+  private pushedFor = 0;
   private leavingSinceMs = Infinity;
   private isStepping = false;
   private isGone = false;
@@ -351,6 +353,7 @@ export class LayoutManager {
     if (current.isStale(self)) return this.confirm(known);
     if (sync < version && current.trackers.ackedByAll() >= version) return this.handOver(version);
     if (known <= syncAck || this.isLingering()) return false;
+    if (this.node.view.isDeparting && !(await this.handover.giveUpHints())) return false;
     return this.confirm(known);
   }
 
@@ -426,8 +429,11 @@ export class LayoutManager {
   private async handOver(version: number): Promise<boolean> {
     const { handover } = this;
     const { id: self } = this.node;
-    if (!(await handover.run(version, () => this.current.newest.version === version))) return false;
-    if (this.current.newest.version !== version) return true;
+    const isNewest = (): boolean => this.current.newest.version === version;
+    if (this.pushedFor !== version && !(await handover.run(version, isNewest))) return false;
+    if (!isNewest()) return true;
+    this.pushedFor = version;
+    if (!this.current.trackers.maySync(self)) return false;
     assert(
       this.current.trackers.of(self).ack >= version,
       "a handover follows the acknowledgement of its layout",

@@ -173,7 +173,8 @@ export function milestoneOf(state: LayoutState): string {
   const { head, versions, rest } = PARTS.decode(state.encode());
   const facts = [...versions.flat(), rest].map((part) => readU32(stateDigest(part), 0));
   const { trackers } = state;
-  return [head.floor, trackers.ackedByAll(), trackers.syncedByAll(), ...facts].join();
+  const synced = [trackers.syncedBySome(), trackers.syncedByAll()];
+  return [head.floor, trackers.ackedByAll(), ...synced, ...facts].join();
 }
 
 function nameOf(bytes: Uint8Array): Uint8Array {

@@ -9,6 +9,7 @@ import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { PeerReply, PeerRequest } from "../../peers/peer-messages.ts";
+import { takeAttempts } from "./hand-over-attempts.ts";
 import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
 import { LayoutManager } from "./layout-manager.ts";
@@ -54,6 +55,7 @@ export class RingChange implements Mechanism {
       propose: (body) => layouts.votes.answer(body),
       join: (body) => joining.answer(body),
       ship: (body, from, budgetMs) => receiver.answer(body, from, budgetMs),
+      attempts: (body) => takeAttempts(node, body),
       layout: (body, from) => layouts.answer(body, from),
     };
   }

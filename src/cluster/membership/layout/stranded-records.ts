@@ -1,7 +1,8 @@
 /**
- * Sends records that an absence has stranded to the current replicas of their keys (passed over):
+ * Sends records that an absence or a leave has stranded to the current replicas of their keys (passed over):
  *
  *   copyHintsForAbsent   hints that cannot be delivered, because their target is absent
+ *   copyLastHints        the last hints of a node that leaves
  *   pushFormerReplicas   the records that a returning member no longer replicates
  *
  * A record is safe when a majority of its replicas in each active layout has it. Nothing is deleted here, so a failed
@@ -9,6 +10,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import { MinuteLog } from "../../../ports/minute-log.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import { Deliveries } from "../../repair/handoff/deliveries.ts";
 import type { StoredHint } from "../../local/hints/hint-format.ts";
@@ -20,36 +22,68 @@ import { isExpected } from "../../peers/topics.ts";
 /** The records of one page are in flight together. */
 const PAGE_RECORDS = 64;
 const PAGE_BYTES = 1024 * 1024;
+/** An attempt to copy the last hints starts over, so the pause after it grows with its duration. */
+const RETRY_FACTOR = 4;
+const RETRY_MS_MAX = 10_000;
+
+type HintedKeys = "moving" | "all";
 
 export class StrandedRecords {
   private readonly node: LocalNode;
   private readonly deliveries: Deliveries;
+  private readonly waitLog: MinuteLog;
+  private lastHintsDueMs = -Infinity;
 
   constructor(node: LocalNode) {
     this.node = node;
     this.deliveries = new Deliveries(node);
+    this.waitLog = new MinuteLog(node.logger, "leave_waits_for_hints");
   }
 
   /** Returns false if it must be retried. */
   async copyHintsForAbsent(mayContinue: () => boolean): Promise<boolean> {
-    const { view } = this.node;
-    const { hints } = this.node.data;
-    for (const target of hints.targets().filter((id) => view.state.absences.has(id)))
-      for await (const page of hints.pages(target, PAGE_RECORDS)) {
-        await hints.whenExpiryCached(page);
-        const copied = await Promise.all(page.map((stored) => this.copyHint(target, stored)));
-        if (copied.includes(false) || !mayContinue()) return false;
-      }
+    const { view, data } = this.node;
+    for (const target of data.hints.targets().filter((id) => view.state.absences.has(id)))
+      if (!(await this.copyHints(target, "moving", mayContinue))) return false;
     return true;
   }
 
-  private async copyHint(target: NodeId, stored: StoredHint): Promise<boolean> {
+  /** Returns false if it must be retried, as long as a key's replicas are down or full. */
+  async copyLastHints(mayContinue: () => boolean): Promise<boolean> {
+    const { view, data, clock } = this.node;
+    const startMs = clock.monoMs();
+    if (startMs < this.lastHintsDueMs) return false;
+    for (const target of data.hints.targets()) {
+      if (await this.copyHints(target, "all", mayContinue)) continue;
+      const nowMs = clock.monoMs();
+      this.lastHintsDueMs = nowMs + Math.min(RETRY_MS_MAX, RETRY_FACTOR * (nowMs - startMs));
+      this.waitLog.note(nowMs, { target: view.nameOf(target) });
+      return false;
+    }
+    return true;
+  }
+
+  private async copyHints(
+    target: NodeId,
+    keys: HintedKeys,
+    mayContinue: () => boolean,
+  ): Promise<boolean> {
+    const { hints } = this.node.data;
+    for await (const page of hints.pages(target, PAGE_RECORDS)) {
+      await hints.whenExpiryCached(page);
+      const copied = await Promise.all(page.map((stored) => this.copyHint(target, keys, stored)));
+      if (copied.includes(false) || !mayContinue()) return false;
+    }
+    return true;
+  }
+
+  private async copyHint(target: NodeId, keys: HintedKeys, stored: StoredHint): Promise<boolean> {
     const { view } = this.node;
     const { hints } = this.node.data;
     const place = this.node.buckets.locate(stored.internalKey);
     const sets = view.ownerSets(place.partition, view.copiesOf(place.bucket));
     const isUnmoved = sets.length === 1 && sets[0]!.includes(target);
-    if (isUnmoved || hints.isExpired(stored)) return true;
+    if ((isUnmoved && keys === "moving") || hints.isExpired(stored)) return true;
     const { record, sides } = stored.hint;
     for (const side of sides.length === 0 ? [undefined] : sides)
       if (!(await this.replicate(place, record, side))) return false;

@@ -11,6 +11,7 @@
  * A hint goes to its target as long as that is a replica of the key. Otherwise it goes to all replicas, and is removed
  * when a majority has it. A hint is removed only if it is acknowledged and unchanged, so neither a crash nor a
  * concurrent write loses data. Delivering it twice is harmless. `bypassTarget` is the exception for a full target.
+ * During a layout change, a hint also has to reach a replica that stays (`outlastsChange`).
  */
 import { CorruptionError, type ErrorCode, HutchError, messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -19,6 +20,7 @@ import type { Random } from "../../../ports/random.ts";
 import { isChunkKey } from "../../local/buckets/chunk-bucket.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
+import { handoverTargets } from "../../local/view/handover-targets.ts";
 import type { Deliveries } from "./deliveries.ts";
 import { AWAITED_COUNT_MIN, SendWindow, WINDOW_COUNT_MIN } from "./send-window.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
@@ -64,6 +66,10 @@ export class HintSender {
   /** The target has told the sender to stop for this pass. */
   private isBusy = false;
   private refusedCount = 0;
+  /** The hints that the target has stored in this pass, and that stay for a layout change. */
+  private keptCount = 0;
+  /** The target's additions when this pass began. A later one may have changed a kept hint. */
+  private passAdditions = 0;
   /** The whole passes in a row in which records were refused, and their number in the last one. */
   private refusedPasses = 0;
   private lastRefusedCount = 0;
@@ -123,7 +129,8 @@ export class HintSender {
 
   private async tryPass(): Promise<void> {
     this.isBusy = false;
-    this.refusedCount = 0;
+    this.refusedCount = this.keptCount = 0;
+    this.passAdditions = this.shared.node.data.hints.additionsFor(this.target);
     try {
       await this.sendHints();
       await this.resendUnacknowledged();
@@ -132,15 +139,18 @@ export class HintSender {
     }
     await Promise.all(this.flights);
     if (this.isBusy) this.window.reset();
-    if (this.isBusy || this.refusedCount > 0) this.failures++;
+    if (this.isBusy || this.refusedCount + this.keptCount > 0) this.failures++;
     else this.failures = 0;
     if (!this.isBusy) this.refusedPasses = this.refusedCount === 0 ? 0 : this.refusedPasses + 1;
     if (!this.isBusy) this.lastRefusedCount = this.refusedCount;
   }
 
-  /** The records that the target keeps refusing. They stay here, but the target does not wait for them. */
+  /** The records that the target has already or keeps refusing. They stay here, but it does not wait for them. */
   get stuckCount(): number {
-    return this.refusedPasses >= REFUSED_PASSES_MAX ? this.lastRefusedCount : 0;
+    const isUnchanged =
+      this.passAdditions === this.shared.node.data.hints.additionsFor(this.target);
+    const refused = this.refusedPasses >= REFUSED_PASSES_MAX ? this.lastRefusedCount : 0;
+    return refused + (isUnchanged ? this.keptCount : 0);
   }
 
   private fail(thrown: unknown): void {
@@ -213,12 +223,11 @@ export class HintSender {
     // The sweep drops it.
     if (hints.isExpired(stored)) return;
     const recipients = this.recipientsOf(stored.internalKey);
-    const outcomes = await this.window.carry(stored.value.length, () =>
-      Promise.all(recipients.map((node) => this.sendHint(node, stored))),
-    );
-    const storedCount = outcomes.filter((outcome) => outcome === "stored").length;
+    const outcomes = await this.sendToAll(recipients, stored);
+    const holders = recipients.filter((_, at) => outcomes[at] === "stored");
     if (this.isStopped) return;
-    if (storedCount >= Math.floor(recipients.length / 2) + 1) {
+    if (holders.length >= Math.floor(recipients.length / 2) + 1) {
+      if (!(await this.outlastsChange(stored, holders))) return this.keep(holders);
       if (recipients.length === 1 && recipients[0] === this.target) counters.delivered++;
       else counters.rerouted++;
       await hints.remove(this.target, stored);
@@ -255,19 +264,61 @@ export class HintSender {
     const { node, counters } = this.shared;
     const owners = this.shared.ownersOf(stored.internalKey);
     const others = owners.filter((owner) => owner !== this.target);
-    const outcomes = await this.window.carry(stored.value.length, () =>
-      Promise.all(others.map((other) => this.sendHint(other, stored))),
-    );
+    const outcomes = await this.sendToAll(others, stored);
+    const holders = others.filter((_, at) => outcomes[at] === "stored");
     if (this.isStopped) return;
     const needed = Math.floor(owners.length / 2) + 1;
-    if (outcomes.filter((outcome) => outcome === "stored").length < needed) {
+    if (holders.length < needed) {
       counters.failed++;
       this.isBusy = true;
       return;
     }
+    if (!(await this.outlastsChange(stored, holders))) return this.keep(holders);
     counters.rerouted++;
     node.data.hints.needsRepair.mark(this.target, "too-old");
     await node.data.hints.remove(this.target, stored);
+  }
+
+  /**
+   * An old replica may have pushed the partition before it got the hint, and will drop it. The hint therefore follows
+   * that push. The view after the acknowledgements decides, because no push begins before this node has its layout.
+   *
+   * @param holders the replicas that have acknowledged the hint
+   */
+  private async outlastsChange(stored: StoredHint, holders: readonly NodeId[]): Promise<boolean> {
+    const { node } = this.shared;
+    const { view } = node;
+    if (!view.isChanging) return true;
+    const { partition, bucket } = node.buckets.locate(stored.internalKey);
+    const n = view.copiesOf(bucket);
+    const staying = view.nextOwners(partition, n);
+    const reading = view.owners(partition, n);
+    const isInPlace = holders.includes(this.target) && staying.includes(this.target);
+    if (isInPlace && staying.length <= reading.length) return true;
+    const targets = handoverTargets(view, partition, n);
+    if (targets.length === 0) return true;
+    // A syncing target must not wait for other nodes.
+    if (this.isAwaited && holders.includes(this.target)) return false;
+    // A new replica empties the partition before it acknowledges the layout, and the pushes begin only then.
+    const isOnOldReplica = reading.some((id) => holders.includes(id));
+    const mayEmpty = (id: NodeId): boolean => view.state.trackers.of(id).ack < view.layout.version;
+    if (targets.some((id) => !view.isUp(id) || (!isOnOldReplica && mayEmpty(id)))) return false;
+    const outcomes = await this.sendToAll(targets, stored);
+    // For a layout that has come meanwhile, the holders push again.
+    return !this.isStopped && outcomes.every((outcome) => outcome === "stored");
+  }
+
+  /** A later pass tries the hint again. */
+  private keep(holders: readonly NodeId[]): void {
+    this.shared.counters.failed++;
+    if (holders.includes(this.target)) this.keptCount++;
+    else this.refusedCount++;
+  }
+
+  private sendToAll(nodes: readonly NodeId[], stored: StoredHint): Promise<Outcome[]> {
+    return this.window.carry(stored.value.length, () =>
+      Promise.all(nodes.map((node) => this.sendHint(node, stored))),
+    );
   }
 
   /** The target, or else all replicas of the key. A target that is up but in no known layout is in a later one. */
