@@ -226,7 +226,8 @@ export class Changes {
 
   private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): Loss {
     const { cluster } = this;
-    const [known, held] = [knownWithout(cluster, index, this.destroyed), heldAt(cluster, index)];
+    const held = heldAt(cluster, index);
+    const known = knownWithout(cluster, index, this.destroyed, held);
     const loss = { node: index, atMs, untilMs: cluster.nowMs, known, held, isSilent };
     this.losses.push(loss);
     return loss;

@@ -111,14 +111,26 @@ export type Destroyed = ReadonlyMap<number, ReadonlySet<string>>;
 export const entryName = (key: Uint8Array, sequence: number): string =>
   `${key.toHex()}@${sequence}`;
 
-/** The versions of each key on all other nodes, in records and in hints for any node. */
+/**
+ * The versions of each key on all other nodes, in records and in hints for any node.
+ *
+ * @param handedOver what the lost node has; a former replica's copy of that does not survive it
+ */
 export function knownWithout(
   cluster: SimCluster,
   lost: number,
   destroyed: Destroyed = new Map(),
+  handedOver?: ReadonlyMap<string, Seen>,
 ): ReadonlyMap<string, Seen> {
   const others = cluster.present.filter((index) => index !== lost && cluster.isStarted(index));
-  return knownAt(cluster, others, destroyed);
+  return knownAt(cluster, others, destroyed, handedOver);
+}
+
+/** After a layout change, a former replica drops its record whatever happens to the new ones. */
+function isBeingDropped(cluster: SimCluster, index: number, key: Uint8Array): boolean {
+  const { view, buckets, id } = cluster.clusterOf(index).local;
+  if (view.isChanging || view.state.absences.has(id)) return false;
+  return !view.holdersOf(buckets.locate(key)).includes(id);
 }
 
 /** The versions of each key on each running node. */
@@ -137,10 +149,18 @@ export function heldAt(cluster: SimCluster, index: number): ReadonlyMap<string, 
   return attempt(CorruptionError, () => knownAt(cluster, [index]));
 }
 
+function covers(seen: Seen | undefined, record: Uint8Array): boolean {
+  if (seen === undefined) return false;
+  return decodeRecord(record).every(
+    ({ actor, counterMax }) => counterMax <= (seen.vector.get(actor) ?? 0),
+  );
+}
+
 function knownAt(
   cluster: SimCluster,
   indexes: readonly number[],
   destroyed?: Destroyed,
+  handedOver?: ReadonlyMap<string, Seen>,
 ): ReadonlyMap<string, Seen> {
   const known = new Map<string, Seen & { readonly vector: Map<string, number> }>();
   const note = (key: Uint8Array, record: Uint8Array): void => {
@@ -153,7 +173,9 @@ function knownAt(
   for (const index of indexes) {
     const gone = destroyed?.get(index);
     const read = (): void => {
-      for (const [key, record] of recordsAt(cluster, index, gone)) note(key, record);
+      for (const [key, record] of recordsAt(cluster, index, gone))
+        if (!(covers(handedOver?.get(placeOf(key)), record) && isBeingDropped(cluster, index, key)))
+          note(key, record);
       forEachHint(cluster.node(index).inside.store, note, gone);
     };
     // The node's own reads end at the damage too.

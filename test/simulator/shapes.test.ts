@@ -84,6 +84,10 @@ test("a hinted delete reaches the only replica after that has pushed to a new no
   expect(runPlan(drawStrainedPlan(394269457, { distanceMs: 20 })).story).toBe("");
 });
 
+test("the only replica is destroyed after its join, while the former one drops its copy", () => {
+  expect(runPlan(drawStrainedPlan(268994891, { distanceMs: 4 })).story).toBe("");
+});
+
 test("a sync fails during the shutdown of a node that has left", () => {
   expect(runPlan(drawStrainedPlan(537374637, { distanceMs: 4 })).story).toBe("");
 });
