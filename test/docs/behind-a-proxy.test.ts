@@ -293,9 +293,15 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
     });
 
     test("a session goes on while a node dies and comes back", async () => {
+      const badGateways: ProxyName[] = [];
       const sessions = new Map(
         installed.map((name) => {
-          const options = { urls: [originOf(name)], fetch: sendTo(name), session: true };
+          const send: Send = async (url, init) => {
+            const response = await sendTo(name)(url, init);
+            if (response.status === 502) badGateways.push(name);
+            return response;
+          };
+          const options = { urls: [originOf(name)], fetch: send, session: true };
           return [name, new HutchClient(options).bucket<number>(`session-${name}`)];
         }),
       );
@@ -312,6 +318,7 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       await steps(10, 60);
       await cluster.restart(1);
       await steps(60, 90);
+      expect(badGateways.filter((name) => name === "caddy").length).toBeLessThanOrEqual(2);
     });
 
     testUnless(noBrowser)("the dashboard is live, and can write", async () => {
