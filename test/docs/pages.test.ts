@@ -31,6 +31,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/simulator.md": ["e2e/commands/sim-command.test.ts"],
   "docs/backup.md": ["docs/backup.test.ts", "docs/snapshots.test.ts"],
   "docs/strong.md": ["docs/strong.test.ts"],
+  "docs/tenants.md": ["docs/tenants.test.ts"],
   "docs/tour.md": ["docs/readme.test.ts"],
   "docs/two-data-centres.md": ["docs/two-data-centres.test.ts"],
 };

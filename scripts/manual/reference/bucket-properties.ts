@@ -75,7 +75,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   quotaBytes: [
     "--quota-bytes",
     "a size, or 0 for none",
-    "A [soft quota](bucket-sizes.md#quotas) on the estimated bytes.",
+    "A [soft quota](tenants.md#quotas) on the estimated bytes.",
   ],
   expiryEvents: [
     "--expiry-events",

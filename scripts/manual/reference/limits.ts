@@ -152,7 +152,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["live feeds of the dashboard at once", `${LISTENERS_MAX}; half for one token`, OVERLOADED],
     ["deletions by prefix at once", String(deletion.DELETIONS_RUNNING_MAX), OVERLOADED],
     ["deletions by prefix that are remembered", String(deletion.DELETIONS_KEPT_MAX), "the oldest job that has ended is forgotten"],
-    ["deletion by prefix of keys that go [one by one](deleting-keys.md)", `${count(deletion.DELETED_KEYS_PER_SECOND)} keys a second`, "the jobs wait"],
+    ["deletion by prefix of keys that go [one by one](tenants.md#delete-many-keys)", `${count(deletion.DELETED_KEYS_PER_SECOND)} keys a second`, "the jobs wait"],
     ["keys that the dry run of a deletion counts", count(deletion.DELETION_COUNTED_KEYS_MAX), "the count is marked as not exact"],
     ["administrative jobs at once", String(JOBS_MAX), OVERLOADED],
     ["nodes asked for their figures or findings", `${SURVEYED_PER_SECOND_MAX} a second on average`, "a larger cluster reuses the last responses, for 16 s at 1,000 nodes"],

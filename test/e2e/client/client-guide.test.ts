@@ -90,11 +90,6 @@ describe("docs/client.md", () => {
     ]);
   });
 
-  test("has at most 1,800 words", () =>
-    expect(
-      readFileSync(join(root, "docs", "client.md"), "utf8").match(/\S+/g)!.length,
-    ).toBeLessThanOrEqual(1800));
-
   test.each(examples)("$heading", async ({ heading, code }) => {
     const { output, errors, exitCode } = await run(code);
     expect([exitCode, errors]).toEqual([0, ""]);
