@@ -191,7 +191,7 @@ export const SETTINGS = {
     "node cost less, but can make a slow disk look like a failure. The request's own time limit caps it."),
   requestTimeoutMaxMs: setting("requests", duration("1ms", "10m"), ms("60s"),
     "The longest time limit of a request. A longer X-Timeout is shortened to it, or refused if it is also above " +
-    "one minute. It limits how short gc-delay can be."),
+    "one minute. A longer one raises the minimum of gc-delay."),
   keyBytesMax: setting("requests", size("1", "1KiB"), 256,
     "The maximum length of a new key. Existing longer keys stay usable. Longer keys make indexes larger."),
   redisKeyBytesMax: setting("requests", size("1", "1KiB"), 1024,
@@ -211,8 +211,8 @@ export const SETTINGS = {
     "of any proxy in front, which is often 60 s. It counts in whole seconds."),
   memoryLimitBytes: setting("requests", size("0", "100TiB"), 0,
     "The memory available to the process, without mapped files. A large request body that would take usage above 80 " +
-    "% of it gets HTTP 503 overloaded. Once usage is above that, so do all writes except DELETE, and reads of " +
-    "values above 64 KiB. 0 means the limit of the cgroup or the machine.", "memory-limit"),
+    "% of it gets HTTP 503 overloaded. Once usage is above 80 %, all writes except DELETE get that error, and " +
+    "so do reads of values above 64 KiB. 0 means the limit of the cgroup or the machine.", "memory-limit"),
   shutdownTimeoutMs: setting("requests", duration("0", "10m"), ms("10s"),
     "How long a stopping node waits for requests in flight. 0 closes them at once."),
 
@@ -270,11 +270,11 @@ export const SETTINGS = {
     "down point reads."),
   blobValueBytes: setting("storage", size("32", "64MiB"), bytes("16KiB"),
     "Values of this size or more are stored in blob files, which compaction seldom copies. With table-version 1 it " +
-    "applies only beside a bucket for large values. A smaller size lowers write amplification, but more commits " +
+    "applies only if a bucket accepts large values. A smaller size lowers write amplification, but more commits " +
     "wait for a second sync."),
   tableVersion: setting("storage", count(1, 2), 2,
-    "Version of the SSTable format that the node writes. Set 1 during an upgrade, because the first two releases " +
-    "cannot read version 2; repair and tombstone collection then read whole partitions."),
+    "Version of the SSTable format that the node writes. Set 1 during an upgrade from the first two releases, which " +
+    "cannot read version 2. With 1, repair and tombstone collection read whole partitions."),
   tableBytes: setting("storage", size("4KiB", "4GiB"), bytes("32MiB"),
     "The size at which compaction starts the next SSTable. In a level of more than 512 SSTables they grow beyond " +
     "it, up to 256 MiB. A larger one means fewer files and coarser compactions."),
@@ -323,7 +323,7 @@ export const SETTINGS = {
     "turns hints off."),
   hintTtlMs: setting("cluster", duration("1s", "30d"), ms("3h"),
     "The age at which an undelivered hint is dropped, if this node is itself a replica of the key. A hint on a " +
-    "fallback node stays until it is delivered. It limits how short gc-delay can be."),
+    "fallback node stays until it is delivered. A longer hint-ttl raises the minimum of gc-delay."),
   hintBytesMax: setting("cluster", size("0", "1TiB"), bytes("256MiB"),
     "The most hint data that is kept for one node. Anti-entropy delivers the writes beyond it."),
   hintReplayDelayMs: setting("cluster", duration("0", "1h"), ms("2s"),
@@ -337,7 +337,7 @@ export const SETTINGS = {
     "replicas converge sooner and causes more background reads."),
   driftMaxMs: setting("cluster", duration("100ms", "1h"), ms("10s"),
     "How far a node's clock may be from the majority's, in either direction. A node whose clock is further off stays " +
-    "out of service until it is corrected. It limits how short gc-delay can be."),
+    "out of service until it is corrected. A larger drift-max raises the minimum of gc-delay."),
   linkCheckMs: setting("cluster", duration("100ms", "1h"), ms("1m"),
     "The time between two checks for writes that a linked cluster lacks. A shorter one delivers lost writes sooner " +
     "and causes more reads."),
@@ -345,8 +345,8 @@ export const SETTINGS = {
     "How long a message to a linked cluster may be in transit before that cluster refuses it. Raise it for slow " +
     "connections."),
   gcDelayMs: setting("cluster", duration("1s", "365d"), ms("24h"),
-    "The least age at which a tombstone is garbage-collected. A member that is down for longer holds up " +
-    "collection. It must exceed request-timeout-max + hint-ttl + drift-max."),
+    "The minimum age at which a tombstone is garbage-collected. It must exceed request-timeout-max + hint-ttl + " +
+    "drift-max. A member that is down for longer than gc-delay holds up the collection."),
   maxAbsenceMs: setting("cluster", duration("0", "365d"), 0,
     "Accepted for earlier releases, and has no effect. A node catches up after an absence of any length."),
   passOverAfterMs: setting("cluster", duration("0", "365d"), ms("5m"),

@@ -24,7 +24,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   n: [
     "--n",
     `1 to ${N_MAX}`,
-    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. A strong bucket must be empty for it.",
+    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. A strong bucket must be empty to change it.",
   ],
   conflicts: [
     "--conflicts",
@@ -85,12 +85,12 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   readOnly: [
     "--read-only",
     SWITCH,
-    `Only linked clusters write to the bucket, or restores if it has no links. A client's write is ${problem("read-only")}.`,
+    `A client's write is ${problem("read-only")}. Linked clusters still write to the bucket. A restore can write to it only if it has no links.`,
   ],
   impliedLinks: [
     "hutch link",
     "an object",
-    "The notes of `hutch link` on the links that it has added by itself, for `hutch unlink`.",
+    "`hutch link` notes here which links it has added by itself, and `hutch unlink` reads these notes.",
   ],
 };
 

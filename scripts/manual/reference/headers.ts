@@ -16,7 +16,7 @@ const UNDECLARED: readonly Row[] = [
   [
     "`X-Patience`",
     "",
-    "In a [coalesced call](decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only the [waits](limits.md#where-a-request-waits).",
+    "In a [coalesced call](decisions/interfaces.md#coalesced-calls) without `X-Timeout`, the milliseconds after which its client gives up. It limits only how long the request [waits in a queue](limits.md#where-a-request-waits).",
   ],
   ["`traceparent`, `tracestate`", "", "The W3C trace context, for the setting `traces-url`."],
 ];

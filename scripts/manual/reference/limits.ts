@@ -113,7 +113,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["all caches of a node", `${count(CACHES_MAX)} caches, and ${size(SETTINGS.cacheBytes.default)} (\`cache-bytes\`), reduced to [a share of \`memory-limit\`](caches.md#memory)`, `a cache that does not fit is ${problem("bad-property")}; a node without memory for one more cache refuses its writes with ${problem("cache-full")}`],
   ],
   "HTTP requests": [
-    ["duration of a request without `X-Timeout`, besides the [wait of an expensive one](#load-on-one-node)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
+    ["duration of a request without `X-Timeout`, not counting the time that an [expensive call waits](#where-a-request-waits)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
     ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
@@ -161,7 +161,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
     ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
     ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `the others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand`],
-    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests of the oldest are cut"],
+    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests that use the oldest certificate are cut off"],
   ],
   Redis: [
     ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],
@@ -196,7 +196,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["hints on a node", `${size(SETTINGS.hintBytesMax.default)} for one target (\`hint-bytes-max\`), ${size(HINTS_BYTES_MAX)} in all`, "no further hints are kept, and anti-entropy repairs the replica"],
     ["downtime for which new hints are kept", `${duration(SETTINGS.hintWindowMs.default)} (\`hint-window\`, and at most \`hint-ttl\`)`, "the same"],
     ["[quarantined values](runbooks.md#quarantined-values) on a node", `${count(SUSPECTS_COUNT_MAX)} keys or ${size(SUSPECTS_BYTES_MAX)}, for ${duration(SUSPECTS_KEPT_MS)}`, "further values stay on their sender; beyond half of the limit, a node that is rebuilding or healing discards values of its own that no quorum can have acknowledged"],
-    ["downtime that holds up no collection of tombstones", `about ${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, "deleted and expired keys keep their disk space until the node returns or is removed"],
+    ["downtime of a node before it holds up the collection of tombstones", `about ${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, "deleted and expired keys keep their disk space until the node returns or is removed"],
     ["history that a watch can replay", `${duration(SETTINGS.gcDelayMs.default)} (\`gc-delay\`)`, problem("too-old")],
     ["skew from the majority's clock", `${duration(SETTINGS.driftMaxMs.default)} (\`drift-max\`)`, `a node that a majority contradicts is [out of service](runbooks.md#clock-skew), and responds with ${code("clock-skew")}`],
     ["snapshots on a node", String(SNAPSHOTS_MAX), problem("snapshot-conflict")],
@@ -217,14 +217,15 @@ const WAITS = [
   ["CPU time, if the call is [expensive](decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
   ["a slot of [admission control](decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
   ["memory for a page of a listing", `an eighth of the memory limit, at most ${size(SCAN_BYTES_MAX)}`, "the admitted listings", `${duration(HEAVY_PATIENCE_MS)} for the first page under \`/v1/kv\`; otherwise no limit`, "`hutch_scans_waiting`"],
-  [`its refusal, once a second has had over ${held.FLOOD_REFUSALS} refusals, and ${held.FLOOD_RATIO} for each admission`, "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
+  ["its own refusal, during a flood", "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
 ];
 
 const WAITING = [
   "## Where a request waits",
   table(["it waits for", "in use at once", "waiting at once", "longest wait", "metric"], WAITS),
-  `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port refuses no waiting command, and stops reading from the connection.`,
-  `A stream that has begun is slowed down. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A batch, an import or a restore begins no further write once its client has disconnected. A Redis pipeline that has begun runs to its end.`,
+  `A request that cannot wait any longer gets ${OVERLOADED}, and has had no effect. It never begins after the node has seen its client disconnect, or after three quarters of its \`X-Timeout\`. The timeout of an import applies to each record instead. The Redis port does not refuse a waiting command, but stops reading from its connection.`,
+  `During a flood, a node delays its refusals, so that clients that retry at once cannot keep it busy. A flood begins after a second in which the node has refused more than ${held.FLOOD_REFUSALS} requests, and more than ${held.FLOOD_RATIO} times as many as it has admitted.`,
+  `A stream that has begun is slowed down instead of refused. Imports and restores share ${sharedSlots.WRITES_MAX} writes in flight, or ${count(sharedSlots.PAGED_WRITES_MAX)} of short exported keys, and a large record waits up to ${duration(bodyRoom.WAIT_MS_MAX)} for memory. Exports take turns, ${READING_EXPORTS_MAX} at a time. A batch, an import or a restore begins no further write once its client has disconnected. A Redis pipeline that has begun runs to its end.`,
 ];
 
 const INTRO = `A name in parentheses is the [setting](settings.md) that changes the default shown. [Bucket properties](bucket-properties.md) have further limits.`;

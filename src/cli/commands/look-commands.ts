@@ -18,7 +18,8 @@ export const LOOK_COMMANDS: Commands = {
   doctor: (program) =>
     clientCommand(program, "doctor", "say what is wrong with the cluster, and what to do")
       .description(
-        "Checks all nodes, and says what is wrong and what to do. The exit code is 1 for any finding but mere advice.",
+        "Checks all nodes, and says what is wrong and what to do. The exit code is 1 if there are findings, " +
+          "unless they are only advice.",
       )
       .option(
         "--out <FILE>",

@@ -4,7 +4,7 @@ export const RESPONSE_HEADERS = {
   "X-Request-Id": "The id of the request, which also appears in problem documents and in the log.",
   "X-Node": "The node that responded.",
   "X-Peer-Links":
-    "`far`, `lossy` or `cut-off`, while the node's links to the other nodes are so. Another node may serve better.",
+    "`far`, `lossy` or `cut-off`, while the node has bad links to the other nodes. Another node may serve better.",
   "X-Batch": "`1` says that the node takes batches of HTTP requests, as the client sends them.",
   "X-Send-Alone":
     "Marks a value that is too large for such a batch. The node then tells the client to read it alone.",
