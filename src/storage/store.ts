@@ -141,7 +141,7 @@ export class Store {
     ports.disk.trust.onLost((error) => tables.failStop.fail(error));
     await store.writePath.registered;
     // The stop may have been a SIGBUS from a bad sector under a map, so a table is mapped only after it was verified.
-    const damaged = tables.openAll(owner.wasClean ? options.readMode : "read");
+    const damaged = await tables.openAll(owner.wasClean ? options.readMode : "read");
     // Tables that do not open are quarantined before anything is served.
     await Promise.all(damaged.map((file) => store.quarantine.replace(file)));
     removeOrphans(ports.disk, recovered.manifest.state);
@@ -239,6 +239,14 @@ export class Store {
   releaseMemory(): void {
     this.tables.cache.slabs.clear();
     this.views.usedArena.drop();
+  }
+
+  /**
+   * Reads at most this many bytes of SSTables through maps from now on (`map-budget.ts`). A higher limit takes effect
+   * in steps, with each further call and each new table.
+   */
+  limitMaps(bytesMax: number): void {
+    if (!this.failStop.isClosing) this.tables.limitMaps(bytesMax);
   }
 
   /** True under `fsync=always`, where writers must not share a batch. */

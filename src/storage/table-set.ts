@@ -14,6 +14,7 @@ import { type Levels, movedBy } from "./levels/levels.ts";
 import { addLostRanges, rangeFrom } from "./levels/lost-ranges.ts";
 import type { Manifest } from "./levels/manifest.ts";
 import { dataFilesOf, type ManifestEdit } from "./levels/manifest-edit.ts";
+import { MapBudget } from "./map-budget.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
 import { type StoreOptions, blobValueBytesAt } from "./options.ts";
 import { removeTable } from "./remove-unused.ts";
@@ -26,6 +27,10 @@ import type { TableMetadata } from "./table/table-metadata.ts";
 
 /** For logs, workers and connections, in the advice of a refused start. */
 const SPARE_DESCRIPTORS = 4096;
+/** A start opens tables for this long in one turn, so that the process answers `/healthz` meanwhile. */
+export const OPEN_TURN_MS = 20;
+/** A start logs its progress at this interval. */
+export const OPEN_REPORT_MS = 5000;
 
 export class TableSet {
   readonly ports: StorePorts;
@@ -47,6 +52,7 @@ export class TableSet {
   private readonly shown = new Map<number, Table>();
   /** Those of them that had no map when they were last counted. */
   private readonly unmapped = new Set<Table>();
+  private readonly mapBudget = new MapBudget();
   /** The levels of the manifest that the current view was made of. */
   private shownLevels: Levels["tables"] = [];
 
@@ -83,13 +89,39 @@ export class TableSet {
     return this.shown.size - this.unmapped.size;
   }
 
+  /** See `Store.limitMaps`. */
+  limitMaps(bytesMax: number): void {
+    this.mapBudget.bytesMax = bytesMax;
+    const tables = this.fitMaps();
+    if (tables > 0) this.ports.logger.warn("tables_unmapped", { tables, mappedBytesMax: bytesMax });
+  }
+
+  /** Returns the number of tables that have lost their maps. */
+  private fitMaps(): number {
+    const tables = this.mapBudget.fit(this.views.current.levels);
+    for (const table of tables) this.unmapped.add(table);
+    return tables.length;
+  }
+
   /**
    * Opens all tables of the manifest at start, and returns the corrupt files. A table that does not open is in no view.
    */
-  openAll(mode: ReadMode): readonly string[] {
+  async openAll(mode: ReadMode): Promise<readonly string[]> {
+    const { clock, logger } = this.ports;
+    const listed = this.manifest.state.levels.tables.flat();
     const opened: Table[] = [];
     const damaged: string[] = [];
-    for (const metadata of this.manifest.state.levels.tables.flat()) {
+    let turnMs = clock.monoMs();
+    let reportedMs = turnMs;
+    for (const [done, metadata] of listed.entries()) {
+      if (clock.monoMs() - turnMs >= OPEN_TURN_MS) {
+        await clock.sleep(0);
+        turnMs = clock.monoMs();
+      }
+      if (turnMs - reportedMs >= OPEN_REPORT_MS) {
+        logger.info("tables_opening", { done, tables: listed.length });
+        reportedMs = turnMs;
+      }
       const file = fileName("table", metadata.id);
       this.blobs.hold(metadata);
       try {
@@ -98,12 +130,12 @@ export class TableSet {
         if (table.needsRewrite) damaged.push(file); // rewriting it loses nothing
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw this.whyNotOpened(error, opened.length);
-        this.ports.logger.error("table_not_opened", { file, reason: error.message });
+        logger.error("table_not_opened", { file, reason: error.message });
         damaged.push(file);
       }
     }
     const openIds = new Set(opened.map(({ metadata }) => metadata.id));
-    this.closed = this.manifest.state.levels.tables.flat().filter(({ id }) => !openIds.has(id));
+    this.closed = listed.filter(({ id }) => !openIds.has(id));
     this.show({}, opened);
     return damaged;
   }
@@ -154,6 +186,7 @@ export class TableSet {
       },
       removed,
     );
+    this.fitMaps();
   }
 
   /** Returns the open tables that `edit` removes for good. */

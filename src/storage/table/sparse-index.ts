@@ -101,8 +101,7 @@ export class SparseIndex {
     }
   }
 
-  /** Releases the map. */
-  close(): void {
+  dropMap(): void {
     this.map = EMPTY_BYTES;
     this.piece.clear();
     this.loadedRun = -1;

@@ -94,6 +94,8 @@ export class Table {
   readonly createdMs: number;
   /** Bytes of blocks that were read by `pread`. */
   unmappedBytesRead = 0;
+  /** Set between `denyMap` and `allowMap`. */
+  isMapDenied = false;
   private readonly disk: Disk;
   private readonly tableFile: TableFile;
   private readonly salt: number;
@@ -104,6 +106,8 @@ export class Table {
   readonly blobs: BlobReader;
   /** Empty while blocks are read by `pread`. */
   private map: Uint8Array = EMPTY_BYTES;
+  /** `switchToMap` was called, so the file is trusted not to raise SIGBUS. */
+  private isMapWanted = false;
   private readonly isScanned: boolean;
   private isOpen = true;
 
@@ -154,11 +158,12 @@ export class Table {
 
   /**
    * Serves uncompressed blocks from a map from now on; iterators and views on blocks stay valid. If the file cannot be
-   * mapped (a read-only file system), reading goes on: `isMapped` tells.
+   * mapped (a read-only file system), or its map is denied, reading goes on: `isMapped` tells.
    */
   switchToMap(): void {
     assert(this.isOpen, "the table is open");
-    if (this.isMapped) return;
+    this.isMapWanted = true;
+    if (this.isMapped || this.isMapDenied) return;
     // The size once more, right before the map: reading a map past the end of its file is SIGBUS.
     if (this.disk.sizeOf(this.tableFile.path) !== this.metadata.fileBytes)
       throw new CorruptionError(
@@ -168,6 +173,27 @@ export class Table {
       );
     this.map = attempt(DiskError, () => this.disk.map(this.tableFile.path)) ?? EMPTY_BYTES;
     this.index.map = this.map;
+  }
+
+  /**
+   * Reads by `pread` until `allowMap`. Iterators and views on blocks stay valid. The map ends with the first garbage
+   * collection after the last of those views.
+   */
+  denyMap(): void {
+    this.isMapDenied = true;
+    if (this.isMapped) this.dropMap();
+  }
+
+  /** A table that has not been verified since an unclean stop still waits for `switchToMap`. */
+  allowMap(): void {
+    this.isMapDenied = false;
+    // A file whose size has changed stays without a map, and the read or scrub that meets the damage reports it.
+    if (this.isMapWanted) attempt(CorruptionError, () => this.switchToMap());
+  }
+
+  private dropMap(): void {
+    this.map = EMPTY_BYTES;
+    this.index.dropMap();
   }
 
   /** False only if the table has no entry of the key with these hash words. Reads nothing. */
@@ -293,8 +319,7 @@ export class Table {
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
-    this.map = EMPTY_BYTES;
-    this.index.close();
+    this.dropMap();
     this.tableFile.close();
   }
 
