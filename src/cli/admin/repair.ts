@@ -1,6 +1,6 @@
 /**
  * `hutch repair` and `maintain`: start a long job on one node and follow it to its end. A repair
- * runs anti-entropy against the other replicas; `--all` repairs one node after the other; `--show`
+ * runs anti-entropy against the other replicas; `--all` takes one node after the other; `--show`
  * and `--watch` report the progress. The job runs on the node that `--node` names, or else on the
  * first node that responds, because later requests may reach another node.
  */
@@ -10,7 +10,7 @@ import { ANSWER_TIMEOUT_MS, connect, connectTo } from "../console/connect.ts";
 import { askJob, followJob, type Standing } from "../console/follow-job.ts";
 import { ask } from "../console/answers.ts";
 import { note, styled, visible } from "../console/terminal.ts";
-import type { Job, RepairSummary } from "../../administration/reports.ts";
+import type { Job, NodeSummary, RepairSummary, UpkeepKind } from "../../administration/reports.ts";
 import { spanText } from "../console/progress.ts";
 import { bar, countText, counted, sizeText } from "../console/table.ts";
 import { VIEW_TIMEOUT_MS, showView } from "../console/view.ts";
@@ -25,33 +25,53 @@ export async function repair(options: Options): Promise<void> {
     throw new HutchError("usage", "Cannot accept loss on a running node; pass --data-dir too");
   if (options["show"] === true || options["watch"] === true) return showRepair(options);
   if (options["all"] !== true) return startWork(await connectToOne(options), "repair", options);
-  await repairAll(options);
+  await workOnAll("repair", options);
 }
 
-/** Repairs every member that serves when its turn comes, and fails at the end if it has skipped any. */
-async function repairAll(options: Options): Promise<void> {
+type NodeState = NodeSummary["state"];
+
+/** A syncing node is being repaired already, but it can work on its own files. */
+function canWork(state: NodeState, work: UpkeepKind): boolean {
+  return state === "up" || state === "leaving" || (state === "syncing" && work !== "repair");
+}
+
+/** Runs the job on every member that can when its turn comes, and fails at the end if it has skipped any. */
+async function workOnAll(work: UpkeepKind, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const skipped: string[] = [];
   const { nodes } = await ask(client, "/v1/cluster/nodes");
   const members = nodes.filter(({ state }) => state !== "left");
   for (const { id } of members) {
-    // A repair takes long, so the state from the start of the command may be out of date.
+    // A job takes long, so the state from the start of the command may be out of date.
     const current = await ask(client, "/v1/cluster/nodes");
     const state = current.nodes.find((node) => node.id === id)?.state ?? "left";
-    if (state === "up" || state === "leaving") {
-      note(`node ${id}`);
-      await startWork(await connectTo(options, id, ANSWER_TIMEOUT_MS), "repair", options);
+    if (canWork(state, work)) {
+      note(headingOf(work, id));
+      await startWork(await connectTo(options, id, ANSWER_TIMEOUT_MS), work, options);
     } else if (state !== "left") {
       note(`node ${id} is skipped: it is ${state}`);
       skipped.push(`${id} (${state})`);
     }
   }
   if (skipped.length === 0) return;
+  const command = work === "repair" ? work : `maintain ${work}`;
   throw new HutchError(
     "unavailable",
-    `Cannot repair all nodes: ${skipped.length} of ${members.length} were skipped: ` +
-      `${skipped.join(", ")}; run \`hutch repair --node NAME\` for each when it is up`,
+    `Cannot ${work} all nodes: ${skipped.length} of ${members.length} were skipped: ` +
+      `${skipped.join(", ")}; run \`hutch ${command} --node NAME\` for each when it is up`,
   );
+}
+
+const ACTIVITIES = {
+  repair: "repairing",
+  flush: "flushing",
+  compact: "compacting",
+  scrub: "scrubbing",
+  drain: "draining",
+} as const satisfies Record<UpkeepKind, string>;
+
+function headingOf(work: UpkeepKind, node: string): string {
+  return `${ACTIVITIES[work]} node ${visible(node)}`;
 }
 
 function connectToOne(
@@ -61,16 +81,37 @@ function connectToOne(
   return connectTo(options, typeof node === "string" ? node : undefined, timeoutMs);
 }
 
-export async function maintain(work: string, options: Options): Promise<void> {
+export async function maintain(work: UpkeepKind, options: Options): Promise<void> {
+  if (options["all"] === true) return maintainAll(work, options);
   const client = await connectToOne(options);
+  const name = await client.nodeName();
   if (work === "drain") {
-    const question = `Let ${await client.nodeName()} take no more requests until it is started again?`;
+    const question = `Let ${name} take no more requests until it is started again?`;
     if (!(await confirm(question, options))) return;
   }
+  const couldMeanAll = work !== "drain" && options["node"] === undefined;
+  const hint = couldMeanAll && (await hasPeers(client)) ? ` only; add --all for every node` : "";
+  note(headingOf(work, name) + hint);
   await startWork(client, work, options);
 }
 
-async function startWork(client: Client, work: string, options: Options): Promise<void> {
+async function maintainAll(work: UpkeepKind, options: Options): Promise<void> {
+  if (work === "drain")
+    throw new HutchError(
+      "usage",
+      "Cannot drain all nodes: none would take requests; name one with --node",
+    );
+  if (options["node"] !== undefined)
+    throw new HutchError("usage", "Cannot use --all with --node; pass only one of them");
+  await workOnAll(work, options);
+}
+
+async function hasPeers(client: Client): Promise<boolean> {
+  const { up, suspect, down } = (await ask(client, "/v1/cluster")).nodes;
+  return up + suspect + down > 1;
+}
+
+async function startWork(client: Client, work: UpkeepKind, options: Options): Promise<void> {
   const { id } = (await client.post(`/v1/admin/${work}`)) as Job;
   const ask = (): Promise<Standing> => askJob(client, id);
   // A repair that runs is joined, not started again.

@@ -135,7 +135,7 @@ export const CHANGE_COMMANDS: Commands = {
       .does(async () => (await import("../admin/repair.ts")).repair),
 
   maintain: (program) =>
-    clientCommand(program, "maintain", "flush, compact, scrub or drain one node")
+    clientCommand(program, "maintain", "flush, compact, scrub or drain a node")
       .addArgument(
         new Argument("<WORK>", "flush, compact, scrub or drain").choices([
           "flush",
@@ -148,12 +148,17 @@ export const CHANGE_COMMANDS: Commands = {
         "Starts maintenance on one node: flush its memtable, compact its SSTables, verify " +
           "their checksums (scrub), or finish the requests in flight and refuse new ones (drain).",
       )
+      .option("--all", "flush, compact or scrub every node that is up, one at a time")
       .option(...ONE_NODE)
       .repeatsFor("node")
       .option(...NO_WAIT)
       .option("--yes", "do not ask for confirmation before a drain")
       .addOption(jsonOption())
-      .examples("hutch maintain scrub", "hutch maintain drain --node n2 --yes")
+      .examples(
+        "hutch maintain scrub",
+        "hutch maintain compact --all",
+        "hutch maintain drain --node n2 --yes",
+      )
       .does(async () => (await import("../admin/repair.ts")).maintain),
 
   snapshot(program) {

@@ -45,6 +45,9 @@ test("the list waits for paused nodes and tolerates a dead one, which `repair --
       const repaired = await hutch(["repair", "--all", "--no-wait", "--url", cluster.url(1)]);
       expect(repaired.exitCode).toBe(69);
       expect(repaired.stderr).toContain("1 of 3 were skipped: n1 (down)");
+      const compacted = await hutch(["maintain", "compact", "--all", "--url", cluster.url(1)]);
+      expect(compacted.exitCode).toBe(69);
+      expect(compacted.stderr).toContain("n1 (down); run `hutch maintain compact --node NAME`");
     },
     { args },
   ));

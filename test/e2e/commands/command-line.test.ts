@@ -123,6 +123,7 @@ describe("hutch buckets and snapshot", () => {
     const set = await run("buckets", "set", "carts", "--ttl", "7d", "--siblings-max", "5");
     expect([set.exitCode, set.stdout]).toEqual([0, expect.stringMatching(/--ttl +7d/)]);
     expect((await run("buckets")).stdout).toMatch(/^carts .* 7d/m);
+    expect((await run("buckets", "show", "carts")).stdout).toMatch(/^size: \d+ keys?, \d+ B$/m);
     expect(JSON.parse((await run("buckets", "show", "carts", "--json")).stdout)).toMatchObject({
       ttl: 604_800,
       siblingsMax: 5,
@@ -279,6 +280,25 @@ describe("hutch top and maintain", () => {
     expect((await run("maintain", "scrub", "--json")).stdout).toContain('"state": "done"');
     expect((await run("maintain", "drain")).exitCode).toBe(64);
     expect((await run("maintain", "polish")).exitCode).toBe(64);
+  });
+
+  test("maintain names its node, and takes every node with --all", async () => {
+    const headingsOf = async (...options: readonly string[]) => {
+      const { exitCode, stderr } = await run("maintain", "compact", ...options);
+      expect(exitCode).toBe(0);
+      return stderr.match(/^compacting .*/gm);
+    };
+    const compactionsAt = async (node: string): Promise<number> => {
+      const { jobs } = await (await fetch(`${url}/v1/admin/jobs?node=${node}`)).json();
+      return jobs.filter(({ kind, state }) => kind === "compact" && state === "done").length;
+    };
+    const nodes = ["n1", "n2", "n3"];
+    expect(await headingsOf()).toEqual(["compacting node n1 only; add --all for every node"]);
+    expect(await headingsOf("--node", "n2")).toEqual(["compacting node n2"]);
+    expect(await headingsOf("--all")).toEqual(nodes.map((node) => `compacting node ${node}`));
+    expect(await Promise.all(nodes.map(compactionsAt))).toEqual([2, 2, 1]);
+    expect((await run("maintain", "drain", "--all", "--yes")).exitCode).toBe(64);
+    expect((await run("maintain", "compact", "--all", "--node", "n2")).exitCode).toBe(64);
   });
 });
 
