@@ -422,6 +422,10 @@ export interface SnapshotFiles {
 export interface BucketSize {
   readonly keys: number;
   readonly bytes: number;
+  /** The time since the oldest of its counts began. Absent without a count, or with one of a release before 0.8.0. */
+  readonly ageMs?: number;
+  /** One of the `uncounted` nodes has responded, but has not finished a count yet. */
+  readonly counting?: true;
   /** The nodes that have not been counted; absent if there are none. */
   readonly uncounted?: readonly string[];
 }

@@ -1,6 +1,7 @@
 /** The messages about the sizes of buckets. */
 import fc from "fast-check";
 import {
+  DATED_SIZES_ANSWER,
   SIZES_ANSWER,
   SIZES_QUESTION,
 } from "../../src/cluster/whole-buckets/sizes/size-messages.ts";
@@ -8,13 +9,17 @@ import { type Decoder, decoder } from "./decoder.ts";
 import { LARGE_PARTITIONS } from "../../src/cluster/local/node/large-partitions.ts";
 
 const bucket = fc.constantFrom("a", "orders");
-const share = fc.record({ bucket, keys: fc.nat(), bytes: fc.nat(), partitions: fc.nat(65_536) });
+const amounts = { bucket, keys: fc.nat(), bytes: fc.nat(), partitions: fc.nat(65_536) };
+const share = fc.record(amounts);
+const datedShare = fc.record({ ...amounts, ageMs: fc.nat() });
 
 export const SIZE_DECODERS: readonly Decoder[] = [
   decoder({
     name: "question for the sizes of buckets",
     covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
-    valid: fc.array(bucket, { maxLength: 3 }).map(SIZES_QUESTION.encode),
+    valid: fc
+      .record({ names: fc.array(bucket, { maxLength: 3 }), wantsAges: fc.boolean() })
+      .map(SIZES_QUESTION.encode),
     decode: SIZES_QUESTION.decode,
     encode: SIZES_QUESTION.encode,
     refusals: ["decode"],
@@ -25,6 +30,13 @@ export const SIZE_DECODERS: readonly Decoder[] = [
     valid: fc.array(share, { maxLength: 3 }).map(SIZES_ANSWER.encode),
     decode: SIZES_ANSWER.decode,
     encode: SIZES_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "sizes of buckets with their ages",
+    covers: ["cluster/whole-buckets/sizes/size-messages.ts"],
+    valid: fc.array(datedShare, { maxLength: 3 }).map(DATED_SIZES_ANSWER.encode),
+    ...DATED_SIZES_ANSWER,
     refusals: ["decode"],
   }),
   decoder({

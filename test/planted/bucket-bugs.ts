@@ -44,6 +44,16 @@ export const BUCKETS: readonly PlantedBug[] = [
     find: "if (live.length === 0) return;",
     replace: "",
   }),
+  bug(
+    "size-age-of-survey",
+    "quotas",
+    "A reused count looks as new as the survey that asks for it.",
+    {
+      file: "cluster/whole-buckets/sizes/local-sizes.ts",
+      find: "ageMs: nowMs - count.startMs",
+      replace: "ageMs: 0 * nowMs",
+    },
+  ),
   bug("refused-key-forgotten", "large link", "The cursor of a link passes a refused key.", {
     file: "cluster/links/link-check.ts",
     find: 'if (kind === "all" && this.#refused.size > 0) return true;',

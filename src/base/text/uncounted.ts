@@ -20,3 +20,14 @@ export function isKnownSize<Size extends { keys: number; uncounted?: readonly st
 ): size is Size {
   return size !== undefined && (size.keys > 0 || size.uncounted === undefined);
 }
+
+/** A size is marked as old above this age. A node reuses a quick count and the sum of all counts for 2 s each. */
+export const FRESH_SIZE_MS = 5000;
+
+/** @param waitedMs the time since the caller first asked, which does not count */
+export function isOldSize<Size extends { readonly ageMs?: number }>(
+  size: Size | undefined,
+  waitedMs = 0,
+): size is Size & { readonly ageMs: number } {
+  return size?.ageMs !== undefined && size.ageMs - waitedMs > FRESH_SIZE_MS;
+}

@@ -18,6 +18,8 @@ const contextOption = () => new Option("--context <TOKEN>", "causal context of t
 const formatOption = () =>
   new Option("--format <FORMAT>", "detected unless given").choices(["ndjson", "csv"]);
 
+const NO_SIZE_WAIT = ["--no-wait", "do not wait for fresh sizes"] as const;
+
 export const KEY_COMMANDS: Commands = {
   get: (program) =>
     clientCommand(program, "get <BUCKET/KEY>", "print the value of a key")
@@ -160,12 +162,17 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(buckets, "list", "list the buckets (the default)", {
       isDefault: true,
     })
-      .description("Lists the buckets that hold keys or have properties of their own.")
+      .description(
+        "Lists the buckets that hold keys or have properties of their own. Waits up to 30 s " +
+          "for fresh sizes, and marks those that are still old.",
+      )
+      .option(...NO_SIZE_WAIT)
       .addOption(jsonOption())
       .examples("hutch buckets", "hutch buckets list --json")
       .does(async () => (await import("../keys/buckets.ts")).listBuckets);
-    clientCommand(buckets, "show <BUCKET>", "show the properties of a bucket")
-      .description("Shows the properties of a bucket.")
+    clientCommand(buckets, "show <BUCKET>", "show the properties and the size of a bucket")
+      .description("Shows the properties and the estimated size of a bucket.")
+      .option(...NO_SIZE_WAIT)
       .addOption(jsonOption())
       .examples("hutch buckets show demo")
       .does(async () => (await import("../keys/buckets.ts")).showBucket);

@@ -1,8 +1,8 @@
 /** `hutch buckets`: which there are, and their properties. */
 
 import { HutchError } from "../../base/errors.ts";
-import { isKnownSize } from "../../base/text/uncounted.ts";
-import type { CacheReport, CacheSummary } from "../../administration/reports.ts";
+import { isKnownSize, isOldSize } from "../../base/text/uncounted.ts";
+import type { BucketSize, CacheReport, CacheSummary } from "../../administration/reports.ts";
 import { type BucketProperties, DEFAULT_BUCKET_PROPERTIES } from "../../quorum/operation.ts";
 import {
   formatDurationMs,
@@ -15,10 +15,12 @@ import { type Answers, ask, type ListedBucket } from "../console/answers.ts";
 import { confirm } from "../console/confirm.ts";
 import { type Options, flagOf, optionValue } from "../console/option-values.ts";
 import { checkBucket, connect } from "../console/connect.ts";
+import { spanText } from "../console/progress.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
-import { type Column, sizeText, tableLines } from "../console/table.ts";
+import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import { deletePrefix } from "./delete-prefix.ts";
+import { FRESH_SIZES_WAIT_MS, withFreshSizes } from "./fresh-sizes.ts";
 
 const ANSWER_TIMEOUT_MS = 10_000;
 const BUCKETS = "/v1/buckets";
@@ -26,9 +28,16 @@ const BUCKETS = "/v1/buckets";
 export async function listBuckets(options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
   const answer = await ask(client, BUCKETS);
-  printAnswer(answer, options, bucketsLines);
+  const { buckets, waitedMs } = await withFreshSizes(client, answer.buckets, waitMsOf(options));
+  printAnswer({ ...answer, buckets }, options, (list, width) =>
+    bucketsLines(list, width, waitedMs),
+  );
   if (options["json"] === true || !answer.buckets.some(({ cache }) => cache)) return;
   for (const line of cacheLines(await ask(client, "/v1/caches"), terminalWidth())) print(line);
+}
+
+function waitMsOf({ wait }: Options): number {
+  return wait === false ? 0 : FRESH_SIZES_WAIT_MS;
 }
 
 /** A cache has one replica, and a strong bucket one order of writes, so neither has conflicts. */
@@ -58,17 +67,42 @@ const COLUMNS: readonly Column<ListedBucket>[] = [
   { title: "largest value", align: "right", dropRank: 1, cell: largestText },
 ];
 
+/** @param waitedMs the time for which the command has waited for fresh sizes */
 export function bucketsLines(
   { buckets }: Answers["/v1/buckets"],
   width: number,
+  waitedMs = 0,
 ): readonly string[] {
   if (buckets.length === 0) return ["no bucket holds a key or has properties of its own"];
   const problems = buckets.flatMap(({ problem = [] }) => problem).map(visible);
-  const uncounted = [...new Set(buckets.flatMap(({ size }) => size?.uncounted ?? []))];
-  if (uncounted.length > 0)
-    problems.push(`sizes are estimated without ${visible(uncounted.join(", "))}: no count yet`);
   const served = buckets.filter(isServed);
-  return [...tableLines(COLUMNS, served, width), ...served.flatMap(readOnlyLine), ...problems];
+  const hasOldSizes = served.some(({ size }) => isOldSize(size, waitedMs));
+  const columns = hasOldSizes ? [...COLUMNS, ageColumn(waitedMs)] : COLUMNS;
+  return [
+    ...tableLines(columns, served, width),
+    ...served.flatMap(readOnlyLine),
+    ...problems,
+    ...uncountedLine(buckets.flatMap(({ size }) => size?.uncounted ?? [])),
+    ...(hasOldSizes ? ["some sizes are old; `hutch buckets show BUCKET` renews one"] : []),
+  ];
+}
+
+function ageColumn(waitedMs: number): Column<ListedBucket> {
+  return {
+    title: "counted",
+    align: "right",
+    cell: ({ size }) =>
+      isOldSize(size, waitedMs) ? { text: agoText(size.ageMs), style: "yellow" } : "",
+  };
+}
+
+function agoText(ageMs: number): string {
+  return `${spanText(ageMs / 1000)} ago`;
+}
+
+function uncountedLine(nodes: readonly string[]): string[] {
+  if (nodes.length === 0) return [];
+  return [`sizes are estimated without ${visible([...new Set(nodes)].join(", "))}: no count yet`];
 }
 
 function readOnlyLine({ name, readOnly, links }: ListedBucket): string[] {
@@ -130,7 +164,22 @@ function percent(part: number, whole: number): string {
 
 export async function showBucket(bucket: string, options: Options): Promise<void> {
   const client = connect(options, ANSWER_TIMEOUT_MS);
-  printAnswer((await client.json(pathOf(bucket))) as BucketProperties, options, propertyLines);
+  const answer = (await client.json(pathOf(bucket))) as Omit<ListedBucket, "name">;
+  const asked = [{ name: bucket, size: answer.size }];
+  const { buckets, waitedMs } = await withFreshSizes(client, asked, waitMsOf(options));
+  printAnswer({ ...answer, size: buckets[0]?.size }, options, ({ size, ...properties }, width) => [
+    ...propertyLines(properties, width),
+    ...sizeLines(size, waitedMs),
+  ]);
+}
+
+/** A node of an early release reports no size. */
+export function sizeLines(size: BucketSize | undefined, waitedMs: number): readonly string[] {
+  if (size === undefined) return [];
+  const { keys, bytes, uncounted = [] } = size;
+  const amount = isKnownSize(size) ? `${counted(keys, "key")}, ${sizeText(bytes)}` : "unknown";
+  const age = isOldSize(size, waitedMs) ? `, counted ${agoText(size.ageMs)}` : "";
+  return ["", `size: ${amount}${age}`, ...uncountedLine(uncounted)];
 }
 
 export async function setBucket(bucket: string, options: Options): Promise<void> {

@@ -63,6 +63,8 @@ export const CAPABILITIES = {
   datedCommands: { version: 12 },
   /** A node takes the idempotency entries of a partition that moves to it. */
   movedAttempts: { version: 12 },
+  /** A node reports the age of each count of a bucket's size. */
+  datedSizes: { version: 13 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -196,7 +196,13 @@ export const KEY_SCHEMAS = {
   RedisReply: either(object({ result: {} }), object({ error: TEXT })),
   RedisReplies: either(named("RedisReply"), list(named("RedisReply"))),
   BucketProperties: object({ ...PROPERTIES, size: SIZE }),
-  BucketSize: objectOf<BucketSize>({ keys: NUMBER, bytes: NUMBER, uncounted: optional(TEXTS) }),
+  BucketSize: objectOf<BucketSize>({
+    keys: NUMBER,
+    bytes: NUMBER,
+    ageMs: optional(about("The time since the oldest of the nodes' counts began.", NUMBER)),
+    counting: optional(about("A node that is up has not finished a count yet.", TRUE)),
+    uncounted: optional(TEXTS),
+  }),
   Bucket: object({ name: TEXT, ...PROPERTIES, size: SIZE }),
   BucketList: object({
     buckets: list(either(named("Bucket"), object({ name: TEXT, problem: TEXT, size: SIZE }))),

@@ -8,7 +8,7 @@ export interface BucketFacts {
   /** Replaces the properties if the node cannot interpret them. */
   readonly problem?: string;
   /** An estimate. Older nodes do not report it. */
-  readonly size?: { readonly keys: number; readonly bytes: number };
+  readonly size?: { readonly keys: number; readonly bytes: number; readonly ageMs?: number };
   readonly n?: number;
   readonly conflicts?: string;
   readonly blindPut?: string;

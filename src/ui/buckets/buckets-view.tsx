@@ -1,10 +1,10 @@
 /** All buckets with kind, size and properties, one page at a time. Each name links to the bucket's keys. */
 import { useState } from "preact/hooks";
-import { isKnownSize } from "../../base/text/uncounted.ts";
+import { isKnownSize, isOldSize } from "../../base/text/uncounted.ts";
 import { bucketsThere } from "../keys/key-client.ts";
 import { hashOf } from "../keys/keys-place.ts";
 import { Choice } from "../parts/choice.tsx";
-import { counted, formatBytes, formatCount } from "../parts/format.ts";
+import { counted, formatBytes, formatCount, sinceText } from "../parts/format.ts";
 import { useLoaded } from "../parts/loaded.ts";
 import { Pager } from "../parts/pager.tsx";
 import { type Column, Table, column, numbers } from "../parts/table.tsx";
@@ -35,6 +35,15 @@ const COLUMNS: readonly Column<BucketFacts>[] = [
   column("Kind", kindOf),
   numbers("Keys", ({ size }) => (isKnownSize(size) ? formatCount(size.keys) : "–")),
   numbers("Size", ({ size }) => (isKnownSize(size) ? formatBytes(size.bytes) : "–")),
+  column("Counted", ({ size }) =>
+    isOldSize(size) ? (
+      <span class="tags">
+        <span class="is-warn">{sinceText(size.ageMs)}</span>
+      </span>
+    ) : (
+      size?.ageMs !== undefined && <span class="soft">just now</span>
+    ),
+  ),
   column("Properties", (bucket) => (
     <span class="tags">
       {propertiesOf(bucket).map((property) => (

@@ -5,7 +5,10 @@ import {
   cacheLines,
   changeFrom,
   propertyLines,
+  sizeLines,
 } from "../../../src/cli/keys/buckets.ts";
+import { withFreshSizes } from "../../../src/cli/keys/fresh-sizes.ts";
+import { HutchError } from "../../../src/base/errors.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../src/quorum/operation.ts";
 
 describe("hutch buckets", () => {
@@ -79,6 +82,46 @@ describe("hutch buckets", () => {
     expect(rowOf({ keys: 0, bytes: 0, uncounted: ["n1"] })).toMatch(/^b +- +- /);
     expect(rowOf({ keys: 0, bytes: 0 })).toMatch(/^b +0 +0 B /);
     expect(rowOf({ keys: 2, bytes: 9, uncounted: ["n1"] })).toMatch(/^b +2 +9 B /);
+  });
+
+  test("only a size that was old when the command began is marked, in 80 columns", () => {
+    const buckets = [20_000, 180_000].map((ageMs, index) => ({
+      ...DEFAULT_BUCKET_PROPERTIES,
+      name: `tenant-${index}`.padEnd(63, "x"),
+      size: { keys: 29_853, bytes: 9_000_000, ageMs },
+    }));
+    const lines = bucketsLines({ buckets }, 80, 18_000);
+    for (const line of lines) expect(Bun.stringWidth(line)).toBeLessThanOrEqual(80);
+    expect(lines.map((line) => /\d+ \w+ ago/.exec(line)?.[0])).toEqual([
+      undefined,
+      undefined,
+      "3 min ago",
+      undefined,
+    ]);
+    expect(lines.at(-1)).toContain("hutch buckets show BUCKET");
+    expect(bucketsLines({ buckets: buckets.slice(0, 1) }, 80, 18_000)).toHaveLength(2);
+  });
+
+  test("the size of one bucket is shown with its age if it is old", () => {
+    const size = { keys: 1200, bytes: 2048 };
+    expect(sizeLines({ ...size, ageMs: 900 }, 0)).toEqual(["", "size: 1,200 keys, 2.0 KiB"]);
+    expect(sizeLines({ ...size, ageMs: 40_000 }, 0)[1]).toEndWith("KiB, counted 40 s ago");
+    expect(sizeLines({ keys: 0, bytes: 0, uncounted: ["n1"] }, 0)[1]).toBe("size: unknown");
+    expect(sizeLines(undefined, 0)).toEqual([]);
+  });
+
+  test.each([
+    [
+      "its time is up",
+      20,
+      (_: string, signal: AbortSignal) =>
+        new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason))),
+    ],
+    ["a request fails", 600_000, () => Promise.reject(new HutchError("unavailable", "down"))],
+  ])("the wait for fresh sizes returns the old ones if %s", async (_, waitMs, json) => {
+    const size = { keys: 1, bytes: 2, ageMs: 60_000 };
+    const { buckets, waitedMs } = await withFreshSizes({ json }, [{ name: "b", size }], waitMs);
+    expect(buckets).toEqual([{ name: "b", size: { ...size, ageMs: 60_000 + waitedMs } }]);
   });
 
   test("--quota-bytes takes a size, 0 or none", () => {

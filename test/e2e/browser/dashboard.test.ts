@@ -445,7 +445,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     const buckets = Array.from({ length: 1000 }, (_, i) => ({
       name: `tenant-${i}`,
       n: 3,
-      size: { keys: i, bytes: 1024 * i },
+      size: { keys: i, bytes: 1024 * i, ageMs: i === 775 ? 200_000 : 3000 },
     }));
     const response = { json: { buckets }, headers: { "X-Node": "n1" } };
     await page.route("**/v1/buckets", (route) => route.fulfill(response));
@@ -459,6 +459,8 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     await page.getByLabel("Filter").fill("tenant-77");
     await page.getByText("11 of 1,000 buckets").waitFor();
     expect(await rows.count()).toBe(11);
+    const marked = rows.filter({ has: page.locator(".is-warn") });
+    expect(await marked.allInnerTexts()).toEqual([expect.stringMatching(/tenant-775.*3 min ago/s)]);
     await page.unrouteAll();
   });
 

@@ -28,10 +28,13 @@ export function expectStatus(
     throw cluster.broken(`${request} at node ${node} is ${got}, want ${status}`);
 }
 
-/** Waits until all estimates are too old, and asks for a new one. */
+/** Waits until all estimates are too old, and asks for a new one. Returns it without its age. */
 export function freshSize(cluster: SimCluster, bucket: string, node = 0): BucketSize {
   cluster.world.runUntil(cluster.sleep(2 * SIZE_AGE_MS + 100));
-  return cluster.json<{ size: BucketSize }>(node, `/v1/buckets/${bucket}`).size;
+  const answer = cluster.json<{ size: BucketSize }>(node, `/v1/buckets/${bucket}`);
+  const { ageMs = 0, ...size } = answer.size;
+  if (ageMs > SIZE_AGE_MS) throw cluster.broken(`the size of ${bucket} is ${ageMs} ms old`);
+  return size;
 }
 
 function expectKeys(cluster: SimCluster, bucket: string, keys: number): void {
@@ -58,5 +61,14 @@ export function runQuotas(seed: number | string): void {
     for (let index = 5; index < KEYS; index++) send("DELETE", index, 200);
     expectKeys(cluster, bucket, 5);
     for (let index = 0; index < NODES; index++) send("PUT", KEYS + index, 200);
+    expectAge(cluster, bucket);
   }
+}
+
+/** A second node's survey gets the counts that the first one has caused, and must show their age. */
+function expectAge(cluster: SimCluster, bucket: string): void {
+  freshSize(cluster, bucket, 0);
+  cluster.world.runUntil(cluster.sleep(1000));
+  const { ageMs = 0 } = cluster.json<{ size: BucketSize }>(1, `/v1/buckets/${bucket}`).size;
+  if (ageMs < 1000) throw cluster.broken(`bucket ${bucket} has a size of age ${ageMs}, want 1000`);
 }

@@ -5,6 +5,8 @@
  * times the number of partitions, is the size of the bucket. That holds for any replication factor, and also without
  * the nodes that are down or run an older version. A cache has one replica of a key, so its shares are added. So are
  * those of a grouped bucket, whose partitions differ: each is counted by its first serving replica.
+ *
+ * A node may report an old count, so each size has an age: that of the oldest count in it.
  */
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -12,25 +14,43 @@ import type { BucketSize } from "../../../administration/reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
+import { has } from "../../peers/capabilities.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 import { COUNT_WAIT_MS, LocalSizes, SIZE_AGE_MS } from "./local-sizes.ts";
-import { SIZED_BUCKETS_MAX, SIZES_ANSWER, SIZES_QUESTION, type Share } from "./size-messages.ts";
+import {
+  DATED_SIZES_ANSWER,
+  SIZED_BUCKETS_MAX,
+  SIZES_ANSWER,
+  SIZES_QUESTION,
+  type Share,
+} from "./size-messages.ts";
 import { LARGE_PARTITIONS, ownLargePartitions } from "../../local/node/large-partitions.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
 
 const ANSWER_TIMEOUT_MS = COUNT_WAIT_MS + 250;
 
+/** An older node reports no age. */
+type ReportedShare = Share & { readonly ageMs?: number };
+/** `countedAtMs` is on this node's monotonic clock. */
+type HeardShare = Share & { readonly countedAtMs: number | undefined };
+
 interface Estimate {
   size: BucketSize | undefined;
+  /** The end of the last survey. */
   atMs: number;
+  /** The start of the oldest count in `size`, if it is known. */
+  countedAtMs: number | undefined;
   /** The survey in flight, which concurrent requests share. */
   renewal: Promise<void> | undefined;
 }
 
 export class BucketSizes implements Mechanism {
   readonly topics: Topics = {
-    sizes: async (body) =>
-      SIZES_ANSWER.encode(await this.#local.sharesOf(SIZES_QUESTION.decode(body))),
+    sizes: async (body) => {
+      const { names, wantsAges } = SIZES_QUESTION.decode(body);
+      const shares = await this.#local.sharesOf(names);
+      return (wantsAges ? DATED_SIZES_ANSWER : SIZES_ANSWER).encode(shares);
+    },
     partitions: async () => LARGE_PARTITIONS.encode(await ownLargePartitions(this.#node)),
   };
   readonly #node: LocalNode;
@@ -50,7 +70,12 @@ export class BucketSizes implements Mechanism {
     await Promise.all(
       new Set(estimates.values().flatMap(({ renewal }) => (renewal ? [renewal] : []))),
     );
-    return names.map((name) => estimates.get(name)?.size);
+    const nowMs = this.#node.clock.monoMs();
+    return names.map((name) => {
+      const { size, countedAtMs } = estimates.get(name) ?? {};
+      if (size === undefined || countedAtMs === undefined) return size;
+      return { ...size, ageMs: Math.ceil(nowMs - countedAtMs) };
+    });
   }
 
   /** The last estimate, however old. If it is too old, `renewal` settles when there is a new one. */
@@ -72,7 +97,12 @@ export class BucketSizes implements Mechanism {
     const known = this.#estimates.get(name);
     if (known !== undefined) return known;
     if (this.#estimates.size >= SIZED_BUCKETS_MAX) this.#estimates.clear();
-    const estimate = { size: undefined, atMs: -Infinity, renewal: undefined };
+    const estimate = {
+      size: undefined,
+      atMs: -Infinity,
+      countedAtMs: undefined,
+      renewal: undefined,
+    };
     this.#estimates.set(name, estimate);
     return estimate;
   }
@@ -91,26 +121,52 @@ export class BucketSizes implements Mechanism {
     const names = [...estimates.keys()];
     const nodes = [id, ...view.others];
     const answers = await survey(nodes, async (node) => {
-      const shares = (await this.#ask(node, names)) ?? [];
-      return new Map(shares.map((share) => [share.bucket, share]));
+      const shares = await this.#ask(node, names);
+      return shares && byBucket(shares, clock.monoMs());
     });
     for (const [name, estimate] of estimates) {
       const shares = nodes.flatMap((node) => answers.get(node)?.get(name) ?? []);
       const silent = nodes.filter((node) => answers.get(node)?.has(name) !== true);
       const uncounted = silent.map((node) => view.nameOf(node)).sort();
-      estimate.size = { ...sizeOf(shares, identity.q), ...(silent.length > 0 && { uncounted }) };
+      estimate.size = {
+        ...sizeOf(shares, identity.q),
+        ...(silent.length > 0 && { uncounted }),
+        ...(silent.some((node) => answers.has(node)) && { counting: true }),
+      };
+      estimate.countedAtMs = oldestCountOf(shares);
       estimate.atMs = clock.monoMs();
       estimate.renewal = undefined;
     }
   }
 
-  async #ask(node: NodeId, names: readonly string[]): Promise<readonly Share[] | undefined> {
+  async #ask(
+    node: NodeId,
+    names: readonly string[],
+  ): Promise<readonly ReportedShare[] | undefined> {
     const { cluster, view, id } = this.#node;
+    if (!view.isServing(node)) return undefined;
     if (node === id) return this.#local.sharesOf(names);
-    if (!view.isServing(node) || !canReach(this.#node, node)) return undefined;
-    const question = { topic: "sizes", body: SIZES_QUESTION.encode(names) } as const;
-    return hear(cluster.relay, node, question, SIZES_ANSWER, ANSWER_TIMEOUT_MS, "client");
+    if (!canReach(this.#node, node)) return undefined;
+    const wantsAges = has(cluster.versions.of(node), "datedSizes");
+    const question = { topic: "sizes", body: SIZES_QUESTION.encode({ names, wantsAges }) } as const;
+    const answer = wantsAges ? DATED_SIZES_ANSWER : SIZES_ANSWER;
+    return hear(cluster.relay, node, question, answer, ANSWER_TIMEOUT_MS, "client");
   }
+}
+
+function byBucket(shares: readonly ReportedShare[], nowMs: number): Map<string, HeardShare> {
+  return new Map(
+    shares.map(({ ageMs, ...share }) => [
+      share.bucket,
+      { ...share, countedAtMs: ageMs === undefined ? undefined : nowMs - ageMs },
+    ]),
+  );
+}
+
+/** Unknown without a count, and if any count has no date. */
+function oldestCountOf(shares: readonly HeardShare[]): number | undefined {
+  const times = shares.flatMap(({ countedAtMs }) => countedAtMs ?? []);
+  return times.length > 0 && times.length === shares.length ? Math.min(...times) : undefined;
 }
 
 function sizeOf(shares: readonly Share[], partitionCount: number): BucketSize {

@@ -8,7 +8,7 @@ import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
+import { type DatedShare, SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
 import { SizeSample } from "./size-sample.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isGroupedName } from "../../../base/bucket-name.ts";
@@ -30,7 +30,9 @@ const SLEEP_MS_MAX = 20;
 interface Count {
   /** `undefined` if the count has failed. */
   readonly share: Share | undefined;
-  readonly atMs: number;
+  readonly startMs: number;
+  readonly endMs: number;
+  /** The time between these, without the sleeps. */
   readonly tookMs: number;
 }
 
@@ -57,7 +59,7 @@ export class LocalSizes {
   }
 
   /** A node that does not serve may lack keys, so it reports nothing. */
-  async sharesOf(names: readonly string[]): Promise<readonly Share[]> {
+  async sharesOf(names: readonly string[]): Promise<readonly DatedShare[]> {
     const { clock, view, id } = this.#node;
     if (!view.isServing(id)) return [];
     const late = Promise.withResolvers<void>();
@@ -127,8 +129,12 @@ export class LocalSizes {
     await this.#working;
   }
 
-  #known(names: readonly string[]): Share[] {
-    return names.flatMap((name) => this.#counts.get(name)?.share ?? []);
+  #known(names: readonly string[]): DatedShare[] {
+    const nowMs = this.#node.clock.monoMs();
+    return names.flatMap((name) => {
+      const count = this.#counts.get(name);
+      return count?.share === undefined ? [] : { ...count.share, ageMs: nowMs - count.startMs };
+    });
   }
 
   /** Queues the buckets whose counts are too old. A full queue takes no more, and these keep their old counts. */
@@ -137,11 +143,11 @@ export class LocalSizes {
     const queue = names.length === 1 ? this.#urgent : this.#queued;
     const waits: Promise<void>[] = [];
     const queueMax = queue === this.#urgent ? SIZED_BUCKETS_MAX : LIST_COUNTS_MAX;
-    const countedAt = (name: string): number => this.#counts.get(name)?.atMs ?? -1;
+    const countedAt = (name: string): number => this.#counts.get(name)?.endMs ?? -1;
     const oldestFirst = names.toSorted((a, b) => countedAt(a) - countedAt(b));
     for (const name of this.#isStopped ? [] : oldestFirst) {
-      const { atMs = -Infinity, tookMs = 0 } = this.#counts.get(name) ?? {};
-      if (nowMs - atMs < Math.max(SIZE_AGE_MS, tookMs * REST * names.length)) continue;
+      const { endMs = -Infinity, tookMs = 0 } = this.#counts.get(name) ?? {};
+      if (nowMs - endMs < Math.max(SIZE_AGE_MS, tookMs * REST * names.length)) continue;
       if (queue.size < queueMax || queue.has(name))
         waits.push(queue.getOrInsertComputed(name, () => Promise.withResolvers()).promise);
     }
@@ -176,9 +182,9 @@ export class LocalSizes {
       store.reportDamage(thrown);
       logger.debug("bucket_not_counted", { bucket: name, reason: messageOf(thrown) });
     }
-    const atMs = clock.monoMs();
+    const endMs = clock.monoMs();
     if (this.#counts.size >= SIZED_BUCKETS_MAX) this.#counts.clear();
-    this.#counts.set(name, { share, atMs, tookMs: atMs - startMs - this.#sleptMs });
+    this.#counts.set(name, { share, startMs, endMs, tookMs: endMs - startMs - this.#sleptMs });
   }
 
   async #measure(bucket: Bucket): Promise<Share> {

@@ -1,0 +1,73 @@
+/** The age of each size, and the wait of `hutch buckets` for fresh ones, on whole nodes in virtual time. */
+import { expect, test } from "bun:test";
+import type { BucketSize } from "../../../../src/administration/reports.ts";
+import { isOldSize } from "../../../../src/base/text/uncounted.ts";
+import { withFreshSizes } from "../../../../src/cli/keys/fresh-sizes.ts";
+import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
+import { SIZES_QUESTION } from "../../../../src/cluster/whole-buckets/sizes/size-messages.ts";
+import { SimCluster } from "../../../../src/simulator/cluster.ts";
+import { announceRelease } from "../../../support/announce-release.ts";
+import { expectStatus } from "../../../support/scenarios/quota-run.ts";
+
+const TENANTS = Array.from({ length: 250 }, (_, index) => `tenant-${100 + index}`);
+const PAUSE_MS = 60_000;
+
+type Listed = { readonly name: string; readonly size: BucketSize };
+
+function listAt(cluster: SimCluster, node: number): readonly Listed[] {
+  return cluster.json<{ buckets: Listed[] }>(node, "/v1/buckets").buckets;
+}
+
+function sizeAt(cluster: SimCluster, node: number, bucket: string): BucketSize {
+  return cluster.json<Listed>(node, `/v1/buckets/${bucket}`).size;
+}
+
+test("in a list of 250 emptied buckets, each size is right or marked, and a wait renews them all", async () => {
+  const cluster = new SimCluster("tenants", { nodes: 1, flags: { partitions: "16" } }).form();
+  // Each request gets a turn of its own, or the simulation would run the command's pending promise jobs.
+  const json = (path: string) =>
+    new Promise((resolve) =>
+      setImmediate(() => (cluster.world.run(20), resolve(cluster.json(0, path)))),
+    );
+  const client = { json };
+  const renewed = async () => (await withFreshSizes(client, listAt(cluster, 0), 60_000)).buckets;
+  for (const tenant of TENANTS) expectStatus(cluster, 0, `PUT kv/${tenant}/k`, 200, "v");
+  cluster.world.run(1000);
+  expect(listAt(cluster, 0).filter(({ size }) => size.counting)).toHaveLength(150);
+  expect((await renewed()).map(({ size }) => size.keys)).toEqual(TENANTS.map(() => 1));
+
+  for (const tenant of TENANTS) expectStatus(cluster, 0, `DELETE kv/${tenant}/k`, 200);
+  cluster.world.run(10_000);
+  const sizes = listAt(cluster, 0).map(({ size }) => size);
+  expect(sizes.filter((size) => isOldSize(size))).toHaveLength(150);
+  for (const size of sizes) expect(size.keys).toBe(isOldSize(size) ? 1 : 0);
+  expect((await renewed()).map(({ size }) => size.keys)).toEqual(TENANTS.map(() => 0));
+}, 60_000);
+
+test("the age is that of the oldest count, also if only another node has it", () => {
+  const cluster = new SimCluster("oldest", { nodes: 3, flags: { partitions: "16" } }).form();
+  const tenants = TENANTS.slice(0, 101);
+  for (const tenant of tenants) expectStatus(cluster, 0, `PUT kv/${tenant}/k`, 200, "v");
+  for (const tenant of tenants) sizeAt(cluster, 0, tenant);
+  cluster.world.run(PAUSE_MS);
+  // A scrape renews 100 counts of this node alone, so the list has room for its last one.
+  cluster.request(0, "/metrics");
+  cluster.world.run(1000);
+  const old = listAt(cluster, 0).filter(({ size }) => isOldSize(size));
+  expect(old.map(({ name }) => name)).toEqual(tenants.slice(-1));
+  expect(old[0]!.size.ageMs).toBeWithin(PAUSE_MS, PAUSE_MS + 3000);
+});
+
+test("a node that is down is not waited for, and an older node makes the age unknown", () => {
+  const cluster = new SimCluster("mixed", { nodes: 3 }).form();
+  expectStatus(cluster, 0, "PUT kv/b/k", 200, "v");
+  const upgrade = announceRelease(cluster, 2, CAPABILITIES.datedSizes.version - 1);
+  cluster.world.run(1000);
+  expect(sizeAt(cluster, 0, "b")).toEqual({ keys: 1, bytes: 2 });
+  expect([...SIZES_QUESTION.encode({ names: ["b"], wantsAges: false })]).toEqual([1, 1, 98]);
+  upgrade();
+  cluster.crash(2);
+  cluster.world.run(5000);
+  const size = { keys: 1, bytes: 2, uncounted: ["n3"], ageMs: expect.any(Number) };
+  expect(sizeAt(cluster, 0, "b")).toEqual(size);
+});
