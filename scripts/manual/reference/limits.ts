@@ -161,7 +161,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["failing links that one node reports for findings", String(FAILING_LINKS_MAX), "the rest appear once these work"],
     ["`hutch doctor --out`", `${doctor.REPORT_NODES_AT_ONCE} nodes at once, ${doctor.REPORT_MS_MAX / 1000} s in all`, "`missing` in the file names the rest"],
     ["idle connections that a node keeps open to other nodes", String(LINKS_KEPT), `the others close after ${LINK_IDLE_MS / 1000} to ${(2 * LINK_IDLE_MS) / 1000} s without a request, and reopen on demand`],
-    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests that use the oldest certificate are cut off"],
+    ["earlier certificates of a node that still have HTTP requests", count(OLD_LISTENERS_MAX), "the requests that use the oldest certificate are aborted"],
   ],
   Redis: [
     ["key", `${size(SETTINGS.redisKeyBytesMax.default)} (\`redis-key-bytes-max\`)`, REDIS_ERROR],

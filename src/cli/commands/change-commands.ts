@@ -219,10 +219,10 @@ export const CHANGE_COMMANDS: Commands = {
   unlink: (program) =>
     clientCommand(program, "unlink <BUCKET>", "stop replicating a bucket to another cluster")
       .description(
-        "Removes the link of a bucket in the cluster of --url. A link that `hutch link` has added with it ends " +
-          "only if it has a follower at one end and the cluster of --from is up. " +
-          "Both clusters keep their data. If --from is one of several addresses of a working link, only that " +
-          "address goes and the link continues; the name of the cluster ends it.",
+        "Removes the link of a bucket between the cluster of --url and the cluster of --from. Both clusters keep " +
+          "their data. If --from is one of several addresses of a working link, only that address is removed. " +
+          "Give the cluster's name to remove the whole link. The links that `hutch link` has added to further " +
+          "clusters stay, unless one end is a follower. Such a link is removed too if the cluster of --from is up.",
       )
       .requiredOption(
         "--from <CLUSTER>",

@@ -25,8 +25,8 @@ export const KEY_COMMANDS: Commands = {
     clientCommand(program, "get <BUCKET/KEY>", "print the value of a key")
       .description(
         "Prints the value of a key, or writes it to --file. Concurrent values (siblings) are " +
-          "printed as a table, with exit code 0, or 78 with --file. Fails over to another node of " +
-          "--url.",
+          "printed as a table, with exit code 0. With --file, siblings give exit code 78. Fails over to another " +
+          "node of --url.",
       )
       .option("--file <FILE>", "write it to this file, replaced only when complete")
       .option("--context-only", "print only the causal context, for --context of a write")
@@ -74,8 +74,8 @@ export const KEY_COMMANDS: Commands = {
   touch: (program) =>
     clientCommand(program, "touch <BUCKET/KEY>", "extend the life of a key")
       .description(
-        "Extends the expiry of a key without a new version, unless nine tenths of the TTL are left. " +
-          "Never creates a key or shortens its life. An absent key gives the exit code of `hutch get`.",
+        "Extends the expiry of a key without a new version. Writes nothing if at least nine tenths of the TTL " +
+          "are left. Never creates a key or shortens its life. An absent key gives the exit code of `hutch get`.",
       )
       .option("--ttl <TIME>", "time to live: 60s, 5m, 2h, 7d (default: the bucket's)")
       .addOption(consistencyOption())
@@ -86,8 +86,8 @@ export const KEY_COMMANDS: Commands = {
   delete: (program) =>
     clientCommand(program, "delete <BUCKET/KEY>", "delete a key, or all keys with a prefix")
       .description(
-        "Deletes a key, even an absent one. With BUCKET and --prefix or --all, asks first, and " +
-          "follows a job that keeps later writes and outlasts Ctrl-C.",
+        "Deletes a key, even an absent one. With BUCKET and --prefix or --all, it asks, starts a job and waits " +
+          "for it. The job spares later writes, and continues after Ctrl-C.",
       )
       .option("--prefix <TEXT>", "delete all keys of BUCKET with this prefix", onlyOnce("--prefix"))
       .option("--all", "delete all keys of BUCKET")
