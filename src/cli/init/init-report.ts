@@ -91,8 +91,13 @@ function printInstallation({ directory, before }: InitOutcome, due: readonly Mac
   const isNew = ({ name }: Machine): boolean => before?.written[`${name}/hutch.toml`] === undefined;
   const executable = isExecutable ? ownPath() : "dist/hutch";
   const copied = shellWord(`./${basename(executable)}`);
-  const build = " (`bun run build:executable` builds dist/hutch)";
-  print(`Install on each machine${!isExecutable && due.some(isNew) ? build : ""}:`);
+  // An installed package has no build scripts, so the advice says where to run this one.
+  if (!isExecutable && due.some(isNew))
+    print(
+      "The machines need the single executable. Clone hutch's repository, and run " +
+        "`bun run build:executable` there to get dist/hutch.",
+    );
+  print("Install on each machine:");
   for (const machine of [...due.filter(isNew), ...due.filter((machine) => !isNew(machine))]) {
     const { name, host } = machine;
     const [source, argument] = isNew(machine)

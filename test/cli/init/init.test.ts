@@ -55,6 +55,13 @@ function changedBy(options: Options): string[] {
   return Object.keys(before).filter((path) => before[path] !== after[path]);
 }
 
+test("the advice says where the build script is, because an installed package lacks it", () => {
+  expect(run({ machines })).toContain(
+    "Clone hutch's repository, and run `bun run build:executable`",
+  );
+  expect(run({ renew: true })).not.toContain("build:executable");
+});
+
 const many = Array.from({ length: 65 }, (_, index) => `m${index}=10.0.1.${index}`).join();
 
 test.each([
