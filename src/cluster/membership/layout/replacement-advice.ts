@@ -4,7 +4,7 @@ import type { ClusterView } from "../../local/view/cluster-view.ts";
 
 const SEEDS_SHOWN_MAX = 2;
 
-/** A clause for an error or a finding. */
+/** A clause for an error or a finding. A node does not know whether `hutch init` wrote its files, so both ways are named. */
 export function replacementAdvice(view: ClusterView, lost: NodeId): string {
   const name = view.nameOf(lost);
   const record = view.members.get(lost)?.record;
@@ -27,6 +27,7 @@ export function replacementAdvice(view: ClusterView, lost: NodeId): string {
   );
   return (
     `run \`hutch serve ${words.join(" ")}\` with an empty data directory and the other settings of ${name} ` +
-    "(on another machine, with its own --listen and --peer)"
+    "(on another machine, with its own --listen and --peer); if `hutch init` made the cluster, " +
+    `run \`hutch init DIR --replace ${name} --add NEW-NAME=ADDRESS\` instead, and install the folders that it names`
   );
 }
