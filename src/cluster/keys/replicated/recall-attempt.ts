@@ -8,6 +8,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { isIdempotencyOver } from "../../../causality/retention.ts";
+import type { NodeId } from "../../../gossip/member.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import { WriteBatch } from "../../../storage/store.ts";
@@ -24,6 +25,8 @@ import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts"
 interface Unaware {
   all: number;
   owners: number;
+  /** The other nodes among them. */
+  readonly others: NodeId[];
 }
 
 /** A client that gives up sooner may have retried during a pause that is too short to be noticed. */
@@ -69,7 +72,7 @@ export async function recallElsewhere(
     const lease = node.cluster.aside.leaseOf(replica.node);
     return lease !== undefined && (mayBeMintedTwice(request) || rulesOutAttempts(node, lease, key));
   });
-  const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0 };
+  const unaware: Unaware = { all: 1, owners: set.isOwner(node.id) ? 1 : 0, others: [] };
   const first =
     spared.length === 0 ? others : others.filter((replica) => !spared.includes(replica));
   let found = await askFor(node, write, key, first, unaware);
@@ -77,7 +80,13 @@ export async function recallElsewhere(
   const needed = Math.max(quorumOf(n), w, n - w + 1);
   if (spared.length > 0 && unaware.owners < needed)
     found ??= await askFor(node, write, key, spared, unaware, needed);
-  if (found === undefined) return expectUnaware(request, unaware);
+  if (found === undefined) {
+    expectUnaware(request, unaware);
+    const cleared = [node.id, ...unaware.others, ...spared.map((replica) => replica.node)];
+    if (request.isFirstAttempt !== true && set.owners.some((owner) => !cleared.includes(owner)))
+      node.work.incompleteLookups++;
+    return;
+  }
   // The write itself follows it in the log, and reports a failure.
   if (!isRemembered(node, key))
     node.store.apply(new WriteBatch().put(key, found)).catch(() => undefined);
@@ -119,6 +128,7 @@ function askFor(
     if (reply.state === "present" && !isIdempotencyOver(reply.record, node.nowMs()))
       return reply.record;
     unaware.all++;
+    unaware.others.push(replica);
     if (role === "primary") unaware.owners++;
     if (unaware.owners < enough) throw NOTHING;
     return undefined;

@@ -53,6 +53,8 @@ export class NodeWork {
   readonly pace: BackgroundPace;
   readonly transfers: TransferPace;
   readonly deadlines: Deadlines;
+  /** The retries that went on although a replica had not said whether it knows an earlier attempt. */
+  incompleteLookups = 0;
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #views: ViewHolder;
@@ -93,6 +95,11 @@ export class NodeWork {
   defineMetrics(metrics: Metrics): void {
     const { pace } = this;
     defineCounters(metrics, "background", "Background work under the pace", () => pace.counters);
+    metrics.count(
+      "hutch_retry_lookups_incomplete",
+      "Retried writes that went on without a replica that may hold their first attempt",
+      () => this.incompleteLookups,
+    );
     metrics.gauge(
       "hutch_background_share_ratio",
       "Part of the time that background work may take now",
