@@ -48,7 +48,6 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
     { words: ["planted", ...jobs], isSimulated: true },
     { words: ["sim:long", "--for", `${seedsMs}ms`, "--keep-going", ...jobs], isSimulated: true },
     { words: ["fuzz", ...tenth, ...seeded] },
-    drill("drill:porcupine", ...seeded),
     { words: ["test:system"] },
     { words: ["test:long"] },
     {

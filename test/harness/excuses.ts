@@ -16,7 +16,7 @@ export const EXCUSES = {
   cgroups: "needs a writable cgroup v2 hierarchy",
   seccomp: "needs a seccomp filter",
   scheduling: "needs control of CAP_SYS_NICE",
-  // A closed network may not reach npm or the Go modules.
+  // A closed network may not reach npm.
   registry: "needs a package registry that answers",
 } as const;
 

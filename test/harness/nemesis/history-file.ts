@@ -23,7 +23,7 @@ export async function saveHistory(history: History, directory: string): Promise<
   await pipeline(Readable.from(chunks()), createGzip(), target);
 }
 
-/** Calls on keys of a strong bucket, a line each, for `scripts/drills/porcupine.ts --registers`. */
+/** Calls on keys of a strong bucket, a line each. The history lacks them, and they explain a violation. */
 export async function saveRegisters(
   registers: ReadonlyMap<string, readonly RegisterCall[]>,
   directory: string,
