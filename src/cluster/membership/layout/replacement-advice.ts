@@ -4,7 +4,7 @@ import type { ClusterView } from "../../local/view/cluster-view.ts";
 
 const SEEDS_SHOWN_MAX = 2;
 
-/** A clause for an error or a finding. A node does not know whether `hutch init` wrote its files, so both ways are named. */
+/** A clause for an error or a finding. A node cannot tell whether `hutch init` made it, so both ways are named. */
 export function replacementAdvice(view: ClusterView, lost: NodeId): string {
   const name = view.nameOf(lost);
   const record = view.members.get(lost)?.record;
