@@ -22,7 +22,12 @@ export function makeBuckets(cluster: SimCluster, buckets: readonly PlannedBucket
     if (status !== 200 && status !== 204) throw cluster.broken(`bucket ${bucket.name}`, text);
   }
   const paths = buckets.map(({ name }) => `/v1/buckets/${name}`);
-  const textOf = (i: number): string => paths.map((path) => cluster.request(i, path).text).join();
+  // Each node has its own estimate of a size, with its own age.
+  const shownAt = (i: number, path: string): object => ({
+    ...cluster.json<object>(i, path),
+    size: 0,
+  });
+  const textOf = (i: number): string => JSON.stringify(paths.map((path) => shownAt(i, path)));
   const areKnown = (): boolean => new Set(cluster.present.map(textOf)).size === 1;
   cluster.waitFor("all know the buckets", areKnown, SPREAD_MS_MAX);
 }
