@@ -289,13 +289,13 @@ export const SETTINGS = {
     "The largest size of the level that level 0 is merged into. Each level is about a fifth of the next one. A " +
     "larger base means fewer levels and larger compactions."),
   compactionBytesPerSecond: setting("storage", size("0", "100GiB"), bytes("64MiB"),
-    "The I/O rate limit of compaction and scrub while level 0 is below half of level0-slowdown. A lower one " +
+    "The I/O rate limit of compaction while level 0 is below half of level0-slowdown. A lower one " +
     "disturbs reads less, but compaction catches up more slowly. 0 removes the limit."),
   scrubBytesPerSecond: setting("storage", size("64KiB", "10GiB"), bytes("8MiB"),
-    "The rate at which the scrub reads SSTables to verify them, and at which SSTables of an earlier version are " +
+    "The rate at which the scrub reads SSTables and blobs, and at which SSTables of an earlier version are " +
     "upgraded. A higher one finds damage sooner and keeps the disk busier."),
   scrubIntervalMs: setting("storage", duration("1s", "365d"), ms("14d"),
-    "The period in which the scrub aims to verify every SSTable."),
+    "The period in which the scrub verifies every SSTable and every value in a blob, if its rate allows."),
   blockCacheBytes: setting("storage", size("0", "1TiB"), bytes("32MiB"),
     "The memory for decompressed SSTable blocks, in addition to the operating system's page cache. More speeds up " +
     "reads of compressible data. It is reduced if memory-limit has no room for it beside the " +

@@ -79,8 +79,10 @@ export interface LinkSummary {
   readonly refused: number;
 }
 
-/** All members are absent for a healthy node. */
+/** All members but the first are absent for a healthy node. */
 export interface NodeStrain {
+  /** The disk space that compaction can free, as an estimate. Absent for a silent node, or one before 0.8.0. */
+  readonly deadBytes?: number;
   /** The node stands aside: other replicas coordinate its writes and lead its strong keys. */
   readonly slow?: true;
   /** The queueing delay of a slow node; absent if it does not respond, or has just recovered. */

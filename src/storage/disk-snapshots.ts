@@ -81,6 +81,11 @@ export class DiskSnapshots {
     return attempt(DiskError, () => this.kept.bytesBeside(this.tables.manifest.state)) ?? NaN;
   }
 
+  /** The files whose removal would free nothing. All count as kept while the directories cannot be read. */
+  get keptFiles(): Pick<ReadonlySet<string>, "has" | "size"> {
+    return attempt(DiskError, () => this.kept.files) ?? { has: () => true, size: Infinity };
+  }
+
   list(): SnapshotSummary[] {
     const { disk } = this.tables.ports;
     return snapshotNames(disk).map((name) => readSummary(disk, name));

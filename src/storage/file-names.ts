@@ -3,6 +3,7 @@
  *
  *   LOCK IDENTITY CURRENT ALIVE    one each
  *   SPARE                          space for a start on a full disk (spare-room.ts)
+ *   SCRUB                          how far the scrub has read the values in blobs (scrub/scrub-mark.ts)
  *   000000000042.wal               write-ahead log segment 42
  *   000000000043.sst               SSTable 43
  *   000000000043.blob              large values that were written together with table 43 (blobs/blob.ts)
@@ -18,6 +19,7 @@ export const IDENTITY_FILE = "IDENTITY";
 export const CURRENT_FILE = "CURRENT";
 export const ALIVE_FILE = "ALIVE";
 export const SPARE_FILE = "SPARE";
+export const SCRUB_FILE = "SCRUB";
 export const SNAPSHOTS_DIRECTORY = "snapshots";
 /** The summary file in each snapshot. */
 export const SNAPSHOT_FILE = "SNAPSHOT";

@@ -5,12 +5,14 @@
  * compaction into a test of which values are still needed, and `dueOf` says when a scan must find a value again.
  */
 import type { JobTable } from "../ports/workers.ts";
-import { type MergeJob, type Retain, mergeTables } from "./compaction/merge-tables.ts";
+import { type MergeJob, mergeTables } from "./compaction/merge-tables.ts";
 import { type SalvageJob, salvageTable } from "./compaction/salvage-table.ts";
-import { type VerifyJob, verifyTable } from "./compaction/verify-table.ts";
 import { type IngestJob, writeSortedEntries } from "./ingest/sorted-entries.ts";
 import { type FlushJob, flushMemtable } from "./memory/flush-memtable.ts";
-import type { RetentionParameters } from "./options.ts";
+import type { Retain, RetentionParameters } from "./options.ts";
+import { readSample, type SampleQuery } from "./reclaim/read-sample.ts";
+import { type VerifyJob, verifyTable } from "./scrub/verify-table.ts";
+import { type ValuesJob, verifyValues } from "./scrub/verify-values.ts";
 import { alwaysDue, type DueOf } from "./table/block-summary.ts";
 import type { Compression } from "./table/compression.ts";
 
@@ -25,7 +27,10 @@ export const keepEverything: Retention = () => () => true;
 /** One thread for each table that can be pending. */
 export const TRANSFER_LANE = { lane: "transfer", threadsMax: 3 } as const;
 
-/** Flushes have a lane of their own: they never wait for a compaction. */
+/** Its worker starts with the first job. */
+const SCRUB_LANE = { lane: "scrub", threadsMax: 1 } as const;
+
+/** A flush never waits for a compaction, and a compaction never for the scrub: each has a lane of its own. */
 export function createStorageJobs(
   compression: Compression,
   retention: Retention,
@@ -50,9 +55,18 @@ export function createStorageJobs(
       lane: "background",
       run: (environment, job: SalvageJob) => salvageTable(environment, job, compression, dueOf),
     },
-    verify: {
+    "check-blob": {
       lane: "background",
-      run: (environment, job: VerifyJob) => verifyTable(environment, job, compression),
+      run: (environment, job: ValuesJob) => verifyValues(environment, job, compression),
+    },
+    sample: {
+      lane: "background",
+      run: (environment, job: readonly SampleQuery[]) => readSample(environment, job, compression),
+    },
+    verify: { ...SCRUB_LANE, run: (environment, job: VerifyJob) => verifyTable(environment, job) },
+    "verify-values": {
+      ...SCRUB_LANE,
+      run: (environment, job: ValuesJob) => verifyValues(environment, job, compression),
     },
   };
 }

@@ -77,6 +77,8 @@ export interface StoreOptions {
   readonly syncStuckMs: number;
   /** Called at the start of each compaction for the parameters of its retention function; see `jobs.ts`. */
   readonly retention: () => RetentionParameters;
+  /** The retention function of the jobs. Without it, the entries that it rejects do not count as dead bytes. */
+  readonly retain?: (parameters: RetentionParameters) => Retain;
   /**
    * The `dueOf` of the jobs (`jobs.ts`), for values that no flush reads. Without it they count as due until a
    * compaction has read them.
@@ -88,6 +90,19 @@ export type FsyncMode = "always" | "group" | "os";
 
 /** Plain data for the retention function; storage does not look inside. */
 export type RetentionParameters = Readonly<Record<string, number>>;
+
+/**
+ * False: the value of this put entry is not needed any more, and the entry becomes a delete. It may get only the first
+ * `HEAD_BYTES` of the value.
+ */
+export type Retain = (
+  keyBytes: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  valueBytes: Uint8Array,
+  valueStart: number,
+  valueEnd: number,
+) => boolean;
 
 /** The blob threshold for a store of that format. Below `BLOBS_FROM_FORMAT`, blobs need `Store.allowBlobsWhen`. */
 export function blobValueBytesAt({ blobValueBytes }: StoreOptions, format: number): number {

@@ -23,7 +23,6 @@ import { decodeReference } from "./blobs/blob.ts";
 import { LevelSizes } from "./compaction/level-sizes.ts";
 import type { MergeResult } from "./compaction/merge-tables.ts";
 import type { SalvageJob, SalvageResult } from "./compaction/salvage-table.ts";
-import type { VerifyJob } from "./compaction/verify-table.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { CURRENT_FILE, type FileIds, fileName, filesOf, quarantinedName } from "./file-names.ts";
 import { BLOB_ENTRY } from "./iterators/entry-iterator.ts";
@@ -48,9 +47,11 @@ import {
 import { type LogScan, readLog } from "./log/log-scan.ts";
 import { type StoreOptions, blobValueBytesAt } from "./options.ts";
 import { firstFreeId, lastSequenceOf, ReplaySink } from "./recovery.ts";
+import type { VerifyJob } from "./scrub/verify-table.ts";
+import type { ValuesJob, ValuesResult } from "./scrub/verify-values.ts";
 import type { StorePorts } from "./store-ports.ts";
 import type { TableMetadata } from "./table/table-metadata.ts";
-import { readTableMetadata } from "./table/table-file.ts";
+import { damagedSection, readTableMetadata } from "./table/table-file.ts";
 import { decodeBatch } from "./write-batch.ts";
 
 export interface RepairReport {
@@ -154,6 +155,7 @@ async function readTables(
       const table = readTableMetadata(disk, id);
       tables.push(table);
       await workers.run<VerifyJob, void>("verify", { table, bytesPerSecond: 0 });
+      if (table.blobs.length > 0) await expectSoundValues(ports, table);
     } catch (error) {
       if (!isDamage(error)) throw error;
       losses.push(`table "${name}": ${messageOf(error)}`);
@@ -161,6 +163,13 @@ async function readTables(
     }
   }
   return tables;
+}
+
+async function expectSoundValues({ workers }: StorePorts, table: TableMetadata): Promise<void> {
+  const job = { tables: [table], lower: table.smallestKey, bytesMax: Infinity, bytesPerSecond: 0 };
+  const { damaged } = await workers.run<ValuesJob, ValuesResult>("verify-values", job);
+  if (damaged.length > 0)
+    throw damagedSection(fileName("blob", damaged[0]!.blobId), damaged[0]!.offset);
 }
 
 interface ReadSegment {

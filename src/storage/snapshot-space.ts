@@ -7,6 +7,8 @@ export class SnapshotSpace {
   readonly #disk: Disk;
   /** The files of all snapshots. Those of the same name are one file, apart from the few bytes of each manifest. */
   #sizes: Map<string, number> | undefined;
+  /** The snapshots that `#sizes` was read from. An operator may remove one by hand. */
+  #names = "";
   #last: { readonly state: ManifestState; readonly bytes: number } | undefined;
 
   constructor(disk: Disk) {
@@ -18,8 +20,16 @@ export class SnapshotSpace {
     this.#sizes = this.#last = undefined;
   }
 
+  /** The sizes of the files of all snapshots, by name. */
+  get files(): ReadonlyMap<string, number> {
+    const names = snapshotNames(this.#disk).join();
+    if (names !== this.#names) this.forget();
+    this.#names = names;
+    return (this.#sizes ??= this.#read());
+  }
+
   bytesBeside(state: ManifestState): number {
-    const sizes = (this.#sizes ??= this.#read());
+    const sizes = this.#sizes ?? this.files;
     if (sizes.size === 0) return 0;
     if (this.#last?.state !== state) {
       const live = new Set(dataFilesOf(state));

@@ -107,7 +107,8 @@ export class SpaceGuard {
 type FileSizes = Pick<StoreOptions, "memtableBytes" | "tableBytes">;
 
 /** The disk space that a compaction may need before it frees any. */
-export const largestCompactionBytes = ({ tableBytes }: FileSizes): number => tableBytes * 4;
+export const largestCompactionBytes = ({ tableBytes }: Pick<StoreOptions, "tableBytes">): number =>
+  tableBytes * 4;
 
 /** The disk space that flush and compaction need, whatever the size of the disk. */
 export const workingSpaceBytes = (sizes: FileSizes): number =>

@@ -35,8 +35,10 @@ import type { StoreOptions } from "./options.ts";
 import { type Damage, Quarantine } from "./quarantine.ts";
 import { Ranges } from "./range/ranges.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
+import { DeadBytes, sumOfDead } from "./reclaim/dead-bytes.ts";
+import { Reclaimer } from "./reclaim/reclaimer.ts";
 import { recover, removeOrphans } from "./recovery.ts";
-import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrubber.ts";
+import { type ScrubProgress, type ScrubResult, Scrubber } from "./scrub/scrubber.ts";
 import { type Segment, sampleRange, sampleRanges } from "./range-sample.ts";
 import { Snapshot } from "./snapshot.ts";
 import { SpaceGuard, type WritePurpose } from "./space-guard.ts";
@@ -62,7 +64,7 @@ export type { RangeEntries } from "./range/range-entries.ts";
 export type { Bounds } from "./range/range-parts.ts";
 export type { WritePurpose } from "./space-guard.ts";
 export type { Damage } from "./quarantine.ts";
-export type { ScrubProgress, ScrubResult } from "./scrubber.ts";
+export type { ScrubProgress, ScrubResult } from "./scrub/scrubber.ts";
 export type { Selection } from "./table/block-summary.ts";
 export type { Segment } from "./range-sample.ts";
 export type { StorePorts } from "./store-ports.ts";
@@ -76,7 +78,7 @@ export interface StoreOwner extends LogOwner {
 export type StoreStats = ReturnType<Store["stats"]>;
 export type StoreTimes = Store["times"];
 
-/** How long `close` waits for a compaction or a scrub in progress. */
+/** How long `close` waits for a compaction in progress. */
 const CLOSE_WAIT_MS = 5000;
 
 export class Store {
@@ -93,6 +95,8 @@ export class Store {
   private readonly flusher: Flusher;
   private readonly compactor: Compactor;
   private readonly idleCompaction: IdleCompaction;
+  private readonly dead: DeadBytes;
+  private readonly reclaimer: Reclaimer;
   private readonly quarantine: Quarantine;
   private readonly scrubber: Scrubber;
   /** Snapshots of the whole store in the data directory. */
@@ -116,12 +120,23 @@ export class Store {
     this.admission = new Admission(tables, this.writePath, this.space);
     this.quarantine = new Quarantine(tables);
     this.scrubber = new Scrubber(tables, this.quarantine);
-    this.compactor = new Compactor(tables, this.quarantine, this.admission, this.space);
-    const { writePath, flusher, space, compactor } = this;
-    this.diskSnapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
+    this.dead = new DeadBytes(tables, this.quarantine);
+    const { writePath, flusher, space, dead } = this;
+    const snapshots = new DiskSnapshots(tables, owner, writePath, flusher, space);
+    const compactor = new Compactor(tables, this.quarantine, this.admission, space, snapshots);
+    this.diskSnapshots = snapshots;
+    this.compactor = compactor;
+    this.reclaimer = new Reclaimer(tables, dead, writePath, flusher, compactor, space, snapshots);
     this.ranges = new Ranges(tables, writePath, flusher, compactor);
     this.ingestion = new Ingestion(tables, writePath, compactor, this.diskSnapshots, this.ranges);
-    this.idleCompaction = new IdleCompaction(tables, writePath, compactor, space, this.ingestion);
+    this.idleCompaction = new IdleCompaction(
+      tables,
+      writePath,
+      compactor,
+      space,
+      this.ingestion,
+      this.reclaimer,
+    );
     this.onFailure(() => this.admission.wake());
   }
 
@@ -150,6 +165,7 @@ export class Store {
     store.checkAge();
     store.scrubber.start();
     store.compactor.kick();
+    store.dead.start();
     store.idleCompaction.start();
     if (!owner.wasClean) store.scrubber.mapWhenUsed();
     return store;
@@ -398,10 +414,16 @@ export class Store {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** Compacts all SSTables into one level. */
-  async compact(): Promise<void> {
+  /**
+   * Compacts all SSTables into one level, and rewrites the sparse blobs. Resolves with the bytes of garbage that stay
+   * in blobs because of a node snapshot, a full disk or a corrupt file, and otherwise with 0.
+   */
+  async compact(): Promise<number> {
     await this.flush();
     await this.compactor.compactAll();
+    const isDone = await this.reclaimer.rewriteBlobs();
+    const { garbageBytes } = await this.dead.renew();
+    return isDone ? 0 : garbageBytes;
   }
 
   /** The key ranges whose newest entries may be lost; disjoint, in key order. */
@@ -426,7 +448,7 @@ export class Store {
     await this.tables.install({ healed: ranges });
   }
 
-  /** Reads every table from the disk again. */
+  /** Reads every table and every value in a blob from the disk again. */
   scrub(onProgress?: (progress: ScrubProgress) => void): Promise<ScrubResult> {
     this.failStop.refuseStopped();
     return this.scrubber.all(this.tables.options.scrubBytesPerSecond, onProgress);
@@ -456,6 +478,7 @@ export class Store {
     this.admission.wake();
     this.quarantine.stop();
     this.scrubber.stop();
+    this.dead.stop();
     this.idleCompaction.stop();
     this.diskSnapshots.stop();
     this.ingestion.stop();
@@ -516,6 +539,8 @@ export class Store {
       /** Entries in tables and memtables: an upper bound of the number of keys. */
       entryCount: memtableEntries + levels.reduce((sum, level) => sum + level.entries, 0),
       tableBytes: levels.reduce((sum, level) => sum + level.bytes, 0),
+      /** The disk space that a flush and a full compaction would free: an estimate, some seconds old. */
+      deadBytes: sumOfDead(this.dead.estimate),
       levels,
       memtableBytes: memtables.reduce((sum, table) => sum + table.heapBytes, 0),
       memtableEntries,

@@ -39,9 +39,9 @@ export class TableSet {
   readonly failStop: FailStop;
   readonly blobs: BlobUses;
   readonly views: ViewOwner;
-  /** Compaction, quarantine and scrub never change the levels under each other. */
+  /** Compaction, quarantine and ingestion never change the levels under each other. */
   readonly changes = new OneByOne();
-  /** Set while level 0 is half way to its slowdown: compaction and scrub then have no limit, and do not yield. */
+  /** Set while level 0 is half way to its slowdown: compaction then has no limit, and does not yield. */
   readonly hurry = newHurry();
   /** Listed tables that are too corrupt to open, and not replaced yet. All their data counts as lost. */
   closed: readonly TableMetadata[] = [];
@@ -87,6 +87,11 @@ export class TableSet {
     if (this.options.readMode === "read") return 0;
     for (const table of this.unmapped) if (table.isMapped) this.unmapped.delete(table);
     return this.shown.size - this.unmapped.size;
+  }
+
+  /** False once a compaction or the quarantine has replaced it. */
+  isInUse(table: Table): boolean {
+    return this.shown.get(table.metadata.id) === table;
   }
 
   /** See `Store.limitMaps`. */
@@ -193,13 +198,21 @@ export class TableSet {
   private forget(edit: ManifestEdit): readonly Table[] {
     const moved = movedBy(edit);
     const gone = new Set(edit.removed?.filter((id) => !moved.has(id)));
+    for (const table of this.closed) if (gone.has(table.id)) this.letGoOfUnread(table);
     this.closed = this.closed.filter(({ id }) => !gone.has(id));
     const tables = [...gone].flatMap((id) => this.shown.get(id) ?? []);
     for (const table of tables) {
       this.shown.delete(table.metadata.id);
       this.unmapped.delete(table);
+      this.blobs.unlist(table.metadata);
     }
     return tables;
+  }
+
+  /** For a table that was in no view. */
+  private letGoOfUnread(table: TableMetadata): void {
+    this.blobs.unlist(table);
+    this.views.removals = Promise.all([this.views.removals, this.blobs.letGo(table)]);
   }
 
   /** Every table and every blob keeps a descriptor, so that a read never has to find one. */
@@ -248,7 +261,7 @@ export class TableSet {
   private discard(opened: readonly Table[], outputs: readonly TableMetadata[]): void {
     for (const table of opened) {
       table.close();
-      void this.blobs.letGo(table.metadata);
+      this.letGoOfUnread(table.metadata);
     }
     for (const table of outputs) {
       this.blobs.reader.forget(table.id);

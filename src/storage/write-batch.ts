@@ -14,16 +14,11 @@ import { BLOB_ENTRY, DELETE_ENTRY, PUT_ENTRY, type EntryKind } from "./iterators
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "./options.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 
-/** Smaller differences are left to ordinary compaction. */
-const SHRUNK_BYTES_MIN = 4096;
-
 /** Keys and values are read when the batch is applied; the caller must not change them until then. */
 export class WriteBatch {
   readonly keys: Uint8Array[] = [];
   readonly values: Uint8Array[] = [];
   readonly kinds: EntryKind[] = [];
-  /** See `noteShrunk`. */
-  shrunkBytes = 0;
 
   get count(): number {
     return this.keys.length;
@@ -36,11 +31,6 @@ export class WriteBatch {
 
   delete(key: Uint8Array): this {
     return this.add(DELETE_ENTRY, key, EMPTY_BYTES);
-  }
-
-  /** A hint that an entry is so many bytes shorter than the value that it hides (`compaction/shrunk-values.ts`). */
-  noteShrunk(bytes: number): void {
-    if (bytes >= SHRUNK_BYTES_MIN) this.shrunkBytes += bytes;
   }
 
   /** For storage itself; other callers use `put` and `delete`. */

@@ -37,8 +37,8 @@ const STREAM_SHARE = 1 / 16;
 
 export class WritePath {
   lastSequence: number;
-  /** The sum of `WriteBatch.shrunkBytes` since the start. */
-  shrunkBytes = 0;
+  /** The keys and values of all batches since the start. */
+  writtenBytes = 0;
   readonly log: WriteAheadLog;
   /** See `Store.onRollback`. */
   readonly rollbackListeners: (() => void)[] = [];
@@ -140,6 +140,11 @@ export class WritePath {
     return undefined;
   }
 
+  /** The current log segment with its blob. */
+  get segmentBytes(): number {
+    return this.log.currentBytes + this.blobBytes;
+  }
+
   private get blobBytes(): number {
     return this.segment.blob?.bytes ?? 0;
   }
@@ -194,8 +199,9 @@ export class WritePath {
         active.largeValueBytes += valueBytes;
     }
     this.lastSequence += batch.count;
-    this.shrunkBytes += applied.shrunkBytes;
-    this.space.noteWritten(batch === applied ? bytes : encodedBatchBytes(applied));
+    const writtenBytes = batch === applied ? bytes : encodedBatchBytes(applied);
+    this.writtenBytes += writtenBytes;
+    this.space.noteWritten(writtenBytes);
     if (this.isFreezeDue) this.tryFreeze();
     return durable;
   }

@@ -17,14 +17,14 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     replace: "",
   }),
   bug("shrunk-values-uncounted", "The tombstone of a large value counts as any other put.", 3, {
-    file: "storage/write-path.ts",
-    find: "this.shrunkBytes += applied.shrunkBytes;",
-    replace: "",
+    file: "storage/reclaim/table-sample.ts",
+    find: "DELETED_SHARE_MAX = 1 / 4",
+    replace: "DELETED_SHARE_MAX = 0",
   }),
   bug("restart-forgets-shrunk-values", "A starting store assumes that no value is hidden.", 4, {
-    file: "storage/compaction/shrunk-values.ts",
-    find: "assumedAtStart(tables.manifest.state.levels)",
-    replace: "0",
+    file: "storage/reclaim/table-sample.ts",
+    find: "this.#tables = tables;",
+    replace: "this.#tables = tables;\n    this.#sampledLevels = tables.manifest.state.levels;",
   }),
   bug("small-blobs-pile-up", "Compaction never joins small blobs.", 5, {
     file: "storage/compaction/compactor.ts",
@@ -41,9 +41,19 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     find: "this.cacheKeys.get(blobId) ??",
     replace: "this.cacheKeys.values().next().value ??",
   }),
-  bug("full-disk-keeps-blob-garbage", "A full disk rewrites only sparse blobs.", 7, {
-    file: "storage/blobs/blob-uses.ts",
+  bug("full-disk-keeps-blob-garbage", "A full disk rewrites only sparse blobs.", 9, {
+    file: "storage/reclaim/reclaimer.ts",
     find: "WHEN_FULL = 0.9",
     replace: "WHEN_FULL = 0.5",
+  }),
+  bug("resting-store-keeps-garbage", "A store never counts as resting.", 7, {
+    file: "storage/reclaim/reclaimer.ts",
+    find: "spanMs < REST_MS",
+    replace: "true",
+  }),
+  bug("sample-ignores-memtables", "Only flushed entries count as hiding older ones.", 8, {
+    file: "storage/reclaim/table-sample.ts",
+    find: "unflushed ?? flushed",
+    replace: "flushed",
   }),
 ];

@@ -4,7 +4,7 @@ import type { PlantedBug } from "./bugs.ts";
 const REPAIR = "cluster/repair/anti-entropy/anti-entropy.ts";
 const SYNCING = "cluster/membership/syncing.ts";
 const FEED = "cluster/whole-buckets/watching/change-feed.ts";
-const SCRUBBER = "storage/scrubber.ts";
+const SCRUBBER = "storage/scrub/scrubber.ts";
 
 /** @param firstSeed the position of the scenario that finds it */
 function bug(

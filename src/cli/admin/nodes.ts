@@ -33,7 +33,7 @@ export async function nodes(options: Options): Promise<void> {
   await showView(options, (client) => ask(client, "/v1/cluster/nodes"), nodesLines);
 }
 
-const COLUMNS: readonly Column<NodeSummary>[] = [
+const columnsOf = (nodes: readonly NodeSummary[]): readonly Column<NodeSummary>[] => [
   { title: "state", cell: stateCell },
   { title: "node", widthMin: 8, cell: (node) => node.id },
   { title: "address", widthMin: 12, cell: (node) => node.address },
@@ -43,13 +43,23 @@ const COLUMNS: readonly Column<NodeSummary>[] = [
   { title: "partitions", align: "right", dropRank: 2, cell: (node) => node.partitions },
   { title: "keys", align: "right", cell: (node) => node.keys },
   { title: "data", align: "right", dropRank: 1, cell: (node) => sizeText(node.bytes) },
+  ...deadColumns(nodes),
   { title: "phi", align: "right", dropRank: 4, cell: (node) => node.phi.toFixed(2) },
   { title: "incarnation", align: "right", dropRank: 6, cell: (node) => String(node.incarnation) },
   { title: "hints for it", align: "right", cell: hintsCell },
 ];
 
+/** The column of dead bytes, if any node has some. */
+function deadColumns(nodes: readonly NodeSummary[]): readonly Column<NodeSummary>[] {
+  const cell = ({ deadBytes }: NodeSummary): string =>
+    deadBytes === undefined ? "" : sizeText(deadBytes);
+  return nodes.some(({ deadBytes }) => deadBytes)
+    ? [{ title: "dead bytes", align: "right", cell }]
+    : [];
+}
+
 export function nodesLines({ nodes }: NodesAnswer, width: number): readonly string[] {
-  return [...tableLines(COLUMNS, nodes, width), ...uncountedLines(uncountedIn(nodes))];
+  return [...tableLines(columnsOf(nodes), nodes, width), ...uncountedLines(uncountedIn(nodes))];
 }
 
 /** A warning that the figures lack these nodes, or no line if there are none. */
@@ -133,6 +143,7 @@ export function statusLines(answer: StatusAnswer, width: number, isAll = false):
     { title: "share of replicas", dropRank: 1, cell: share },
     { title: "keys", align: "right", cell: (node) => node.keys },
     { title: "data", align: "right", cell: (node) => sizeText(node.bytes) },
+    ...deadColumns(nodes),
     { title: "hints for it", align: "right", cell: hintsCell },
   ];
   return [

@@ -114,7 +114,7 @@ const OF_A_NODE: readonly Route[] = [
   work("repair", "Run anti-entropy with the other replicas now"),
   work("flush", "Flush the memtable to an SSTable"),
   work("compact", "Compact all levels, and garbage-collect the entries that are due"),
-  work("scrub", "Verify the checksums of all SSTables"),
+  work("scrub", "Verify the checksums of all SSTables and blobs"),
   work("drain", "Finish the requests in flight and refuse new ones"),
   {
     method: "POST",

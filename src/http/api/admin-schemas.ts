@@ -98,6 +98,7 @@ export const ADMIN_SCHEMAS = {
       ),
     ),
     network: optional(word("far", "lossy")),
+    deadBytes: optional(about("The disk space that compaction can free, as an estimate.", NUMBER)),
     slow: optional(TRUE),
     delayMs: optional(NUMBER),
     refusedLastMinute: optional(NUMBER),

@@ -1,6 +1,6 @@
 /**
- * Counts how much of each blob the open SSTables refer to. A blob is removed with the last SSTable or memtable that
- * needs it.
+ * Counts how much of each blob the SSTables of the manifest refer to. The rest is its *garbage*. A blob is removed with
+ * the last SSTable or memtable that needs it, which a reader may keep open after it has left the manifest.
  */
 import type { Disk } from "../../ports/disk.ts";
 import type { StorePorts } from "../store-ports.ts";
@@ -18,12 +18,12 @@ interface Use {
 
 /** A blob with a smaller live share is rewritten, so all blobs together take at most twice their live data. */
 const USED_SHARE_MIN = 0.5;
-/** The same on a full disk. */
-const USED_SHARE_MIN_WHEN_FULL = 0.9;
 
 export class BlobUses {
   /** Keeps all blobs open, like the SSTables, so that a read needs no new descriptor. */
   readonly reader: BlobReader;
+  /** Of the blobs that are in use. */
+  garbageBytes = 0;
   private readonly disk: Disk;
   private readonly uses = new Map<number, Use>();
   /** The blobs with a live share below `USED_SHARE_MIN`. They are tracked here because every flush needs them. */
@@ -43,20 +43,22 @@ export class BlobUses {
         use = { fileBytes: this.disk.sizeOf(fileName("blob", id)), usedBytes: 0, tables: 0 };
         this.uses.set(id, use);
       }
-      use.usedBytes += bytes;
       use.tables++;
-      this.classify(id, use);
+      this.count(id, use, bytes);
     }
   }
 
-  /** The manifest no longer lists the table, and no reader has it. Resolves when its files are gone. */
+  /** The manifest no longer lists the table. */
+  unlist({ blobs }: TableMetadata): void {
+    for (const { id, bytes } of blobs) this.count(id, this.uses.get(id)!, -bytes);
+  }
+
+  /** The table is unlisted, and no reader has it. Resolves when its files are gone. */
   letGo({ blobs }: TableMetadata): Promise<unknown> {
     const removals: Promise<void>[] = [];
-    for (const { id, bytes } of blobs) {
+    for (const { id } of blobs) {
       const use = this.uses.get(id)!; // `hold` has made it
-      use.usedBytes -= bytes;
       use.tables--;
-      this.classify(id, use);
       if (use.tables > 0) continue;
       this.uses.delete(id);
       if (!this.logged.has(id)) removals.push(this.remove(id));
@@ -75,29 +77,44 @@ export class BlobUses {
   }
 
   /**
-   * The blobs to rewrite next: one, or as many as need at most `bytesMax` of new disk space before they are removed.
-   * Each counts with its maximum live size, which does not change while the tables are rewritten one by one.
+   * The sparse blobs to rewrite next: one, or as many as need at most `bytesMax` of new disk space before they are
+   * removed, and never more than `roomBytes`. Each counts with its maximum live size, which does not change while the
+   * tables are rewritten one by one.
    */
-  wasted(bytesMax: number): ReadonlySet<number> {
+  wasted(
+    bytesMax: number,
+    roomBytes: number,
+    mayMove: (id: number) => boolean,
+  ): ReadonlySet<number> {
     const wasted = new Set<number>();
-    let copiedBytes = 0;
-    for (const [id, { fileBytes }] of this.sparse) {
-      copiedBytes += fileBytes * USED_SHARE_MIN;
-      if (wasted.size > 0 && copiedBytes > bytesMax) break;
+    let [countedBytes, copiedBytes] = [0, 0];
+    for (const [id, { fileBytes, usedBytes }] of this.sparse) {
+      if (copiedBytes + usedBytes > roomBytes || !mayMove(id)) continue;
+      countedBytes += fileBytes * USED_SHARE_MIN;
+      if (wasted.size > 0 && countedBytes > bytesMax) break;
+      copiedBytes += usedBytes;
       wasted.add(id);
     }
     return wasted;
   }
 
-  /** For a full disk: blobs with little garbage too, with at most `bytesMax` to copy. None is kept by `level0`. */
-  reclaimable(level0: readonly TableMetadata[], bytesMax: number): ReadonlySet<number> {
-    const kept = new Set(level0.flatMap(({ blobs }) => blobs.map(({ id }) => id)));
+  /** As `wasted`, for the blobs of which less than `usedShareMax` is used, beginning with the lowest share. */
+  sparsest(
+    usedShareMax: number,
+    bytesMax: number,
+    roomBytes: number,
+    mayMove: (id: number) => boolean,
+  ): ReadonlySet<number> {
+    const shareOf = ({ usedBytes, fileBytes }: Use): number => usedBytes / fileBytes;
+    const candidates = [...this.uses]
+      .filter(([id, use]) => garbageOf(use) > 0 && shareOf(use) < usedShareMax && mayMove(id))
+      .sort(([, a], [, b]) => shareOf(a) - shareOf(b));
     const chosen = new Set<number>();
-    let leftBytes = bytesMax;
-    for (const [id, { fileBytes, usedBytes }] of this.uses) {
-      if (kept.has(id) || usedBytes > Math.min(leftBytes, fileBytes * USED_SHARE_MIN_WHEN_FULL))
-        continue;
-      leftBytes -= usedBytes;
+    let copiedBytes = 0;
+    for (const [id, { usedBytes }] of candidates) {
+      if (copiedBytes >= bytesMax) break;
+      if (copiedBytes + usedBytes > roomBytes) continue;
+      copiedBytes += usedBytes;
       chosen.add(id);
     }
     return chosen;
@@ -131,8 +148,17 @@ export class BlobUses {
     return removeUnusedSoon(this.disk, fileName("blob", id));
   }
 
-  private classify(id: number, use: Use): void {
-    if (use.tables > 0 && use.usedBytes < use.fileBytes * USED_SHARE_MIN) this.sparse.set(id, use);
+  private count(id: number, use: Use, bytes: number): void {
+    this.garbageBytes -= garbageOf(use);
+    use.usedBytes += bytes;
+    this.garbageBytes += garbageOf(use);
+    if (use.usedBytes > 0 && use.usedBytes < use.fileBytes * USED_SHARE_MIN)
+      this.sparse.set(id, use);
     else this.sparse.delete(id);
   }
+}
+
+/** A blob that is not used at all is about to be removed. */
+function garbageOf({ fileBytes, usedBytes }: Use): number {
+  return usedBytes === 0 ? 0 : Math.max(0, fileBytes - usedBytes);
 }

@@ -8,7 +8,7 @@
  *
  * An entry of kind 2 has a reference in place of its value. A blob is written together with one table or one log
  * segment (`log-blob.ts`), has its number, and never changes once a table refers to it. It is removed when nothing
- * refers to it any more (`blob-uses.ts`). If less than half of it is live, compaction rewrites that part.
+ * refers to it any more (`blob-uses.ts`). The live part of a sparse blob is rewritten (`reclaim/reclaimer.ts`).
  */
 import { ByteReader } from "../../base/encoding/byte-reader.ts";
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";

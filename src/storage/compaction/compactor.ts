@@ -9,16 +9,16 @@
  * disk has no room is made smaller (`fit-compaction.ts`), and a disk without room for the smallest is waited out.
  */
 import { assert } from "../../base/assert.ts";
-import { CorruptionError, messageOf, attempt } from "../../base/errors.ts";
+import { CorruptionError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/telemetry/metrics.ts";
-import { DiskError } from "../../ports/disk.ts";
 import type { Admission } from "../admission.ts";
+import type { DiskSnapshots } from "../disk-snapshots.ts";
 import { isPassing } from "../failure.ts";
+import { fileName } from "../file-names.ts";
 import type { CompactJob } from "../jobs.ts";
-import { sumsOf, totalOf } from "../levels/level-sums.ts";
-import type { Levels } from "../levels/levels.ts";
+import { totalOf } from "../levels/level-sums.ts";
+import { type Levels, levelBytes } from "../levels/levels.ts";
 import type { StoreOptions } from "../options.ts";
-import { snapshotNames } from "../snapshot-files.ts";
 import { largestCompactionBytes, type SpaceGuard } from "../space-guard.ts";
 import type { Quarantine } from "../quarantine.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
@@ -42,7 +42,7 @@ const OUTPUTS_MAX = 10_000;
 const SMALL_BLOB_SHARE = 1 / 4;
 /** Every table may refer to a sparse blob, so their rewrite has to free this part of the tables' own size. */
 const WASTED_SHARE_MIN = 0.1;
-/** The part of the free disk space that copies of values may take before their blobs are removed. */
+/** The part of the space beyond the reserve that a merge may use to join small blobs. */
 const COPIED_SHARE_MAX = 1 / 4;
 
 export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
@@ -52,6 +52,7 @@ export class Compactor {
   private readonly quarantine: Quarantine;
   private readonly admission: Admission;
   private readonly space: SpaceGuard;
+  private readonly snapshots: DiskSnapshots;
   private readonly inherited = new InheritedBytes();
   private running: Promise<void> | undefined;
   private dropping: RangeDrop | undefined;
@@ -60,11 +61,16 @@ export class Compactor {
   compactionCount = 0;
   bytesRead = 0;
   bytesWritten = 0;
-  /** By how much merges have made the tables and their blobs smaller. */
-  bytesFreed = 0;
   readonly times = new Histogram();
 
-  constructor(tables: TableSet, quarantine: Quarantine, admission: Admission, space: SpaceGuard) {
+  constructor(
+    tables: TableSet,
+    quarantine: Quarantine,
+    admission: Admission,
+    space: SpaceGuard,
+    snapshots: DiskSnapshots,
+  ) {
+    this.snapshots = snapshots;
     this.tables = tables;
     this.quarantine = quarantine;
     this.admission = admission;
@@ -132,10 +138,8 @@ export class Compactor {
 
   /** A snapshot keeps the inputs of every step, so smaller steps would only use up the reserve. */
   fitted(step: Compaction): Compaction {
-    const { manifest, ports } = this.tables;
-    const smaller = fitCompaction(manifest.state.levels, step, this.space.freeBytes);
-    if (smaller === step) return step;
-    return attempt(DiskError, () => snapshotNames(ports.disk))?.length === 0 ? smaller : step;
+    const smaller = fitCompaction(this.tables.manifest.state.levels, step, this.space.freeBytes);
+    return smaller === step || this.snapshots.keptFiles.size === 0 ? smaller : step;
   }
 
   async drained(): Promise<void> {
@@ -171,31 +175,27 @@ export class Compactor {
     const { manifest, options } = this.tables;
     const { levels } = manifest.state;
     const step = pickCompaction(levels, options, this.inherited);
-    if (step === undefined)
-      return pickWasteful(levels, this.wastedBlobs(levels)) ?? this.pickForFullDisk(levels);
+    if (step === undefined) return this.pickSparseBlobs(levels);
     // A disk that is short of space needs the room of the overwritten entries below.
     return this.space.state === "ok" ? joinIfTiny(step, manifest.state, options.tableBytes) : step;
   }
 
-  private pickForFullDisk(levels: Levels): Compaction | undefined {
-    if (this.space.state === "ok") return undefined;
-    const bytesMax = this.space.freeBytes * COPIED_SHARE_MAX;
-    const step = pickWasteful(levels, this.tables.blobs.reclaimable(levels.tables[0]!, bytesMax));
-    if (step === undefined || sumsOf(step.inputs).fileBytes > bytesMax) return undefined;
-    // A snapshot would keep the old blobs.
-    return attempt(DiskError, () => snapshotNames(this.tables.ports.disk))?.length === 0
-      ? step
-      : undefined;
-  }
-
-  private wastedBlobs({ tables }: Levels): ReadonlySet<number> {
+  /** The tables of level 0 are merged soon enough. On a full disk, `reclaim/reclaimer.ts` rewrites the blobs. */
+  private pickSparseBlobs(levels: Levels): Compaction | undefined {
     const { options, blobs } = this.tables;
-    const reservedBytes = largestCompactionBytes(options);
-    if (this.space.state !== "ok") return blobs.wasted(reservedBytes);
-    const tableBytes = totalOf(tables, "fileBytes");
-    if (blobs.wastedBytes < tableBytes * WASTED_SHARE_MIN) return new Set();
-    const spareBytes = Math.min(tableBytes, this.space.freeBytes * COPIED_SHARE_MAX);
-    return blobs.wasted(Math.max(reservedBytes, spareBytes));
+    const tableBytes = totalOf(levels.tables, "fileBytes");
+    const { wastedBytes } = blobs;
+    if (wastedBytes === 0 || wastedBytes < tableBytes * WASTED_SHARE_MIN) return undefined;
+    if (this.space.state !== "ok") return undefined;
+    const roomBytes = this.space.spareBytes / 2;
+    const kept = this.snapshots.keptFiles;
+    const wasted = blobs.wasted(
+      Math.max(largestCompactionBytes(options), tableBytes),
+      roomBytes,
+      (id) => !kept.has(fileName("blob", id)),
+    );
+    const step = pickWasteful(levels, wasted, options, 1);
+    return step !== undefined && levelBytes(step.inputs) <= roomBytes ? step : undefined;
   }
 
   private crowdedBlobs({ inputs }: Compaction): ReadonlySet<number> {
@@ -203,7 +203,7 @@ export class Compactor {
     const { options, blobs } = this.tables;
     const bytesMax = Math.min(
       largestCompactionBytes(options),
-      this.space.freeBytes * COPIED_SHARE_MAX,
+      this.space.spareBytes * COPIED_SHARE_MAX,
     );
     return blobs.crowded(inputs, options.tableBytes * SMALL_BLOB_SHARE, bytesMax);
   }
@@ -247,7 +247,6 @@ export class Compactor {
     this.times.record(ports.clock.monoMs() - startMs);
     this.bytesRead += result.bytesRead;
     this.bytesWritten += result.bytesWritten;
-    this.bytesFreed += sumsOf(compaction.inputs).dataBytes - sumsOf(result.outputs).dataBytes;
   }
 
   /** One edit, so that a crash leaves either the inputs or the outputs. */

@@ -1,13 +1,10 @@
 /**
- * Reclaims disk space without new writes, and tidies up tables. `pick-idle.ts` and `shrunk-values.ts` decide what is
- * worth doing, and this file when.
+ * Runs the compactions that need no new writes.
  *
- *   every `LOOK_MS`:  reclaim until nothing is worth it -> tidy once -> flush a memtable whose deletions are worth it
+ *   every `LOOK_MS`:  reclaim dead bytes (`reclaim/reclaimer.ts`) -> tidy once (`pick-idle.ts`)
  *
- * The space that deletes hide is an estimate. A round that frees little for the bytes that it writes doubles the pause
- * before the next one, up to `REST_MS_MAX`. Tidying pauses so that it reads no more than the scrub does.
- *
- * While the disk refuses puts, every deletion is worth a step that fits, because no new write will cause one.
+ * Tidying pauses so that it reads no more than the scrub does. While the disk refuses puts, every deletion is worth a
+ * flush and a step that fits, because no new write will cause one.
  */
 import type { Timer } from "../../ports/clock.ts";
 import type { Ingestion } from "../ingest/ingestion.ts";
@@ -15,14 +12,11 @@ import { levelBytes } from "../levels/levels.ts";
 import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
 import type { Compactor, IdlePick } from "./compactor.ts";
-import { isWorthFlushing, pickDeletions, pickReclaiming, pickTidying } from "./pick-idle.ts";
-import { ShrunkValues } from "./shrunk-values.ts";
+import { pickDeletions, pickTidying } from "./pick-idle.ts";
+import type { Reclaimer } from "../reclaim/reclaimer.ts";
 import type { SpaceGuard } from "../space-guard.ts";
 
 const LOOK_MS = 5000;
-const REST_MS_MAX = 3_600_000;
-/** Bytes freed for each byte written, below which a round has not paid. */
-const YIELD_MIN = 0.05;
 
 export class IdleCompaction {
   private readonly tables: TableSet;
@@ -30,12 +24,10 @@ export class IdleCompaction {
   private readonly compactor: Compactor;
   private readonly space: SpaceGuard;
   private readonly ingestion: Ingestion;
-  private readonly shrunk: ShrunkValues;
+  private readonly reclaimer: Reclaimer;
   private timer: Timer | undefined;
   private isStopped = false;
-  private restMs = 0;
-  /** Monotonic times before which the two kinds of work rest. */
-  private reclaimAtMs = 0;
+  /** Monotonic. */
   private tidyAtMs = 0;
 
   constructor(
@@ -44,13 +36,14 @@ export class IdleCompaction {
     compactor: Compactor,
     space: SpaceGuard,
     ingestion: Ingestion,
+    reclaimer: Reclaimer,
   ) {
     this.ingestion = ingestion;
     this.space = space;
     this.tables = tables;
     this.writePath = writePath;
     this.compactor = compactor;
-    this.shrunk = new ShrunkValues(tables, writePath, compactor);
+    this.reclaimer = reclaimer;
   }
 
   start(): void {
@@ -74,21 +67,13 @@ export class IdleCompaction {
   }
 
   private async work(): Promise<void> {
-    // A full disk makes further blobs worth a rewrite.
-    if (this.space.state !== "ok") this.compactor.kick();
-    if (this.nowMs >= this.reclaimAtMs) await this.reclaim();
-    // Joined neighbours would span the gaps of the last level into which further tables are ingested.
+    while ((await this.compactor.compactIdle(this.pickForFullDisk)) !== undefined) continue;
+    // Merged tables would span the gaps of the last level into which further tables are ingested.
+    if (!this.ingestion.isActive) await this.reclaimer.reclaim();
     if (this.nowMs >= this.tidyAtMs && !this.ingestion.isActive) await this.tidy();
     // The next check finds these deletes in level 0.
-    if (this.nowMs >= this.reclaimAtMs && !this.isStopped) this.flushDeletions();
-  }
-
-  private flushDeletions(): void {
-    const { manifest, options, views } = this.tables;
-    const { keyCount, deletionCount } = views.current.active;
-    const unflushed = { keyCount, deletionCount, logBytes: this.writePath.log.currentBytes };
-    const isUrgent = deletionCount > 0 && this.isUrgent(unflushed.logBytes);
-    if (isUrgent || isWorthFlushing(manifest.state.levels, options, unflushed))
+    const hasDeletions = this.tables.views.current.active.deletionCount > 0;
+    if (hasDeletions && this.isUrgent(this.writePath.log.currentBytes) && !this.isStopped)
       this.writePath.tryFreeze();
   }
 
@@ -96,26 +81,11 @@ export class IdleCompaction {
     return this.space.state !== "ok" && writtenBytesMax < this.space.freeBytes;
   }
 
-  private readonly pick: IdlePick = (levels, options) => {
+  private readonly pickForFullDisk: IdlePick = (levels, options) => {
     const step = this.space.state === "ok" ? undefined : pickDeletions(levels, options);
     const fitted = step && this.compactor.fitted(step);
-    const isUrgent = fitted !== undefined && this.isUrgent(levelBytes(fitted.inputs));
-    return isUrgent ? step : (pickReclaiming(levels, options) ?? this.shrunk.pick(levels));
+    return fitted !== undefined && this.isUrgent(levelBytes(fitted.inputs)) ? step : undefined;
   };
-
-  private async reclaim(): Promise<void> {
-    const { compactor } = this;
-    const before = { written: compactor.bytesWritten, freed: compactor.bytesFreed };
-    if (!this.ingestion.isActive) this.shrunk.look();
-    let stepCount = 0;
-    while ((await compactor.compactIdle(this.pick)) !== undefined) stepCount++;
-    if (stepCount === 0) return;
-    const writtenBytes = compactor.bytesWritten - before.written;
-    const freedBytes = compactor.bytesFreed - before.freed;
-    const hasPaid = freedBytes >= writtenBytes * YIELD_MIN;
-    this.restMs = hasPaid ? 0 : Math.min(REST_MS_MAX, 2 * Math.max(LOOK_MS, this.restMs));
-    this.reclaimAtMs = this.nowMs + this.restMs;
-  }
 
   private async tidy(): Promise<void> {
     const startMs = this.nowMs;

@@ -25,6 +25,7 @@ import {
 } from "../iterators/entry-iterator.ts";
 import { MergingIterator } from "../iterators/merging-iterator.ts";
 import { levelBytes } from "../levels/levels.ts";
+import type { Retain } from "../options.ts";
 import type { Bounds } from "../range/range-parts.ts";
 import { removeTable } from "../remove-unused.ts";
 import { BlockCache } from "../table/block-cache.ts";
@@ -71,19 +72,6 @@ export interface MergeResult {
   readonly bytesRead: number;
   readonly bytesWritten: number;
 }
-
-/**
- * False: the value of this put entry is not needed any more, and the entry becomes a delete. Of a value in a blob only
- * the first `HEAD_BYTES` are there.
- */
-export type Retain = (
-  keyBytes: Uint8Array,
-  keyStart: number,
-  keyEnd: number,
-  valueBytes: Uint8Array,
-  valueStart: number,
-  valueEnd: number,
-) => boolean;
 
 /** The rate limiter is asked every so many bytes. */
 const STEP_BYTES = 64 * 1024;

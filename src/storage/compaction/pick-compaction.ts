@@ -14,6 +14,7 @@
  */
 import { sumsOf, totalOf } from "../levels/level-sums.ts";
 import { LAST_LEVEL, LEVEL_COUNT, type Levels } from "../levels/levels.ts";
+import { largestCompactionBytes } from "../space-guard.ts";
 import { dataBytesOf, type TableMetadata } from "../table/table-metadata.ts";
 import { cheapestRun, type Compaction, mergeInto, nextUsedLevel } from "./compaction.ts";
 import { type CompactionOptions, LevelSizes } from "./level-sizes.ts";
@@ -93,24 +94,26 @@ export function pushDown(
 }
 
 /**
- * One table that refers to a blob of which too little is needed; it stays in its level. Those of level 0 are merged
- * soon enough.
+ * One table that refers to a blob of `wasted`; it stays in its level. The step copies the values of one such blob, or
+ * at most `largestCompactionBytes`, because level 0 waits for it.
  */
 export function pickWasteful(
   { tables }: Levels,
   wasted: ReadonlySet<number>,
+  options: CompactionOptions,
+  firstLevel: number,
 ): Compaction | undefined {
   if (wasted.size === 0) return undefined;
-  for (let level = 1; level < LEVEL_COUNT; level++) {
+  for (let level = firstLevel; level < LEVEL_COUNT; level++) {
     const table = tables[level]!.find(({ blobs }) => blobs.some(({ id }) => wasted.has(id)));
-    if (table !== undefined)
-      return {
-        sourceLevel: level,
-        targetLevel: level,
-        inputs: [table],
-        isBottommost: false,
-        wastedBlobs: wasted,
-      };
+    if (table === undefined) continue;
+    let leftBytes = largestCompactionBytes(options);
+    const copied = table.blobs
+      .filter(({ id }) => wasted.has(id))
+      .filter(({ bytes }, at) => (leftBytes -= bytes) >= 0 || at === 0);
+    const wastedBlobs = new Set(copied.map(({ id }) => id));
+    const step = { sourceLevel: level, targetLevel: level, isBottommost: false };
+    return { ...step, inputs: [table], wastedBlobs };
   }
   return undefined;
 }

@@ -29,6 +29,8 @@ export interface SalvageJob {
   readonly outputId: number;
   readonly blockBytes: number;
   readonly tableVersion: number;
+  /** Only the values in these blobs are read, and of the others only the file must open. All are read if omitted. */
+  readonly suspectBlobs?: ReadonlySet<number>;
 }
 
 export interface SalvageResult {
@@ -43,7 +45,7 @@ export interface SalvageResult {
  */
 export async function salvageTable(
   { disk, clock }: JobEnvironment,
-  { input, outputId, blockBytes, tableVersion: version }: SalvageJob,
+  { input, outputId, blockBytes, tableVersion: version, suspectBlobs }: SalvageJob,
   compression: Compression,
   dueOf: DueOf = alwaysDue,
 ): Promise<SalvageResult> {
@@ -63,7 +65,7 @@ export async function salvageTable(
   let writer: TableWriter | undefined;
   try {
     writer = new TableWriter(disk, outputId, options);
-    const copy = new BlockCopy(blobs, writer, input);
+    const copy = new BlockCopy(blobs, writer, input, suspectBlobs);
     for (let run = 0; run < opened.index.directory.runCount; run++)
       copy.addRun(opened, run, compression);
     const output = writer.entryCount > 0 ? writer.finish() : undefined;
@@ -101,8 +103,15 @@ class BlockCopy {
   private readonly blobs: BlobReader;
   private readonly writer: TableWriter;
   private readonly input: TableMetadata;
+  private readonly suspectBlobs: SalvageJob["suspectBlobs"];
 
-  constructor(blobs: BlobReader, writer: TableWriter, input: TableMetadata) {
+  constructor(
+    blobs: BlobReader,
+    writer: TableWriter,
+    input: TableMetadata,
+    suspectBlobs: SalvageJob["suspectBlobs"],
+  ) {
+    this.suspectBlobs = suspectBlobs;
     this.blobs = blobs;
     this.writer = writer;
     this.input = input;
@@ -145,7 +154,10 @@ class BlockCopy {
 
   private isReadable(block: Uint8Array, start: number, end: number): boolean {
     const reference = decodeReference(block, start, end);
-    return attempt(CorruptionError, () => this.blobs.read(reference)) !== undefined;
+    const { blobs, suspectBlobs } = this;
+    const isSuspect = suspectBlobs?.has(reference.blobId) ?? true;
+    const check = (): unknown => (isSuspect ? blobs.read(reference) : blobs.open(reference.blobId));
+    return attempt(CorruptionError, check) !== undefined;
   }
 }
 

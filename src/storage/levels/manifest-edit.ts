@@ -55,7 +55,7 @@ export const CONTENT_FORMAT = 6;
 export const BLOB_FORMAT = 4;
 export const BLOBS_FROM_FORMAT = 3;
 
-/** Every byte of the table was read back and is right. */
+/** Every byte of the table's file was read back and is right. */
 export interface VerifiedTable {
   readonly id: number;
   /** Unix ms. */
@@ -144,7 +144,11 @@ export function snapshotEdit(state: ManifestState): ManifestEdit {
     durableSequence: state.durableSequence,
     addedWalIds: state.walIds,
     blobWalIds: state.blobWalIds,
-    verified: [...state.verifiedMs].map(([id, atMs]) => ({ id, atMs })),
+    // The scrub may have dated a table just after a compaction had removed it.
+    verified: state.levels.tables.flat().flatMap(({ id }) => {
+      const atMs = state.verifiedMs.get(id);
+      return atMs === undefined ? [] : [{ id, atMs }];
+    }),
     format: state.format,
   };
 }

@@ -20,8 +20,14 @@
  * never changed after `put` except for `newest` and `link`.
  */
 import { assert } from "../../base/assert.ts";
+import { decodeReference } from "../blobs/blob.ts";
 import type { LogBlob } from "../blobs/log-blob.ts";
-import { DELETE_ENTRY, type EntryKind, type EntryLookup } from "../iterators/entry-iterator.ts";
+import {
+  BLOB_ENTRY,
+  DELETE_ENTRY,
+  type EntryKind,
+  type EntryLookup,
+} from "../iterators/entry-iterator.ts";
 import type { StoreOptions } from "../options.ts";
 import { bisect } from "../../base/collections/bisect.ts";
 
@@ -61,6 +67,10 @@ export class Memtable {
   entryCount = 0;
   /** Delete entries, overwritten and rolled back ones included. */
   deletionCount = 0;
+  /** By how much overwrites and deletes have shortened the values of its own keys. Growth counts against it. */
+  shrunkBytes = 0;
+  /** The values in its blob that its own later versions hide. */
+  hiddenBlobBytes = 0;
   /** Of the values that the flush will write to a blob, overwritten and rolled back ones included. */
   largeValueBytes = 0;
   /** The blob of its log segment, which has the values of its entries of kind `BLOB_ENTRY`. */
@@ -139,6 +149,7 @@ export class Memtable {
       words[offset] = this.newestOf(last);
       words[offset + 1] = first;
       words[first + 1] = offset;
+      if (words[offset] !== 0) this.countHidden(words[offset]!, offset);
       return;
     }
     this.slots[slot + 1] = hash;
@@ -226,6 +237,21 @@ export class Memtable {
     }
     for (; copied < before.length; copied++) merged[copied + added.length] = before[copied]!;
     return merged;
+  }
+
+  private countHidden(older: number, newer: number): void {
+    const olderBytes = this.storedValueBytes(older);
+    this.shrunkBytes += olderBytes - this.storedValueBytes(newer);
+    if (this.words[older + 3]! >>> 16 === BLOB_ENTRY) this.hiddenBlobBytes += olderBytes;
+  }
+
+  /** In the log, or in its blob. */
+  private storedValueBytes(offset: number): number {
+    const packed = this.words[offset + 3]!;
+    const length = this.words[offset + 4]!;
+    if (packed >>> 16 !== BLOB_ENTRY) return length;
+    const start = (offset + ENTRY_HEADER_WORDS) * 4 + (packed & 0xffff);
+    return decodeReference(this.bytes, start, start + length).sectionBytes;
   }
 
   private compareKeys(a: number, b: number): number {

@@ -21,6 +21,12 @@ const REFUSED: Column<NodeSummary> = numbers(
   "Requests that it refused in the last minute because it was overloaded",
 );
 
+const DEAD: Column<NodeSummary> = numbers(
+  "Dead bytes",
+  ({ deadBytes }) => (deadBytes === undefined ? UNKNOWN : formatBytes(deadBytes)),
+  "The disk space of deleted, overwritten and moved values, which compaction frees; an estimate",
+);
+
 const ROUND_TRIP: Column<NodeSummary> = numbers(
   "Round trip",
   ({ link, network }) =>
@@ -54,6 +60,7 @@ export function NodeTable({ sample }: { readonly sample: LiveSample }) {
       uncounted ? UNKNOWN : <Meter part={bytesTotal === 0 ? 0 : bytes / bytesTotal} />,
     ),
     numbers("Data on disk", ({ bytes, uncounted }) => (uncounted ? UNKNOWN : formatBytes(bytes))),
+    ...(nodes.some(({ deadBytes }) => deadBytes) ? [DEAD] : []),
     numbers(
       "Keys",
       ({ keys, uncounted }) => (uncounted ? UNKNOWN : formatCount(keys)),

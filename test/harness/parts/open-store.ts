@@ -75,7 +75,7 @@ export async function openStore(
         logger: world.logger ?? silentLogger,
         compression: world.compression ?? zstdCompression,
       },
-      options,
+      { ...(world.retention && { retain: world.retention }), ...options },
       {
         clusterId: directory.identity.clusterId,
         nodeId: directory.identity.nodeId,

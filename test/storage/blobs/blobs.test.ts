@@ -165,7 +165,7 @@ test("other compactions write no blob anew, however little of it is needed", asy
   expect(before).toHaveLength(5);
   const left = shown(opened);
   const writtenBytes = opened.store.stats().compactionBytesWritten;
-  await opened.store.compact();
+  await opened.store.compactor.compactAll();
   expect(blobsOn(disk)).toEqual(before);
   expect(opened.store.stats().compactionBytesWritten - writtenBytes).toBeLessThan(4000);
   for (let turn = 0; turn < 3000; turn++) await Promise.resolve();
@@ -182,8 +182,13 @@ test("mostly unused blobs have their turn as far as there is room for copies, an
   });
   const uses = new BlobUses({ disk });
   for (const table of tables) uses.hold(table);
-  const idsFor = (bytes: number) => [...uses.wasted(bytes)];
+  const idsFor = (bytes: number) => [...uses.wasted(bytes, Infinity, () => true)];
   expect([0, 999, 1000, 1e9].map(idsFor)).toEqual([[1], [1], [1, 3], [1, 3, 4]]);
+  expect([...uses.wasted(1e9, 250, (id) => id !== 1)]).toEqual([3, 4]);
+  expect([...uses.wasted(1e9, 99, () => true)]).toEqual([]);
+  expect(uses.garbageBytes).toBe(3200);
+  uses.unlist(tables[0]!);
+  expect(uses.garbageBytes).toBe(2300);
   await uses.letGo(tables[0]!);
   expect(idsFor(1000)).toEqual([3, 4]);
   expect(blobsOn(disk)).toHaveLength(3);

@@ -5,13 +5,10 @@ import { Prng } from "../../../src/base/prng.ts";
 import { zstdCompression } from "../../../src/bun/compression.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
-import {
-  type MergeJob,
-  mergeTables,
-  type Retain,
-} from "../../../src/storage/compaction/merge-tables.ts";
+import { type MergeJob, mergeTables } from "../../../src/storage/compaction/merge-tables.ts";
 import { fileName } from "../../../src/storage/file-names.ts";
 import { DELETE_ENTRY, PUT_ENTRY } from "../../../src/storage/iterators/entry-iterator.ts";
+import type { Retain } from "../../../src/storage/options.ts";
 import type { TableMetadata } from "../../../src/storage/table/table-metadata.ts";
 import {
   type Entry,

@@ -5,7 +5,7 @@ import { zstdCompression } from "../../../src/bun/compression.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { salvageTable, type SalvageResult } from "../../../src/storage/compaction/salvage-table.ts";
-import { verifyTable } from "../../../src/storage/compaction/verify-table.ts";
+import { verifyTable } from "../../../src/storage/scrub/verify-table.ts";
 import { fileName } from "../../../src/storage/file-names.ts";
 import { bloomOffset, propertiesOffset } from "../../../src/storage/table/footer.ts";
 import { TRAILER_BYTES } from "../../../src/storage/table/section.ts";
@@ -32,9 +32,7 @@ function salvage(disk: SimDisk, input: TableMetadata): Promise<SalvageResult> {
 
 /** What it finds; `undefined` for nothing. */
 function verify(disk: SimDisk, table: TableMetadata, bytesPerSecond = 0, clock = new StepClock()) {
-  return verifyTable({ disk, clock }, { table, bytesPerSecond }, zstdCompression).catch(
-    (thrown) => thrown,
-  );
+  return verifyTable({ disk, clock }, { table, bytesPerSecond }).catch((thrown) => thrown);
 }
 
 function smallTable(disk: SimDisk): { entries: Entry[]; metadata: TableMetadata } {

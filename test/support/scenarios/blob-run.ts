@@ -17,6 +17,7 @@ const FLAGS = {
   levelBaseBytes: "4MiB",
   blockCacheBytes: "4MiB",
 };
+const SMALL_TABLE_BYTES = 32_768;
 const RETURN_MS_MAX = 60_000;
 
 function check(isSo: boolean, otherwise: string): void {
@@ -44,12 +45,12 @@ class BlobCluster {
     }
   }
 
-  maintain(job: "flush" | "compact"): void {
+  /** A merge is a full compaction that rewrites no blob. */
+  maintain(job: "flush" | "compact" | "merge"): void {
+    const { store } = this.cluster.node(0).inside;
+    const merge = () => store.flush().then(() => store.compactor.compactAll());
     let isDone = false;
-    void this.cluster
-      .node(0)
-      .inside.store[job]()
-      .then(() => (isDone = true));
+    void (job === "merge" ? merge() : store[job]()).then(() => (isDone = true));
     this.cluster.waitFor(`the ${job} ends`, () => isDone, RETURN_MS_MAX);
   }
 
@@ -153,7 +154,7 @@ function aFullDiskRewritesDenseBlobs(seed: number): void {
   run.put("lasting", 20);
   run.maintain("compact");
   run.put("shrinking", 12, 20);
-  run.maintain("compact");
+  run.maintain("merge");
   run.cluster.world.run(20_000);
   const fullBytes = run.bytes;
   const { disk } = run.cluster.machines[0]!;
@@ -161,6 +162,49 @@ function aFullDiskRewritesDenseBlobs(seed: number): void {
   disk.faults.quotaBytes = disk.image.usedBytes() + 1_500_000;
   run.cluster.waitFor("the space returns", () => run.bytes < 0.8 * fullBytes, RETURN_MS_MAX);
   run.expectValues();
+}
+
+/** Waits for the invariant of `reclaimer.ts`, with the live bytes that a full compaction leaves. */
+function expectBoundAtRest(run: BlobCluster): void {
+  run.cluster.world.run(RETURN_MS_MAX);
+  const restedBytes = run.bytes;
+  run.maintain("merge");
+  const liveBytes = run.cluster.node(0).inside.store.stats().tableBytes;
+  check(restedBytes <= 1.3 * liveBytes + SMALL_TABLE_BYTES, `${restedBytes} of ${liveBytes} bytes`);
+}
+
+function anOldNodeShrinksAfterGrowth(seed: number): void {
+  const run = new BlobCluster(seed, 3, { tableBytes: String(SMALL_TABLE_BYTES) });
+  const { cluster } = run;
+  run.put("lasting", 80);
+  run.maintain("compact");
+  const fullBytes = run.bytes;
+  for (const _ of [4, 5]) cluster.add();
+  const isReported = () => cluster.json(1, "/v1/cluster/nodes").nodes[0].deadBytes > fullBytes / 5;
+  const deadlineMs = cluster.nowMs + RETURN_MS_MAX;
+  while (!isReported()) {
+    check(cluster.nowMs < deadlineMs, "no other node has reported the dead bytes");
+    run.put("busy", 1);
+    cluster.world.run(1000);
+  }
+  cluster.quiesce();
+  expectBoundAtRest(run);
+  check(run.bytes < 0.8 * fullBytes, "the old node has kept its size");
+  run.expectValues();
+}
+
+function aDeletedPrefixReturnsItsSpace(seed: number): void {
+  for (const bytes of [LARGE_BYTES, 3500, 1000]) {
+    const run = new BlobCluster(seed, 1, { tableBytes: String(SMALL_TABLE_BYTES) });
+    run.put("small", 400, 20);
+    run.put("lasting", 30);
+    run.put("gone", 400_000 / bytes, bytes, "86400");
+    run.maintain("compact");
+    const fullBytes = run.bytes;
+    run.cluster.request(0, "/v1/deletions/b?prefix=gone", { method: "POST" });
+    expectBoundAtRest(run);
+    check(run.bytes < 0.8 * fullBytes, `deleted values of ${bytes} bytes have stayed`);
+  }
 }
 
 export const BLOB_SCENARIOS = [
@@ -171,6 +215,8 @@ export const BLOB_SCENARIOS = [
   spaceReturnsAfterARestart,
   smallBlobsAreJoined,
   aHotKeyStaysInTheMemtable,
+  anOldNodeShrinksAfterGrowth,
+  aDeletedPrefixReturnsItsSpace,
 ];
 
 /** Returns what is wrong, or "". The seed selects the scenario. */

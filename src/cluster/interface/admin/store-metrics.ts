@@ -13,6 +13,11 @@ const GAUGES: readonly Fact[] = [
     "entryCount",
   ],
   ["table_bytes", "Bytes of all tables", "tableBytes"],
+  [
+    "dead_bytes",
+    "Estimated bytes of tables, blobs and the log that compaction can free",
+    "deadBytes",
+  ],
   ["memtable_bytes", "Memory of the memtables", "memtableBytes"],
   ["frozen_memtables", "Memtables that wait for their flush", "frozenMemtables"],
   ["wal_segments", "Segments of the log", "walSegments"],

@@ -2,10 +2,14 @@
  * Finds the nodes that are slow or refuse requests, for the list of nodes. Each node reports its own figures and the
  * leases that it holds (`health/stand-aside.ts`), so a node that is too slow to respond is reported by the others. A
  * node of version `1f0a7ed` does not know the request, and is shown as neither.
+ *
+ * A question with a body also asks for the dead bytes of the store. Releases up to 0.7.0 ignore the body, and reply in
+ * the first format.
  */
 import { LastMinute } from "../../../base/telemetry/last-minute.ts";
 import {
   list,
+  type Message,
   message,
   node as nodeId,
   struct,
@@ -18,32 +22,41 @@ import { SLOW_MS } from "../../peers/health/aside-verdict.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear, survey } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "cluster">;
+type NodeParts = NodeWith<"id" | "clock" | "cluster" | "store">;
 
 /** Short, because an operator waits for the slowest response. */
 const ANSWER_TIMEOUT_MS = 300;
 /** Further slow nodes report themselves. */
 const NAMED_MAX = 64;
 const FORMAT = 1;
+const FORMAT_WITH_DEAD_BYTES = 2;
 
 interface StrainAnswer {
   readonly delayMs: number;
   readonly refusedLastMinute: number;
   readonly slowNodes: readonly NodeId[];
+  readonly deadBytes?: number;
 }
 
-export const STRAIN_ANSWER = message(
-  struct<StrainAnswer>({
-    delayMs: varint,
-    refusedLastMinute: varint,
-    slowNodes: list(nodeId, NAMED_MAX),
-  }),
-  FORMAT,
+const FIELDS = { delayMs: varint, refusedLastMinute: varint, slowNodes: list(nodeId, NAMED_MAX) };
+const FIRST_ANSWER = message(struct<Omit<StrainAnswer, "deadBytes">>(FIELDS), FORMAT);
+const SECOND_ANSWER = message(
+  struct<Required<StrainAnswer>>({ ...FIELDS, deadBytes: varint }),
+  FORMAT_WITH_DEAD_BYTES,
 );
-const QUESTION = { topic: "strain", body: new Uint8Array(0) } as const;
+export const STRAIN_ANSWER: Message<StrainAnswer> = {
+  encode: ({ deadBytes, ...first }) =>
+    deadBytes === undefined
+      ? FIRST_ANSWER.encode(first)
+      : SECOND_ANSWER.encode({ ...first, deadBytes }),
+  decode: (body) => (body[0] === FORMAT ? FIRST_ANSWER : SECOND_ANSWER).decode(body),
+};
+const QUESTION = { topic: "strain", body: Uint8Array.of(FORMAT_WITH_DEAD_BYTES) } as const;
 
 export class Strain {
-  readonly topics: Topics = { strain: async () => STRAIN_ANSWER.encode(this.#own()) };
+  readonly topics: Topics = {
+    strain: async (body) => (body.length === 0 ? FIRST_ANSWER : STRAIN_ANSWER).encode(this.#own()),
+  };
   /** Admission control counts its refusals here. */
   readonly refusals = new LastMinute();
   readonly #node: NodeParts;
@@ -55,7 +68,7 @@ export class Strain {
     this.#delay = delay;
   }
 
-  /** Asks these nodes. The result can be queried for any node, and is empty for a healthy one. */
+  /** Asks these nodes. The result can be queried for any node. */
   async survey(nodes: readonly NodeId[]): Promise<(node: NodeId) => NodeStrain> {
     const { id, cluster } = this.#node;
     const answers = await survey(nodes, (node) =>
@@ -65,20 +78,22 @@ export class Strain {
     );
     const slow = new Set([...answers.values()].flatMap(({ slowNodes }) => slowNodes));
     return (node) => {
-      const { delayMs = 0, refusedLastMinute = 0 } = answers.get(node) ?? {};
+      const { delayMs = 0, refusedLastMinute = 0, deadBytes } = answers.get(node) ?? {};
       return {
         ...(slow.has(node) && { slow: true, ...(delayMs >= SLOW_MS && { delayMs }) }),
         ...(refusedLastMinute > 0 && { refusedLastMinute }),
+        ...(deadBytes !== undefined && { deadBytes }),
       };
     };
   }
 
   #own(): StrainAnswer {
-    const { clock, id } = this.#node;
+    const { clock, id, store } = this.#node;
     const { aside } = this.#node.cluster;
     return {
       delayMs: Math.round(this.#delay?.ms ?? 0),
       refusedLastMinute: this.refusals.count(clock.monoMs()),
+      deadBytes: store.stats().deadBytes,
       slowNodes: aside.isFaulty(id)
         ? [id]
         : aside.all.filter((node) => aside.isFaulty(node)).slice(0, NAMED_MAX),

@@ -176,7 +176,6 @@ export class HintStore {
     const after = encodeHint({ ...before, record });
     const account = this.accounts.of(nodeAt(key, HINTS.start.length));
     batch.put(key, after);
-    batch.noteShrunk(value.length - after.length);
     indexExpiry(batch, key, before.record, record);
     const bytes = after.length - value.length;
     this.undoWith(batch, this.accounts.stored(account, 0, bytes, before.storedAtMs));
@@ -408,7 +407,6 @@ export class HintStore {
     if (fetching !== undefined) await fetching;
     if (!this.isUnchanged(key, value)) return;
     const batch = new WriteBatch().delete(key);
-    batch.noteShrunk(value.length);
     indexExpiry(batch, key, hint.record, undefined);
     const account = this.accounts.of(target);
     this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
@@ -490,7 +488,6 @@ export class HintStore {
     for (const { internalKey, value, hint } of hints) {
       const key = hintKey(target, internalKey);
       batch.delete(key);
-      batch.noteShrunk(value.length);
       indexExpiry(batch, key, hint.record, undefined);
       this.undoWith(batch, this.accounts.removed(account, key.length + value.length));
     }

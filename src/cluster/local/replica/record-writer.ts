@@ -132,7 +132,6 @@ export class RecordWriter {
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
   ): void {
-    if (before !== undefined) batch.noteShrunk(before.length - (after?.length ?? 0));
     const copies = this.views.view.copiesOf(bucket);
     for (let i = 0; i < this.observers.length; i++)
       this.observers[i]!.changing(batch, partition, copies, internalKey, before, after, bucket);

@@ -1,45 +1,46 @@
 /**
- * The scrub rereads every SSTable periodically, because bit rot shows only when a sector is read.
+ * The scrub rereads every byte periodically, because bit rot shows only when a sector is read. This file schedules the
+ * files of the SSTables, and `blob-scrub.ts` their values in blobs.
  *
  *   steadily     always the table that was read longest ago; a table of b of all B bytes takes the b / B-th part of a
- *                round, and a round takes `ROUND_SHARE` of the interval, so the disk is busy a little all the time
+ *                round, and a round takes most of the interval, so the disk is busy a little all the time
  *                instead of for hours once
- *   overdue      a table that is older than a round is read as soon as the rate allows, and older than the interval
- *                also on a busy node
+ *   overdue      a table that is older than a round is read as soon as the rate allows, and on a busy node
+ *                when it would otherwise become older than the interval
  *   when used    after an unclean stop, which a bad sector under a map may have caused, tables are read by `pread`. One
  *                from which readers have read as many bytes as it has is verified and mapped. So a crash costs at most
  *                as many bytes again as readers read, and nothing for tables that they leave alone
- *   on request   all tables, one after the other
+ *   on request   all tables, one after the other, and then all values
  *
  * When a table was read is in the manifest; one that never was counts from its creation. Damage goes to the quarantine.
+ *
+ * The scrub has a worker of its own and holds no lock, so a compaction never waits for it, and may replace its table.
  */
-import { CorruptionError, messageOf } from "../base/errors.ts";
-import type { Timer } from "../ports/clock.ts";
-import { isHurried } from "./compaction/rate-limiter.ts";
-import type { VerifyJob } from "./compaction/verify-table.ts";
-import { isPassing } from "./failure.ts";
-import { fileName } from "./file-names.ts";
-import type { Quarantine } from "./quarantine.ts";
-import { dataBytesOf } from "./table/table-metadata.ts";
-import type { Table } from "./table/table.ts";
-import type { TableSet } from "./table-set.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { CorruptionError, messageOf } from "../../base/errors.ts";
+import type { Timer } from "../../ports/clock.ts";
+import { isHurried, newHurry, setHurry } from "../compaction/rate-limiter.ts";
+import { isPassing } from "../failure.ts";
+import { fileName } from "../file-names.ts";
+import type { Quarantine } from "../quarantine.ts";
+import type { Table } from "../table/table.ts";
+import type { TableSet } from "../table-set.ts";
+import { BlobScrub } from "./blob-scrub.ts";
+import { AHEAD_MS_MAX, roundMsOf } from "./schedule.ts";
+import type { VerifyJob } from "./verify-table.ts";
 
-/** The rest of the interval is slack for pauses under load and for postponed tables. */
-const ROUND_SHARE = 0.75;
 /** The interval between checks for due tables: this fraction of the scrub interval, within bounds. */
 const LOOK_SHARE = 1 / 1000;
 const LOOK_MS_MIN = 10;
 const LOOK_MS_MAX = 60_000;
 /** The interval between checks of the tables that are unmapped since an unclean stop. */
 export const UNMAPPED_LOOK_MS = 1000;
-/** A kept time that is further ahead was read from a wrong clock. */
-const AHEAD_MS_MAX = 60_000;
 
 export interface ScrubResult {
   readonly tables: number;
   readonly bytes: number;
   readonly damaged: number;
-  /** Not among `tables`: there was no descriptor or no space to verify them. */
+  /** Not among `tables`: there was no descriptor or no space to verify them. The values in blobs count as one. */
   readonly postponed: number;
 }
 
@@ -54,7 +55,7 @@ export interface ScrubProgress {
   readonly damaged: number;
   /** When the last run over all tables ended. */
   readonly lastFullAt: number;
-  /** No table was read, or written, longer ago than this. */
+  /** No table and no value was read, or written, longer ago than this. */
   readonly verifiedSince: number;
 }
 
@@ -68,6 +69,9 @@ interface Run {
 export class Scrubber {
   private readonly tables: TableSet;
   private readonly quarantine: Quarantine;
+  private readonly blobs: BlobScrub;
+  /** Set by `stop`, so that the running job ends soon. */
+  private readonly hurry = newHurry();
   private timer: Timer | undefined;
   private unmappedTimer: Timer | undefined;
   /** Ids of the tables that were opened without a map after an unclean stop, and not verified since. */
@@ -83,18 +87,18 @@ export class Scrubber {
   constructor(tables: TableSet, quarantine: Quarantine) {
     this.tables = tables;
     this.quarantine = quarantine;
+    this.blobs = new BlobScrub(tables, quarantine, this.hurry);
     this.roundStartedMs = tables.ports.clock.wallMs();
     this.turnsMs = this.roundStartedMs;
   }
 
   start(): void {
-    const { options, ports } = this.tables;
-    const lookMs = Math.min(LOOK_MS_MAX, options.scrubIntervalMs * LOOK_SHARE);
-    this.timer = ports.clock.after(Math.max(LOOK_MS_MIN, lookMs), () => void this.look());
+    this.timer = this.tables.ports.clock.after(this.lookMs, () => void this.look());
   }
 
   stop(): void {
     this.isStopped = true;
+    setHurry(this.hurry, true);
     this.timer?.cancel();
     this.unmappedTimer?.cancel();
   }
@@ -117,7 +121,7 @@ export class Scrubber {
     const left = this.openTables().filter(({ metadata }) => this.unmapped.has(metadata.id));
     this.unmapped = new Set(left.map(({ metadata }) => metadata.id));
     for (const table of left) {
-      const isUsed = table.unmappedBytesRead >= dataBytesOf(table.metadata);
+      const isUsed = table.unmappedBytesRead >= table.metadata.fileBytes;
       if (isUsed && !this.isStopped)
         await this.verify(table, this.tables.options.compactionBytesPerSecond);
     }
@@ -128,9 +132,9 @@ export class Scrubber {
     const open = this.openTables();
     const times = open.map((table) => this.verifiedMs(table));
     const fixed = {
-      damaged: this.damagedCount,
+      damaged: this.damagedCount + this.blobs.damagedCount,
       lastFullAt: this.lastFullMs,
-      verifiedSince: times.length === 0 ? 0 : Math.min(...times),
+      verifiedSince: times.length === 0 ? 0 : Math.min(...times, this.blobs.verifiedSince),
     };
     if (this.requested !== undefined) return { isRequested: true, ...this.requested, ...fixed };
     const done = open.filter((_, i) => times[i]! > this.roundStartedMs);
@@ -138,19 +142,20 @@ export class Scrubber {
       isRequested: false,
       tables: open.length,
       tablesDone: done.length,
-      bytes: bytesOf(open),
-      bytesDone: bytesOf(done),
+      bytes: bytesOf(open) + this.blobs.bytes,
+      bytesDone: bytesOf(done) + Math.min(this.blobs.roundBytes, this.blobs.bytes),
       ...fixed,
     };
   }
 
-  /** Every table, now. `bytesPerSecond` 0: as fast as it goes. */
+  /** Every table and every value, now. `bytesPerSecond` 0: as fast as it goes. */
   async all(
     bytesPerSecond: number,
     onProgress: (progress: ScrubProgress) => void = () => undefined,
   ): Promise<ScrubResult> {
     const tables = this.openTables();
-    const run = { tables: tables.length, bytes: bytesOf(tables), tablesDone: 0, bytesDone: 0 };
+    const bytes = bytesOf(tables) + this.blobs.bytes;
+    const run = { tables: tables.length, bytes, tablesDone: 0, bytesDone: 0 };
     const result = { tables: 0, bytes: 0, damaged: 0, postponed: 0 };
     this.requested = run;
     try {
@@ -158,19 +163,46 @@ export class Scrubber {
         this.tables.failStop.refuseStopped();
         const found = await this.verify(table, bytesPerSecond);
         run.tablesDone++;
-        run.bytesDone += dataBytesOf(table.metadata);
+        run.bytesDone += table.metadata.fileBytes;
         onProgress(this.progress);
         if (found === "postponed") result.postponed++;
         if (found === "gone" || found === "postponed") continue;
         result.tables++;
-        result.bytes += dataBytesOf(table.metadata);
+        result.bytes += table.metadata.fileBytes;
         if (found === "damaged") result.damaged++;
       }
-      if (!this.isStopped && result.postponed === 0) this.ended();
+      const { damagedCount } = this.blobs;
+      const isWhole = await this.allValues(bytesPerSecond, (stepBytes) => {
+        run.bytesDone = Math.min(run.bytes, run.bytesDone + stepBytes);
+        result.bytes += stepBytes;
+        onProgress(this.progress);
+      });
+      if (!isWhole) result.postponed++;
+      result.damaged += this.blobs.damagedCount - damagedCount;
+      this.tables.failStop.refuseStopped();
+      if (result.postponed === 0) this.ended();
     } finally {
       if (this.requested === run) this.requested = undefined;
     }
     return result;
+  }
+
+  /** Returns false if a step was postponed. */
+  private async allValues(
+    bytesPerSecond: number,
+    onStep: (bytes: number) => void,
+  ): Promise<boolean> {
+    const startedMs = this.nowMs;
+    let next: Uint8Array | undefined = EMPTY_BYTES;
+    while (next !== undefined && this.blobs.bytes > 0) {
+      const step = await this.blobs.step(next, bytesPerSecond);
+      if (step === undefined) return false;
+      onStep(step.bytes);
+      next = step.next;
+    }
+    // The steady round has to reach the last value within the interval, so it begins again at once.
+    this.blobs.endRound(startedMs, startedMs);
+    return true;
   }
 
   private ended(): void {
@@ -184,12 +216,17 @@ export class Scrubber {
   }
 
   private get roundMs(): number {
-    return this.tables.options.scrubIntervalMs * ROUND_SHARE;
+    return roundMsOf(this.tables.options);
+  }
+
+  private get lookMs(): number {
+    const lookMs = this.tables.options.scrubIntervalMs * LOOK_SHARE;
+    return Math.max(LOOK_MS_MIN, Math.min(LOOK_MS_MAX, lookMs));
   }
 
   /** The table's part of a round. */
   private spacingMs({ metadata }: Table): number {
-    return (this.roundMs * dataBytesOf(metadata)) / Math.max(1, bytesOf(this.openTables()));
+    return (this.roundMs * metadata.fileBytes) / Math.max(1, bytesOf(this.openTables()));
   }
 
   private async look(): Promise<void> {
@@ -197,18 +234,26 @@ export class Scrubber {
     if (!this.isStopped) this.start();
   }
 
-  /** Verifies all tables that are due. */
+  /** Verifies all that is due. Tables and values alternate, so that neither waits for a backlog of the other. */
   private async takeTurns(): Promise<void> {
     for (const { id } of this.tables.closed) await this.quarantine.replace(fileName("table", id));
-    for (let table = this.due(); table !== undefined; table = this.due()) {
-      const found = await this.verify(table, this.tables.options.scrubBytesPerSecond);
-      // A table that could not be verified now is retried at the next check.
-      if (this.isStopped || found === "gone" || found === "postponed") return;
-      // Not "now", so that the scrub catches up after a late check or a pause.
-      this.turnsMs = Math.min(this.turnsMs + this.spacingMs(table), this.nowMs);
-      const isNew = (open: Table): boolean => this.verifiedMs(open) > this.roundStartedMs;
-      if (this.openTables().every(isNew)) this.ended();
+    while (!this.isStopped && this.requested === undefined) {
+      const hasReadTable = await this.takeTurn();
+      if (!(await this.blobs.takeTurn()) && !hasReadTable) return;
     }
+  }
+
+  /** Returns false if no table is due. One that could not be verified now is retried at the next check. */
+  private async takeTurn(): Promise<boolean> {
+    const table = this.due();
+    if (table === undefined) return false;
+    const found = await this.verify(table, this.tables.options.scrubBytesPerSecond);
+    if (this.isStopped || found === "gone" || found === "postponed") return false;
+    // Not "now", so that the scrub catches up after a late check or a pause.
+    this.turnsMs = Math.min(this.turnsMs + this.spacingMs(table), this.nowMs);
+    const isNew = (open: Table): boolean => this.verifiedMs(open) > this.roundStartedMs;
+    if (this.openTables().every(isNew)) this.ended();
+    return true;
   }
 
   private due(): Table | undefined {
@@ -218,7 +263,10 @@ export class Scrubber {
     if (this.turnsMs > this.nowMs + AHEAD_MS_MAX) this.roundStartedMs = this.turnsMs = this.nowMs;
     const oldest = tables.reduce((a, b) => (this.verifiedMs(b) < this.verifiedMs(a) ? b : a));
     const ageMs = this.nowMs - this.verifiedMs(oldest);
-    if (ageMs >= options.scrubIntervalMs) return oldest;
+    // All tables may be as old as this one, and the last of them has to be read in time too.
+    const readingMs =
+      this.lookMs + (1000 * bytesOf(tables)) / (options.scrubBytesPerSecond || Infinity);
+    if (ageMs >= Math.max(this.roundMs, options.scrubIntervalMs - readingMs)) return oldest;
     if (options.mayScrub?.() === false) return undefined;
     const isItsTurn = this.nowMs - this.turnsMs >= this.spacingMs(oldest);
     return ageMs >= this.roundMs || isItsTurn ? oldest : undefined;
@@ -241,9 +289,10 @@ export class Scrubber {
     bytesPerSecond: number,
   ): Promise<"sound" | "damaged" | "gone" | "postponed"> {
     try {
-      return await this.tables.changes.run(() => this.read(table, bytesPerSecond));
+      return await this.read(table, bytesPerSecond);
     } catch (error) {
       if (error instanceof CorruptionError) {
+        if (!this.tables.isInUse(table)) return "gone";
         this.damagedCount++;
         await this.quarantine.replace(fileName("table", table.metadata.id));
         return "damaged";
@@ -257,9 +306,10 @@ export class Scrubber {
   private async read(table: Table, bytesPerSecond: number): Promise<"sound" | "gone"> {
     const { manifest, ports, options } = this.tables;
     const { id } = table.metadata;
-    if (!manifest.state.levels.tables.flat().some((listed) => listed.id === id)) return "gone";
-    const job = { table: table.metadata, bytesPerSecond, hurry: this.tables.hurry };
+    if (!this.tables.isInUse(table)) return "gone";
+    const job = { table: table.metadata, bytesPerSecond, hurry: this.hurry };
     await ports.workers.run<VerifyJob, void>("verify", job, () => isHurried(job.hurry));
+    if (this.isStopped || !this.tables.isInUse(table)) return "gone";
     // After an unclean stop tables are read, not mapped, until each has been verified.
     if (options.readMode === "map") table.switchToMap();
     this.unmapped.delete(id);
@@ -269,5 +319,5 @@ export class Scrubber {
 }
 
 function bytesOf(tables: readonly Table[]): number {
-  return tables.reduce((sum, table) => sum + dataBytesOf(table.metadata), 0);
+  return tables.reduce((sum, table) => sum + table.metadata.fileBytes, 0);
 }

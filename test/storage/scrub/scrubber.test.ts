@@ -1,15 +1,15 @@
 /** Every table is read again within the interval, a little all the time. */
 import { expect, test } from "bun:test";
-import { utf8 } from "../../src/base/bytes.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { SimDisk } from "../../src/simulated-world/disk.ts";
-import { parseFileName } from "../../src/storage/file-names.ts";
-import { UNMAPPED_LOOK_MS } from "../../src/storage/scrubber.ts";
-import { type Damage, type ScrubProgress, WriteBatch } from "../../src/storage/store.ts";
-import type { StoreOptions } from "../../src/storage/store.ts";
-import { ManualClock } from "../harness/fakes/manual-clock.ts";
-import { type OpenStore, SMALL_OPTIONS, openStore } from "../harness/parts/open-store.ts";
-import { damageOf } from "../support/disk-damage.ts";
+import { utf8 } from "../../../src/base/bytes.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { SimDisk } from "../../../src/simulated-world/disk.ts";
+import { parseFileName } from "../../../src/storage/file-names.ts";
+import { UNMAPPED_LOOK_MS } from "../../../src/storage/scrub/scrubber.ts";
+import { type Damage, type ScrubProgress, WriteBatch } from "../../../src/storage/store.ts";
+import type { StoreOptions } from "../../../src/storage/store.ts";
+import { ManualClock } from "../../harness/fakes/manual-clock.ts";
+import { type OpenStore, SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
+import { damageOf } from "../../support/disk-damage.ts";
 
 const INTERVAL_MS = 3_600_000;
 const ROUND_MS = 0.75 * INTERVAL_MS;
@@ -119,6 +119,8 @@ test("a bit that flipped in a table that nobody reads is found in its turn, and 
   const damages: Damage[] = [];
   opened.store.onDamage((damage) => damages.push(damage));
   const table = disk.list("").find((name) => parseFileName(name)?.kind === "table")!;
+  // The sample of dead bytes reads a new table once.
+  await pass(clock, 15_000);
   damageOf(disk).flipBit(table, 8 * 30);
   await pass(clock, INTERVAL_MS);
   expect(damages.map(({ file }) => file)).toEqual([table]);

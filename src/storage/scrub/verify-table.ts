@@ -1,18 +1,13 @@
 /**
- * The scrub job: reads every byte of an SSTable by `pread` and verifies every checksum, then the whole-file checksum,
- * which shows that the sections were written together, and then the values that it refers to in blobs. Latent sector
- * errors show only on a read. After a crash by signal, a table must pass this before it is mapped.
+ * The scrub job for one SSTable: reads every byte of its file by `pread` and verifies every checksum, then the
+ * whole-file checksum, which shows that the sections were written together. Latent sector errors show only on a read.
+ * After a crash by signal, a table must pass this before it is mapped. `verify-values.ts` reads its values in blobs.
  */
 import { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { readU32 } from "../../base/encoding/byte-reader.ts";
 import { CorruptionError } from "../../base/errors.ts";
-import type { Disk } from "../../ports/disk.ts";
 import type { JobEnvironment } from "../../ports/workers.ts";
-import { BlobReader } from "../blobs/blob-reader.ts";
-import { decodeReference } from "../blobs/blob.ts";
-import { BLOB_ENTRY } from "../iterators/entry-iterator.ts";
-import { BlockCache } from "../table/block-cache.ts";
-import type { Compression } from "../table/compression.ts";
+import { type Hurry, RateLimiter } from "../compaction/rate-limiter.ts";
 import {
   bloomOffset,
   directoryOffset,
@@ -22,10 +17,7 @@ import {
   wholeFileChecksum,
 } from "../table/footer.ts";
 import { TableFile } from "../table/table-file.ts";
-import { TableIterator } from "../table/table-iterator.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
-import { Table } from "../table/table.ts";
-import { type Hurry, RateLimiter } from "./rate-limiter.ts";
 
 export interface VerifyJob {
   readonly table: TableMetadata;
@@ -41,40 +33,13 @@ export interface VerifyJob {
 export async function verifyTable(
   { disk, clock }: JobEnvironment,
   { table, bytesPerSecond, hurry }: VerifyJob,
-  compression: Compression,
 ): Promise<void> {
   const limiter = new RateLimiter(clock, bytesPerSecond, hurry);
   const tableFile = TableFile.open(disk, table);
   try {
     await verifySections(tableFile, limiter);
-    await verifyBlobs(disk, table, limiter, compression);
   } finally {
     tableFile.close();
-  }
-}
-
-async function verifyBlobs(
-  disk: Disk,
-  metadata: TableMetadata,
-  limiter: RateLimiter,
-  compression: Compression,
-): Promise<void> {
-  if (metadata.blobs.length === 0) return;
-  const blobs = new BlobReader(disk, compression);
-  const options = { mode: "read", cache: new BlockCache(0), compression, blobs } as const;
-  const table = Table.open(disk, metadata, options);
-  try {
-    const entries = new TableIterator(table, true);
-    for (entries.seekToFirst(); entries.isValid; entries.next()) {
-      if (entries.kind !== BLOB_ENTRY) continue;
-      const { valueBytes, valueStart, valueEnd } = entries;
-      const reference = decodeReference(valueBytes, valueStart, valueEnd);
-      blobs.read(reference);
-      await limiter.spend(reference.sectionBytes);
-    }
-  } finally {
-    table.close();
-    blobs.close();
   }
 }
 

@@ -1,0 +1,205 @@
+/**
+ * Returns dead bytes to the file system, by one rule (docs/decisions/storage.md#dead-bytes).
+ *
+ *   a tenth of the store is dead -> flush the memtable, if it hides some of that
+ *                                -> merge all levels, if most of it lies in tables
+ *                                -> rewrite the sparsest blobs, until their garbage is below a twentieth
+ *
+ * Ordinary compaction removes overwritten values more cheaply. So they count only beyond the bytes that a day of the
+ * present writes would bring, and deleted values always count.
+ *
+ * Invariant: after `REST_MS` without writes and the time for these steps, tables and blobs take at most 1.3 times
+ * their live bytes plus `tableBytes`. The rule itself leaves 1.11 times, and the rest is a margin for the sample's
+ * error. Only a node snapshot, a pinned reader, or a disk without room for one step delays that.
+ *
+ * No step takes a disk below its reserve. On a disk that is below it already, the steps use the reserve.
+ */
+import type { Compaction } from "../compaction/compaction.ts";
+import type { Compactor, IdlePick } from "../compaction/compactor.ts";
+import { fitCompaction } from "../compaction/fit-compaction.ts";
+import { pickWasteful } from "../compaction/pick-compaction.ts";
+import { pickFullStep } from "../compaction/pick-full.ts";
+import type { DiskSnapshots } from "../disk-snapshots.ts";
+import { isPassing } from "../failure.ts";
+import { fileName } from "../file-names.ts";
+import type { Flusher } from "../flusher.ts";
+import { totalOf } from "../levels/level-sums.ts";
+import { levelBytes } from "../levels/levels.ts";
+import { largestCompactionBytes, type SpaceGuard } from "../space-guard.ts";
+import type { TableSet } from "../table-set.ts";
+import type { WritePath } from "../write-path.ts";
+import type { DeadBytes, DeadEstimate } from "./dead-bytes.ts";
+
+/** Reclaiming may rewrite the whole store, so this bounds its cost at about ten bytes for each byte freed. */
+const DEAD_SHARE_MIN = 0.1;
+/** Less than this part of `tableBytes` is not worth a compaction, and does not count as writing: 1 MiB by default. */
+const TABLE_SHARE_MIN = 1 / 32;
+/** This part of `tableBytes` in overwritten entries, and as much in garbage, may stay in a store at rest. */
+const EXCUSED_SHARE = 1 / 4;
+/** Blobs are rewritten until their garbage is below this part of the store. */
+const GARBAGE_SHARE_LEFT = 1 / 20;
+/** A full disk rewrites every blob of which less than this is used. */
+const USED_SHARE_MIN_WHEN_FULL = 0.9;
+/** A merge may also join small blobs, in the last quarter of the room. */
+const MERGED_SHARE_MAX = 3 / 4;
+/** The present rate of writes is measured over this time. A store that has just opened counts as busy. */
+export const REST_MS = 20_000;
+const DAY_MS = 86_400_000;
+
+/** The steps that the estimate asks for. */
+interface Due {
+  readonly isFlush: boolean;
+  readonly isMerge: boolean;
+  readonly isRewrite: boolean;
+}
+
+export class Reclaimer {
+  readonly #tables: TableSet;
+  readonly #dead: DeadBytes;
+  readonly #writePath: WritePath;
+  readonly #flusher: Flusher;
+  readonly #compactor: Compactor;
+  readonly #space: SpaceGuard;
+  readonly #snapshots: DiskSnapshots;
+  /** `WritePath.writtenBytes` at the last calls, of which only the first is older than `REST_MS`. */
+  readonly #written: { readonly atMs: number; readonly bytes: number }[];
+
+  constructor(
+    tables: TableSet,
+    dead: DeadBytes,
+    writePath: WritePath,
+    flusher: Flusher,
+    compactor: Compactor,
+    space: SpaceGuard,
+    snapshots: DiskSnapshots,
+  ) {
+    this.#tables = tables;
+    this.#dead = dead;
+    this.#writePath = writePath;
+    this.#flusher = flusher;
+    this.#compactor = compactor;
+    this.#space = space;
+    this.#snapshots = snapshots;
+    this.#written = [{ atMs: tables.ports.clock.monoMs(), bytes: 0 }];
+  }
+
+  /** Applies the rule once. Call it every few seconds. */
+  async reclaim(): Promise<void> {
+    const excusedBytes = this.#dailyBytes() + this.#tables.options.tableBytes * EXCUSED_SHARE;
+    const measure = async (): Promise<Due> => this.#dueOf(await this.#dead.renew(), excusedBytes);
+    let due = await measure();
+    if (due.isFlush && (await this.#flush())) due = await measure();
+    if (due.isMerge && (await this.#mergeLevels())) due = await measure();
+    if (due.isRewrite || this.#space.state !== "ok") await this.rewriteBlobs();
+  }
+
+  /**
+   * Rewrites the sparsest blobs, in batches for which the disk has room. Returns false if a node snapshot, a lack of
+   * room or a corrupt file has left too much garbage.
+   */
+  async rewriteBlobs(): Promise<boolean> {
+    const { blobs, manifest, options } = this.#tables;
+    const isFull = this.#space.state !== "ok";
+    const isDone = (): boolean => blobs.garbageBytes <= this.#storedBytes * GARBAGE_SHARE_LEFT;
+    // Overwrites make new garbage meanwhile. Blobs that are written from now on wait for the next call.
+    const { nextFileId } = manifest.state;
+    while (isFull || !isDone()) {
+      // Every table may refer to a blob of the batch, so a smaller batch would not pay for their rewrite.
+      const tableBytes = totalOf(manifest.state.levels.tables, "fileBytes");
+      const wantedBytes = Math.max(largestCompactionBytes(options), tableBytes);
+      const kept = this.#snapshots.keptFiles;
+      const batch = blobs.sparsest(
+        isFull ? USED_SHARE_MIN_WHEN_FULL : 1 - GARBAGE_SHARE_LEFT,
+        wantedBytes,
+        this.#roomBytes() / 2,
+        (id) => id < nextFileId && !kept.has(fileName("blob", id)),
+      );
+      if (batch.size === 0) return isDone();
+      const pick = (): Compaction | undefined =>
+        pickWasteful(manifest.state.levels, batch, options, 0);
+      await this.#run(() => this.#ifRoom(pick(), this.#roomBytes() / 2));
+      if (pick() !== undefined) return false;
+    }
+    return true;
+  }
+
+  #dueOf(dead: DeadEstimate, excusedBytes: number): Due {
+    const hiddenBytes = dead.deletedBytes + Math.max(0, dead.otherBytes - excusedBytes);
+    const garbageBytes = Math.max(0, dead.garbageBytes - excusedBytes);
+    const bytesMin = Math.max(
+      (this.#storedBytes + this.#writePath.segmentBytes) * DEAD_SHARE_MIN,
+      this.#tables.options.tableBytes * TABLE_SHARE_MIN,
+    );
+    const isWorth = hiddenBytes + garbageBytes >= bytesMin;
+    const isMerge = isWorth && hiddenBytes >= garbageBytes;
+    return {
+      isFlush: isMerge && dead.unflushedBytes >= hiddenBytes * DEAD_SHARE_MIN,
+      isMerge,
+      isRewrite: isWorth && garbageBytes > 0,
+    };
+  }
+
+  get #storedBytes(): number {
+    const { manifest, blobs } = this.#tables;
+    return totalOf(manifest.state.levels.tables, "dataBytes") + blobs.garbageBytes;
+  }
+
+  /** The bytes that a day would bring at the present rate of writes. */
+  #dailyBytes(): number {
+    const { ports, options } = this.#tables;
+    const written = this.#written;
+    const now = { atMs: ports.clock.monoMs(), bytes: this.#writePath.writtenBytes };
+    written.push(now);
+    while (written[1]!.atMs <= now.atMs - REST_MS) written.shift();
+    const spanMs = now.atMs - written[0]!.atMs;
+    if (spanMs < REST_MS) return Infinity;
+    const bytes = now.bytes - written[0]!.bytes - options.tableBytes * TABLE_SHARE_MIN;
+    return (Math.max(0, bytes) * DAY_MS) / spanMs;
+  }
+
+  /** Returns false if the disk has no room for it, or has refused it. */
+  async #flush(): Promise<boolean> {
+    const { active } = this.#tables.views.current;
+    if (active.usedBytes > this.#roomBytes()) return false;
+    if (active.entryCount > 0) this.#writePath.tryFreeze();
+    try {
+      await this.#flusher.flushFrozen();
+      return true;
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+      return false;
+    }
+  }
+
+  /** Returns whether it has merged anything. */
+  #mergeLevels(): Promise<boolean> {
+    const start = this.#tables.manifest.state;
+    return this.#run((levels, options) => {
+      const kept = this.#snapshots.keptFiles;
+      const isKept = ({ id }: { id: number }): boolean => kept.has(fileName("table", id));
+      if (kept.size > 0 && levels.tables.some((tables) => tables.some(isKept))) return undefined;
+      const step = pickFullStep(levels, options, start);
+      // Below the reserve a step is always tried, because it may drop most of its entries.
+      if (step === undefined || this.#space.state !== "ok") return step;
+      const roomBytes = this.#roomBytes();
+      return this.#ifRoom(fitCompaction(levels, step, roomBytes), roomBytes * MERGED_SHARE_MAX);
+    });
+  }
+
+  async #run(pick: IdlePick): Promise<boolean> {
+    let stepCount = 0;
+    while ((await this.#compactor.compactIdle(pick)) !== undefined) stepCount++;
+    return stepCount > 0;
+  }
+
+  #ifRoom(step: Compaction | undefined, roomBytes: number): Compaction | undefined {
+    return step?.isMove === true || levelBytes(step?.inputs ?? []) <= roomBytes ? step : undefined;
+  }
+
+  /** The disk space that a step may use before it frees any. */
+  #roomBytes(): number {
+    const space = this.#space;
+    space.check();
+    return space.state === "ok" ? space.spareBytes : space.freeBytes / 2;
+  }
+}
