@@ -101,6 +101,7 @@ async function openNode(config: Config, ports: NodePorts): Promise<Node> {
     const storeOptions = storeOptionsOf(config, ports.memory, retention);
     store = await Store.open(ports, { ...storeOptions, onDamagedLog }, owner);
     ports.memory?.onShortage?.(() => store?.releaseMemory());
+    ports.memory?.onMapLimit?.((mappedBytesMax) => store?.limitMaps(mappedBytesMax));
     if (store.stats().lostRanges > 0) directory.renewIncarnation();
     const layouts = await layoutsOf(store, ports.logger, bootstrap, formed?.layouts);
     refuseGone(layouts, hex(directory.identity.nodeId));

@@ -33,6 +33,11 @@ function defineProcessMetrics(metrics: Metrics, meter: ProcessMeter): void {
     () => meter.memory().unmappedBytes,
   );
   metrics.gauge(
+    "hutch_process_page_table_bytes",
+    "Page tables of the process (VmPTE), which grow with the mapped tables that it has read",
+    () => meter.memory().pageTableBytes ?? 0,
+  );
+  metrics.gauge(
     "hutch_process_heap_bytes",
     "Heap of the JavaScript engine in use",
     () => meter.memory().heapBytes,

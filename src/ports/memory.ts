@@ -8,6 +8,11 @@ export interface MemoryPressure {
   readonly shortage?: MemoryShortage | undefined;
   /** Registers a cache for the life of the node. `release` drops its contents when the memory is short. */
   onShortage?(release: () => void): void;
+  /**
+   * Registers the owner of mapped files for the life of the node. From the first time that their page tables make the
+   * memory short, `limit` is called every second with the bytes that may stay mapped.
+   */
+  onMapLimit?(limit: (mappedBytesMax: number) => void): void;
   /** Reports a large piece of garbage, which an idle node would not collect by itself. */
   noteFreed?(bytes: number): void;
   /** True if this many more bytes may be held now. The method is absent if memory is not monitored. */

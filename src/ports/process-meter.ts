@@ -33,4 +33,6 @@ export interface ProcessMemory {
   /** Without pages of mapped files. */
   readonly unmappedBytes: number;
   readonly heapBytes: number;
+  /** The kernel's page tables for the process, which none of the other figures includes. */
+  readonly pageTableBytes?: number;
 }

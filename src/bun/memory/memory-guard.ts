@@ -4,11 +4,15 @@
  * Once a second it compares the memory that the process holds besides mapped files (RssAnon and
  * RssShmem of /proc/self/status), which the kernel cannot reclaim, with four fifths of the limit.
  * The limit is the operator's, else that of the control groups, else the machine's memory.
+ *
+ * The page tables of mapped files count against the same mark, but never refuse a request: the maps give way instead
+ * (`map-allowance.ts`).
  */
 import { totalmem } from "node:os";
 import { controlGroupLimit } from "./control-group.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
-import { unmappedBytes } from "./unmapped-bytes.ts";
+import { MapAllowance } from "./map-allowance.ts";
+import { pageTableBytes, unmappedBytes } from "./unmapped-bytes.ts";
 import type { MemoryShortage } from "../../ports/memory.ts";
 
 const CHECK_INTERVAL_MS = 1000;
@@ -40,10 +44,13 @@ export class MemoryGuard {
   #shortChecks = 0;
   readonly #garbage = GarbageCollector.start().old;
   readonly #releases: (() => void)[] = [];
+  readonly #maps: MapAllowance;
+  readonly #mapLimiters: ((mappedBytesMax: number) => void)[] = [];
 
   /** @param limitBytes 0 for the limit of the control group or the machine */
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes || machineMemory();
+    this.#maps = new MapAllowance(this.limitBytes, this.limitBytes * SHARE);
     this.check();
     setInterval(() => this.check(), CHECK_INTERVAL_MS).unref();
   }
@@ -55,6 +62,10 @@ export class MemoryGuard {
 
   onShortage(release: () => void): void {
     this.#releases.push(release);
+  }
+
+  onMapLimit(limit: (mappedBytesMax: number) => void): void {
+    this.#mapLimiters.push(limit);
   }
 
   noteFreed(bytes: number): void {
@@ -89,6 +100,16 @@ export class MemoryGuard {
     this.heldBytes = bytes;
     this.#shortChecks = this.#isShort(bytes) ? this.#shortChecks + 1 : 0;
     this.isOver = bytes > this.limitBytes * SHARE;
+    if (this.#mapLimiters.length > 0) this.#limitMaps();
+  }
+
+  #limitMaps(): void {
+    const isLowered = this.#maps.check(this.heldBytes, pageTableBytes());
+    const { mappedBytesMax } = this.#maps;
+    if (mappedBytesMax === Infinity) return;
+    for (const limit of this.#mapLimiters) limit(mappedBytesMax);
+    // A map ends only as garbage, and this stack may still refer to some.
+    if (isLowered) setImmediate(() => this.#garbage.collect());
   }
 
   #isShort(heldBytes: number): boolean {

@@ -9,7 +9,7 @@ import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { GcPauses, ProcessMemory, ProcessMeter } from "../../ports/process-meter.ts";
 import { fullPauses } from "../memory/full-collection.ts";
 import { GarbageCollector } from "../memory/garbage-collector.ts";
-import { unmappedBytes } from "../memory/unmapped-bytes.ts";
+import { pageTableBytes, unmappedBytes } from "../memory/unmapped-bytes.ts";
 import { textOf } from "../memory/control-group.ts";
 import { DescriptorCounts } from "./descriptor-counts.ts";
 
@@ -59,7 +59,12 @@ export class BunProcessMeter implements ProcessMeter {
   memory(): ProcessMemory {
     this.#usage = attempt(Error, () => process.memoryUsage()) ?? this.#usage;
     const { rss, heapUsed } = this.#usage;
-    return { residentBytes: rss, heapBytes: heapUsed, unmappedBytes: unmappedBytes() ?? rss };
+    return {
+      residentBytes: rss,
+      heapBytes: heapUsed,
+      unmappedBytes: unmappedBytes() ?? rss,
+      pageTableBytes: pageTableBytes(),
+    };
   }
 
   openFiles(): number {
