@@ -14,7 +14,8 @@
  * needed only when the roots differ, and 4096 leaves take a few microseconds.
  *
  * Memory: 8 bytes per leaf, allocated with the first entry. For each replication factor, `leafCountFor` keeps the total
- * for all partitions below 8 MiB up to Q = 16384 (32 MiB at Q = 65536). At scale, a leaf covers a thousand keys.
+ * for all partitions below 8 MiB up to Q = 16384 (32 MiB at Q = 65536).
+ * The leaves do not grow with the data: with 100 TB of 1 KB values in a cluster, each of 2^20 covers 95,000 keys.
  *
  * Invariants: the root is the XOR of the leaves, and it is 0 for an empty tree, including one whose entries were all
  * removed.

@@ -78,4 +78,16 @@ export const TREES: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "chunks-keep-their-tree",
+    what: "A new replication factor rebuilds no tree whose partition has only chunks of the bucket.",
+    foundBy: "trees",
+    edits: [
+      {
+        file: "cluster/repair/anti-entropy/factor-changes.ts",
+        find: "[name, chunkBucketOf(name)]",
+        replace: "[name]",
+      },
+    ],
+  },
 ];

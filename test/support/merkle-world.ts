@@ -1,6 +1,7 @@
 /** One node's trees over a real store on a simulated disk, next to a plain scan that says what the trees must be. */
 import { utf8 } from "../../src/base/bytes.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { bucketOfChunks } from "../../src/cluster/local/buckets/chunk-bucket.ts";
 import { MerkleIndex } from "../../src/cluster/repair/anti-entropy/merkle-index.ts";
 import { EntryHasher } from "../../src/merkle/entry-hash.ts";
 import { BRANCH_COUNT } from "../../src/merkle/merkle-tree.ts";
@@ -34,19 +35,22 @@ export interface MerkleWorldOptions {
 /** Three copies, unless a test says otherwise. */
 export class TestCopies {
   private readonly explicit = new Map<string, number>([["two", 2]]);
-  private changes = 1;
 
   copiesOf(bucket: string): number {
-    return this.explicit.get(bucket) ?? 3;
+    return this.explicit.get(bucketOfChunks(bucket) ?? bucket) ?? 3;
   }
 
   version(): number {
-    return this.changes;
+    return Bun.hash.crc32([...this.explicit].sort().join());
+  }
+
+  unusual(): ReadonlyMap<string, number> {
+    return new Map(this.explicit);
   }
 
   set(bucket: string, copies: number): void {
-    this.explicit.set(bucket, copies);
-    this.changes++;
+    if (copies === 3) this.explicit.delete(bucket);
+    else this.explicit.set(bucket, copies);
   }
 }
 
@@ -141,7 +145,7 @@ export class MerkleWorld {
   async idle(): Promise<void> {
     for (let turn = 0; turn < 1000; turn++) {
       await settled();
-      if (this.index.rebuilder.pendingCount === 0 || this.disk.isDead) return;
+      if (this.index.pendingCount === 0 || this.disk.isDead) return;
     }
     throw new Error("trees are still being built");
   }

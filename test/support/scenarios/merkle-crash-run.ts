@@ -1,7 +1,7 @@
 /**
  * Merkle trees through many lives of a node on a simulated disk that loses its power at a random call: writes, saves,
- * rebuilds, full disks, flushes and compactions, all at once. At the start of each life a tree that is loaded equals a
- * scan of the store; so do all trees whenever nothing is being built.
+ * rebuilds, new replication factors, full disks, flushes and compactions, all at once. At the start of each life a tree
+ * that is loaded equals a scan of the store; so do all trees whenever nothing is being built.
  */
 import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
@@ -11,7 +11,7 @@ import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import type { Store } from "../../../src/storage/store.ts";
 import { settled } from "../hint-world.ts";
-import { ALL, MerkleWorld, keyIn } from "../merkle-world.ts";
+import { ALL, MerkleWorld, TestCopies, keyIn } from "../merkle-world.ts";
 
 const LIVES = 8;
 const STEPS = 120;
@@ -36,8 +36,12 @@ export class MerkleCrashRun {
   readonly tally: MerkleTally = { loaded: 0, rebuilt: 0, crashes: 0, refused: 0 };
   private readonly prng: Prng;
   private disk: SimDisk;
+  private copies = new TestCopies();
+  private readonly changesFactors: boolean;
 
-  constructor(seed: number) {
+  /** @param changesFactors such a run loads fewer trees, because each change invalidates the saved ones for a while */
+  constructor(seed: number, changesFactors = seed % 2 === 1) {
+    this.changesFactors = changesFactors;
     this.prng = new Prng(`merkle-crash/${seed}`);
     this.disk = new SimDisk({ seed });
   }
@@ -56,14 +60,22 @@ export class MerkleCrashRun {
       if (!this.disk.isDead) this.disk.die("the run ends this life");
       await settled();
       this.disk = this.prng.chance(0.8) ? this.disk.powerLoss("strict") : this.disk.kill();
+      // The node may have used factors that it had not stored.
+      if (this.changesFactors && this.prng.chance(0.3)) this.copies = new TestCopies();
     }
     return "";
   }
 
   private async live(): Promise<void> {
     const rest = (): Promise<void> => (this.prng.chance(0.5) ? settled() : Promise.resolve());
-    const { disk } = this;
-    const world = await MerkleWorld.open({ disk, store: SMALL, wrap: withoutAdmission, rest });
+    const { disk, copies } = this;
+    const world = await MerkleWorld.open({
+      disk,
+      copies,
+      store: SMALL,
+      wrap: withoutAdmission,
+      rest,
+    });
     const ready = world.ready();
     if (world.trees(ready) !== world.expected(ready))
       throw new WrongTrees("a tree that was loaded differs from the store");
@@ -85,6 +97,7 @@ export class MerkleCrashRun {
     else if (dice < 18) this.startUpkeep(world);
     else if (dice < 24) await this.withFullDisk(world);
     else if (dice < 25) for (let i = 0; i < SLOT_COUNT; i++) void this.write(world);
+    else if (this.changesFactors && dice < 28) this.changeFactor(world);
     else if (dice < 60) await settled();
     else void this.write(world);
   }
@@ -97,9 +110,23 @@ export class MerkleCrashRun {
     else index.rebuilder.refresh(partition);
   }
 
+  private changeFactor({ index }: MerkleWorld): void {
+    this.copies.set("rare", this.prng.pick([1, 3, 5]));
+    index.bucketsChanged();
+  }
+
+  /** The bucket "rare" has so few keys, including its chunks, that a partition often has none. */
+  private nextKey(): Uint8Array {
+    const { prng } = this;
+    const partition = prng.pick(WRITTEN);
+    if (this.changesFactors && prng.chance(0.1))
+      return keyIn(partition, "0", prng.pick(["rare", "~rare"]));
+    return keyIn(partition, `${prng.below(30)}`, prng.pick(["demo", "two"]));
+  }
+
   private async write(world: MerkleWorld): Promise<void> {
     const { prng } = this;
-    const key = keyIn(prng.pick(WRITTEN), `${prng.below(30)}`, prng.pick(["demo", "two"]));
+    const key = this.nextKey();
     const record = prng.chance(0.25) ? undefined : prng.bytes(prng.between(1, 80));
     try {
       await world.write(key, record);
@@ -119,6 +146,7 @@ export class MerkleCrashRun {
       if (turn === fullTurns) disk.faults.quotaBytes = QUOTA_BYTES;
       if (prng.chance(0.6)) writes.push(this.write(world));
       if (prng.chance(0.1)) this.startUpkeep(world);
+      if (this.changesFactors && prng.chance(0.02)) this.changeFactor(world);
       await undefined;
     }
     // The writes of a segment that the manifest cannot list end only when there is space.

@@ -417,7 +417,7 @@ export class AntiEntropy implements Mechanism {
     metrics.gauge(
       "hutch_merkle_pending_rebuilds",
       "Partitions whose trees wait to be built",
-      () => trees.rebuilder.pendingCount,
+      () => trees.pendingCount,
     );
     metrics.gauge(
       "hutch_anti_entropy_last_round_age_seconds",

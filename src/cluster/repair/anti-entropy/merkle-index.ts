@@ -7,7 +7,7 @@
  *   save      trees go to the store from time to time and at a clean stop, which empties the journal
  *   start     loads the saved trees and replays the journal; builds the others from their partitions while the node
  *             serves
- *   rebuild   builds trees again: on request, after damage, when a replication factor changes, and slowly
+ *   rebuild   builds trees again: on request, after damage, when records change their replication factor, and slowly
  *             every 14 to 18 days
  *
  * Nothing blocks on this work: a tree that is not ready is left out of comparisons. A tree only says where to look for
@@ -23,6 +23,7 @@ import { unattended } from "../../../ports/logger.ts";
 import { type LostRange, WriteBatch } from "../../../storage/store.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { TreeId } from "./exchange-codec.ts";
+import { FactorChanges } from "./factor-changes.ts";
 import { type LeafChange, MERKLE, MerkleJournal } from "./merkle-journal.ts";
 import { MerklePartition } from "./merkle-partition.ts";
 import { MerkleRebuilder } from "./merkle-rebuild.ts";
@@ -58,6 +59,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   readonly rebuilder: MerkleRebuilder;
   private readonly emptyTree: MerkleTree;
   private copiesVersion: number;
+  private readonly factorChanges: FactorChanges;
   /** The batch that is being built, and its changes. */
   private openBatch: WriteBatch | undefined;
   private openChanges: OpenChange[] = [];
@@ -75,6 +77,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.hasher = new EntryHasher(clusterSecret, this.leafCount);
     this.emptyTree = new MerkleTree(this.leafCount);
     this.copiesVersion = node.cluster.copies.version();
+    this.factorChanges = new FactorChanges(node, node.cluster.copies.unusual());
     this.rebuilder = new MerkleRebuilder(node, this.hasher, (partition, forest) =>
       this.built(partition, forest),
     );
@@ -134,6 +137,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   async close(): Promise<void> {
     this.saveTimer?.cancel();
     this.rebuilder.stop();
+    this.factorChanges.stop();
     await this.save();
   }
 
@@ -201,7 +205,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
       if (partition === previous) continue;
       previous = partition;
       const held = this.held.get(partition) ?? this.adopt(partition);
-      if (!held.isTrusted) held.markIn(batch, this.node.store);
+      if (!held.isExact) held.markIn(batch, this.node.store);
     }
   }
 
@@ -302,13 +306,44 @@ export class MerkleIndex implements RecordObserver, HeldForests {
     this.request(touched, "damage");
   }
 
-  /** Returns true if a bucket has a new replication factor. Its keys then belong in other trees. */
+  /** Returns true if a bucket has a new replication factor. Its records then belong in other trees. */
   bucketsChanged(): boolean {
     const version = this.node.cluster.copies.version();
     if (version === this.copiesVersion) return false;
     this.copiesVersion = version;
-    this.rebuildAll("copies of a bucket");
+    const doubted = new Map(this.held);
+    this.mark([...doubted.values()]);
+    for (const held of doubted.values()) held.doubt();
+    void this.rebuildAffected(doubted);
     return true;
+  }
+
+  /**
+   * No tree counts as exact until the search has ended. The others are then saved again, because their saved form has
+   * the old `basis`, and a crash would cost their rebuild.
+   */
+  private async rebuildAffected(doubted: ReadonlyMap<number, MerklePartition>): Promise<void> {
+    const { cluster, logger } = this.node;
+    // The snapshot lacks the records of a table that is being installed, whose hashes have the old factor.
+    const installing = [...doubted.values()].filter(({ install }) => install !== "none");
+    // If the search fails, all of them count as affected.
+    let partitions: readonly number[] = [...doubted.keys()];
+    await unattended(logger, "trees_not_searched", async () => {
+      partitions = await this.factorChanges.affected(cluster.copies.unusual(), partitions);
+    });
+    const found = new Set([...installing, ...partitions.flatMap((at) => doubted.get(at) ?? [])]);
+    const affected = [...found].filter((held) => this.held.get(held.partition) === held);
+    const reason = "copies of a bucket";
+    if (affected.length > 0)
+      logger.info("trees_to_be_rebuilt", { reason, partitions: affected.length });
+    for (const held of affected) void this.distrust(held, reason);
+    for (const held of doubted.values()) held.doubtCount--;
+    if (!this.factorChanges.isStopped) await this.save();
+  }
+
+  /** The partitions whose trees wait to be built, or for a search that may find them wrong. */
+  get pendingCount(): number {
+    return this.factorChanges.searchCount > 0 ? this.held.size : this.rebuilder.pendingCount;
   }
 
   private request(partitions: readonly MerklePartition[], reason: string): void {
@@ -381,7 +416,7 @@ export class MerkleIndex implements RecordObserver, HeldForests {
   /** The trees are ready and match the store: no rebuild is pending. */
   isTrusted(partition: number): boolean {
     const held = this.held.get(partition);
-    return held !== undefined && held.isReady && held.isTrusted;
+    return held !== undefined && held.isReady && held.isExact;
   }
 
   /** The caller must not modify the tree. It is empty if the partition is not held. */

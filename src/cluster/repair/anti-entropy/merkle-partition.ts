@@ -3,7 +3,8 @@
  *
  *   isReady    they were loaded or built once
  *   isTrusted  they match the store; false as soon as a rebuild is requested
- *   mark       while they are not trusted: must the batch of the next change mark the saved trees as stale?
+ *   isExact    they are trusted, and no change of a replication factor is still being searched for its records
+ *   mark       while they are not exact: must the batch of the next change mark the saved trees as stale?
  *     needed     yes: trees may be saved, and they have no mark
  *     sent       yes, again: a batch has the mark, but may still be rolled back
  *     kept       no: the mark is durable, or nothing is saved
@@ -19,6 +20,8 @@ export class MerklePartition implements SavedForest {
   forest: MerkleForest;
   isReady = false;
   isTrusted = false;
+  /** The changes of replication factors that may have affected the partition (`factor-changes.ts`). */
+  doubtCount = 0;
   /** The saved trees lack changes from this sequence on: `Infinity` for none, 0 where that is unknown. */
   unsavedFrom = 0;
   /** The sequence number of the batch that last saved the trees. */
@@ -56,6 +59,16 @@ export class MerklePartition implements SavedForest {
     this.unsavedFrom = 0;
   }
 
+  /** A search begins. The caller lowers `doubtCount` at its end, and the trees are then saved again. */
+  doubt(): void {
+    this.doubtCount++;
+    this.unsavedFrom = 0;
+  }
+
+  get isExact(): boolean {
+    return this.isTrusted && this.doubtCount === 0;
+  }
+
   /** Marks the saved trees as stale in `batch`, if that is needed. */
   markIn(batch: WriteBatch, store: Store): void {
     if (this.mark === "kept") return;
@@ -68,9 +81,7 @@ export class MerklePartition implements SavedForest {
   }
 
   get isToBeSaved(): boolean {
-    return (
-      this.isReady && this.isTrusted && this.unsavedFrom !== Infinity && this.install === "none"
-    );
+    return this.isReady && this.isExact && this.unsavedFrom !== Infinity && this.install === "none";
   }
 
   /** The batch with that sequence saves them. */

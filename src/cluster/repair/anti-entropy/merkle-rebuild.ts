@@ -279,6 +279,8 @@ class PartitionBuild {
   readSlice(): number {
     const range = { lower: this.cursor, upper: undefined };
     using scan = new PartitionScan(this.node.store, [this.partition], range, false);
+    // The bucket's factor may have changed since the last slice.
+    this.bucket = "";
     let bytes = 0;
     for (let keys = 0; keys < SLICE_KEYS && bytes < SLICE_BYTES && scan.isInPage; keys++) {
       bytes += scan.key.length + scan.value.length;

@@ -5,7 +5,7 @@ import { MerkleCrashRun, type MerkleTally } from "../../../support/scenarios/mer
 test("no tree that a crash leaves is taken for right and is not", async () => {
   const total: MerkleTally = { loaded: 0, rebuilt: 0, crashes: 0, refused: 0 };
   for (let seed = 1; seed <= 40; seed++) {
-    const run = new MerkleCrashRun(seed);
+    const run = new MerkleCrashRun(seed, false);
     expect(`seed ${seed}: ${await run.run()}`).toBe(`seed ${seed}: `);
     for (const name of ["loaded", "rebuilt", "crashes", "refused"] as const)
       total[name] += run.tally[name];
