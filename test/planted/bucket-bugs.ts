@@ -39,6 +39,11 @@ export const BUCKETS: readonly PlantedBug[] = [
     find: 'if (request.kind === "delete" && request.condition.kind !== "command") return request;',
     replace: "",
   }),
+  bug("quota-share-undivided", "quotas", "Each node admits the share of all before it counts.", {
+    file: "cluster/whole-buckets/sizes/quota-account.ts",
+    find: " / nodeCount;",
+    replace: ";",
+  }),
   bug("size-counts-tombstones", "quotas", "A deleted key still counts for its bucket.", {
     file: "cluster/whole-buckets/sizes/size-sample.ts",
     find: "if (live.length === 0) return;",

@@ -1,5 +1,6 @@
 /** Sizes and quotas of each kind of bucket, on four nodes in virtual time. A run throws where one is wrong. */
 import { SIZE_AGE_MS } from "../../../src/cluster/whole-buckets/sizes/local-sizes.ts";
+import { ROOM_SHARE } from "../../../src/cluster/whole-buckets/sizes/quota-account.ts";
 import type { BucketSize } from "../../../src/administration/reports.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 
@@ -63,6 +64,30 @@ export function runQuotas(seed: number | string): void {
     for (let index = 0; index < NODES; index++) send("PUT", KEYS + index, 200);
     expectAge(cluster, bucket);
   }
+  overshoot(cluster);
+}
+
+/** The worst case: all nodes have seen the bucket empty, and then one after the other writes until it is refused. */
+function overshoot(cluster: SimCluster): void {
+  const quotaBytes = 32_000;
+  expectStatus(cluster, 0, "PUT buckets/filling", 200, JSON.stringify({ quotaBytes }));
+  cluster.world.runUntil(cluster.sleep(1000));
+  let bytes = 0;
+  const put = (node: number): boolean => {
+    const init = { method: "PUT", body: VALUE };
+    const isStored =
+      cluster.request(node, `/v1/kv/filling/${100 + bytes / 1000}`, init).status < 300;
+    if (isStored) bytes += 1000;
+    // The write that starts a count passes. Because of the pause, no other one arrives before its end.
+    if (bytes > quotaBytes * (1 + ROOM_SHARE) + NODES * 1000)
+      throw cluster.broken(`a bucket with a quota of ${quotaBytes} bytes has taken ${bytes}`);
+    cluster.world.runUntil(cluster.sleep(SIZE_AGE_MS + 100));
+    return isStored;
+  };
+  for (let node = 0; node < NODES; node++) put(node);
+  for (let node = 0; node < NODES; node++) while (put(node));
+  if (bytes <= quotaBytes)
+    throw cluster.broken(`a bucket is refused at ${bytes} bytes, below its quota`);
 }
 
 /** A second node's survey gets the counts that the first one has caused, and must show their age. */

@@ -105,7 +105,14 @@ export class ClientRequests implements Mechanism {
       bounded,
     });
 
-    const parts = { shared, protocols, gate, chunkWrites, bucketAdmin, quota: new Quota(sizes) };
+    const parts = {
+      shared,
+      protocols,
+      gate,
+      chunkWrites,
+      bucketAdmin,
+      quota: new Quota(node, sizes),
+    };
     this.backups = new KeyRestore(parts);
     this.keys = new KeyRequests(
       { ...parts, caches, bounded, replicated: this.replicated, buckets: this.buckets },

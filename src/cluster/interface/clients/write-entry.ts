@@ -116,7 +116,7 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
       this.#epoch = gate.enter();
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
-      const allowed = quota.admitted(bucket, request);
+      const allowed = quota.admitted(bucket, this.#key, request);
       this.#place = write.place;
       if (request.session !== "") {
         expectSessions(bucket);

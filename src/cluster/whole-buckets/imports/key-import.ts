@@ -63,7 +63,7 @@ export class KeyImport {
     counts?: RestoreCounts,
   ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
-    await this.#expectQuota(bucket, exported);
+    await this.#expectQuota(bucket, key, exported);
     const { kind, properties } = this.#node.buckets.served(bucket);
     expectWritable(properties);
     if (!kind.mergesVersions) return this.#write(bucket, key, exported, "merge", counts);
@@ -109,14 +109,14 @@ export class KeyImport {
   ): Promise<number> {
     const exported = readSent(() => recordFromJson(json));
     expectWritable(this.#node.buckets.served(bucket).properties);
-    await this.#expectQuota(bucket, exported);
+    await this.#expectQuota(bucket, key, exported);
     return this.#write(bucket, key, exported, "overwrite", counts);
   }
 
   /** Throws `quota-exceeded`, unless the state holds only deletions. */
-  async #expectQuota(bucket: string, state: Record): Promise<void> {
+  async #expectQuota(bucket: string, key: Uint8Array, state: Record): Promise<void> {
     if (isLive(state, this.#node.nowMs()))
-      await this.#parts.quota.expectRoom(this.#node.buckets.served(bucket));
+      await this.#parts.quota.admitImport(this.#node.buckets.served(bucket), key, state);
   }
 
   async #write(

@@ -34,7 +34,7 @@ type ReportedShare = Share & { readonly ageMs?: number };
 /** `countedAtMs` is on this node's monotonic clock. */
 type HeardShare = Share & { readonly countedAtMs: number | undefined };
 
-interface Estimate {
+export interface Estimate {
   size: BucketSize | undefined;
   /** The end of the last survey. */
   atMs: number;
@@ -76,6 +76,11 @@ export class BucketSizes implements Mechanism {
       if (size === undefined || countedAtMs === undefined) return size;
       return { ...size, ageMs: Math.ceil(nowMs - countedAtMs) };
     });
+  }
+
+  /** The last estimate, however old. It starts no count. */
+  known(name: string): Readonly<Estimate> {
+    return this.#estimateOf(name);
   }
 
   /** The last estimate, however old. If it is too old, `renewal` settles when there is a new one. */
