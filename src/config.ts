@@ -170,8 +170,8 @@ export const SETTINGS = {
   replace: setting("node", text("NODE", /^([A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/, "a node's name"), "",
     "The dead node whose partitions this new node takes over."),
   joins: setting("node", choice("apply", "stage"), "apply",
-    "What happens when a node joins: the new layout is applied at once, or staged until an operator runs `hutch " +
-    "layout apply`."),
+    "What happens when a node joins: the new layout is applied as soon as the node has room for its data, or " +
+    "staged until an operator runs `hutch layout apply`."),
 
   n: setting("replication", count(1, 15), 3,
     "The number of replicas for which the layout is balanced. It does not set the replication factor, which is the " +

@@ -10,6 +10,7 @@ export const FINDING_CODES = [
   "node-too-old",
   "removal-pending",
   "removal-blocked",
+  "join-waits",
   "removal-setting-missing",
   "removed-automatically",
   "versions-differ",
@@ -181,6 +182,15 @@ export interface SelfFacts {
   readonly removal?: PendingRemoval;
   readonly pastRemovals?: PastRemoval[];
   readonly snapshotBytes?: number;
+  readonly waitingJoins?: WaitingJoin[];
+}
+
+/** A node that has asked to join, and has no room or cannot be called. */
+export interface WaitingJoin {
+  readonly name: string;
+  readonly reason: string;
+  /** A clause with the commands. */
+  readonly remedy: string;
 }
 
 /** The service of `save --every` reports this with each recovery point. */

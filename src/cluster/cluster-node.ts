@@ -15,6 +15,7 @@ import { Healer } from "./repair/healing/healer.ts";
 import { Restorer } from "./repair/healing/restorer.ts";
 import { HorizonKeeper } from "./repair/horizon/horizon-keeper.ts";
 import { AutomaticRemoval } from "./membership/layout/automatic-removal.ts";
+import type { JoinAdmission } from "./membership/layout/join-admission.ts";
 import type { LayoutManager } from "./membership/layout/layout-manager.ts";
 import { LAYOUT, saveLayouts } from "./membership/layout/layout-store.ts";
 import { RingChange } from "./membership/layout/ring-change.ts";
@@ -135,6 +136,10 @@ export class ClusterNode {
 
   get transferMeter(): TransferMeter {
     return this.ring.meter;
+  }
+
+  get joins(): JoinAdmission {
+    return this.ring.joining.admission;
   }
 
   get layouts(): LayoutManager {

@@ -75,8 +75,9 @@ export class ClusterBootstrap implements PeerHandler {
     const { transport } = links;
     const hello = (): Hello => this.#hello();
     const nameOf = (node: NodeId): string | undefined =>
-      this.#views?.view.state.members.get(node)?.name;
-    const addressOf = (node: NodeId): string | undefined => this.#views?.view.addressOf(node);
+      (this.#views?.view.state.members.get(node) ?? this.#cluster?.joins.newcomerOf(node))?.name;
+    const addressOf = (node: NodeId): string | undefined =>
+      this.#views?.view.addressOf(node) ?? this.#cluster?.joins.newcomerOf(node)?.peerAddress;
     this.#peers = new PeerClient({ ...ports, stages, transport, hello, addressOf, nameOf });
     this.#formation = new Formation(this.#own, directory, this.#peers, lastAliveMs(disk) ?? 0);
     this.#server = new PeerServer({

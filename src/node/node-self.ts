@@ -39,6 +39,7 @@ export function selfOf(
       ...admin.fenceFacts(),
       ...admin.strongFacts(),
       ...admin.removalFacts(),
+      ...admin.joinFacts(),
       ...admin.snapshots.facts(),
     }),
     settings: () => shownSettings(config),

@@ -40,7 +40,7 @@ import {
   type Progress,
 } from "./layout-trackers.ts";
 import type { CopiesChange, Layout, LayoutMember } from "./layout.ts";
-import { lostBy, nextLayout } from "./next-layout.ts";
+import { lostBy, nextLayout, withoutNamesakes } from "./next-layout.ts";
 import {
   assertEncodable,
   changedNode,
@@ -160,7 +160,8 @@ export class LayoutState {
   /** The members that the staged changes declare lost. Pass them to `withLayout` together with the layout of `next`. */
   get lost(): readonly string[] {
     const { ids } = this.facts.history;
-    return [...new Set(lostBy([...this.staged.values()]))].filter((id) => ids.has(id));
+    const changes = withoutNamesakes(this.newest, [...this.staged.values()]);
+    return [...new Set(lostBy(changes))].filter((id) => ids.has(id));
   }
 
   merge(other: LayoutState): LayoutState {

@@ -23,7 +23,8 @@ export interface NextLayoutRequest {
 /** Throws `layout-conflict` where no member, or more than `LAYOUT_MEMBERS_MAX`, would be left. */
 export function nextLayout(request: NextLayoutRequest): Layout {
   const { newest, version, n, removed } = request;
-  const changes = request.changes.filter((change) => !removed.has(changedNode(change)));
+  const possible = request.changes.filter((change) => !removed.has(changedNode(change)));
+  const changes = withoutNamesakes(newest, possible);
   const members = membersAfter(newest, changes).filter(({ id }) => !removed.has(id));
   if (members.length < 1 || members.length > LAYOUT_MEMBERS_MAX)
     throw new HutchError(
@@ -37,6 +38,29 @@ export function nextLayout(request: NextLayoutRequest): Layout {
   return isAlike(previous, members, n)
     ? { ...previous, version, members }
     : assignLayout({ version, q: newest.q, n, members, previous });
+}
+
+/**
+ * Leaves out each join whose name a remaining member or an earlier join has. Members stage joins without knowing of
+ * each other's, so only the layout can keep names unique. Members that share a name already keep it.
+ */
+export function withoutNamesakes(newest: Layout, changes: readonly LayoutChange[]): LayoutChange[] {
+  const nameOf = new Map(newest.members.map(({ id, name }) => [id, name]));
+  const going = new Set(
+    changes.flatMap((change) =>
+      change.kind === "leave" || change.kind === "remove" ? change.node : [],
+    ),
+  );
+  const held = new Set(newest.members.filter(({ id }) => !going.has(id)).map(({ name }) => name));
+  const claimed = new Set<string>();
+  return changes.filter((change) => {
+    if (change.kind !== "join" || nameOf.has(change.member.id)) return true;
+    const { name } = change.member;
+    const isInherited = change.replaces !== undefined && nameOf.get(change.replaces) === name;
+    if (claimed.has(name) || (held.has(name) && !isInherited)) return false;
+    claimed.add(name);
+    return true;
+  });
 }
 
 /** In order of id. */

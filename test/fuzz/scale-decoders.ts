@@ -6,6 +6,11 @@ import {
   CURSOR_ANSWER,
   CURSOR_QUESTION,
 } from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
+import {
+  BUCKET_BYTES,
+  BUCKET_BYTES_QUESTION,
+} from "../../src/cluster/membership/layout/bucket-bytes.ts";
+import { NEWCOMERS } from "../../src/cluster/membership/layout/join-admission.ts";
 import { OUTAGE_REPORT } from "../../src/cluster/membership/layout/removal-conditions.ts";
 import { PAST_REMOVALS } from "../../src/cluster/membership/layout/removal-log.ts";
 import { REMEMBERED } from "../../src/cluster/local/node/remembered-versions.ts";
@@ -169,6 +174,42 @@ export const SCALE_DECODERS: readonly Decoder[] = [
       })
       .map(OUTAGE_REPORT.encode),
     ...OUTAGE_REPORT,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "question for the disk space of buckets",
+    covers: ["cluster/membership/layout/bucket-bytes.ts BUCKET_BYTES_QUESTION"],
+    valid: fc
+      .array(fc.stringMatching(/^[a-z]{1,12}$/), { maxLength: 4 })
+      .map(BUCKET_BYTES_QUESTION.encode),
+    ...BUCKET_BYTES_QUESTION,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "disk space of buckets",
+    covers: ["cluster/membership/layout/bucket-bytes.ts BUCKET_BYTES"],
+    valid: fc
+      .array(fc.option(whole, { nil: undefined }), { maxLength: 4 })
+      .map(BUCKET_BYTES.encode),
+    ...BUCKET_BYTES,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "nodes whose joins wait",
+    covers: ["cluster/membership/layout/join-admission.ts NEWCOMERS"],
+    valid: fc
+      .array(
+        fc.record({
+          id: fc.stringMatching(/^[0-9a-f]{16}$/),
+          name: word,
+          zone: fc.record({ dc: word, rack: word, host: word }),
+          weight: fc.integer({ min: 1, max: 1000 }),
+          peerAddress: word,
+        }),
+        { maxLength: 3 },
+      )
+      .map(NEWCOMERS.encode),
+    ...NEWCOMERS,
     refusals: ["decode"],
   }),
   decoder({

@@ -34,6 +34,7 @@ import { RESTORES } from "./restore-bugs.ts";
 import { LOAD } from "./load-bugs.ts";
 import { SECOND_FAULTS } from "./second-fault-bugs.ts";
 import { SHIPPING } from "./ship-bugs.ts";
+import { FIT } from "./fit-bugs.ts";
 import { QUICK_UPDATES } from "./quick-update-bugs.ts";
 import { SLABS } from "./slab-bugs.ts";
 import { SPREAD } from "./spread-bugs.ts";
@@ -161,6 +162,7 @@ export const OWN_RUN_NAMES = [
   "ingestion",
   "shipping",
   "moving replicas",
+  "changes that fit",
   "faulty node",
   "second faults",
   "recovery",
@@ -855,6 +857,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,
+  ...FIT,
   ...ABSENCES,
   ...OLD_VALUES,
   ...HORIZON_BUGS,

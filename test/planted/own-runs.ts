@@ -71,6 +71,7 @@ import { runSecondFaults } from "../support/scenarios/second-fault-run.ts";
 import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
 import { runSharedTurns } from "../support/scenarios/shared-turns-run.ts";
 import { runMoving } from "../support/scenarios/moving-scenarios.ts";
+import { runFit } from "../support/scenarios/fit-scenarios.ts";
 import { runShipping } from "../support/scenarios/ship-run.ts";
 import { runShortLives } from "../support/scenarios/short-lives-run.ts";
 import { runChannels } from "../support/scenarios/channels-run.ts";
@@ -235,6 +236,7 @@ export const OWN_RUNS = {
   ingestion: (seed) => runIngestion(seed),
   shipping: (seed) => runShipping(seed),
   "moving replicas": (seed) => runMoving(seed),
+  "changes that fit": (seed) => runFit(seed),
   "faulty node": (seed) => runFaultyNode(seed),
   "second faults": (seed) => runSecondFaults(seed),
   recovery: (seed) => runRecovery(seed),

@@ -334,8 +334,8 @@ const MOVING: readonly PlantedBug[] = [
     16,
     "leave-ignores-disk-space",
     "A node leaves although its data cannot fit on the others.",
-    "cluster/interface/admin/space-objection.ts",
-    "spareBytes < bytes",
+    "cluster/membership/layout/space-estimate.ts",
+    "spareBytes < margin * bytes",
     "spareBytes < 0",
   ),
 ];

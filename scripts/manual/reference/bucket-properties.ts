@@ -24,7 +24,7 @@ export const PROPERTIES: Readonly<Record<keyof BucketProperties, Property>> = {
   n: [
     "--n",
     `1 to ${N_MAX}`,
-    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does. A strong bucket must be empty to change it.",
+    "The replication factor. A cluster with fewer nodes keeps one replica on each node. A change moves data, as a layout change does, and is refused if that [cannot fit](operations.md#a-change-must-fit). A strong bucket must be empty to change it.",
   ],
   conflicts: [
     "--conflicts",

@@ -257,6 +257,7 @@ function addSet(buckets: HutchCommand): void {
     .option("--siblings-max <NUMBER>", "most siblings of a key, 1 to 1000")
     .option("--value-bytes-max <SIZE>", "the largest value: 64KiB, 1MiB")
     .option("--quota-bytes <SIZE>", "refuse writes above this size: 10GiB, or none")
+    .option("--force", "raise --n although the new replicas cannot fit")
     .addOption(jsonOption())
     .examples(
       "hutch buckets set carts --conflicts siblings",

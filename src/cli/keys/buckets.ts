@@ -187,7 +187,8 @@ export async function setBucket(bucket: string, options: Options): Promise<void>
   if (Object.keys(change).length === 0)
     throw new HutchError("usage", "Cannot set nothing: name a property, such as --ttl 7d");
   const client = connect(options, ANSWER_TIMEOUT_MS);
-  const answer = await client.ask("PATCH", pathOf(bucket), change).catch((thrown: unknown) => {
+  const path = pathOf(bucket) + (options["force"] === true ? "?force=1" : "");
+  const answer = await client.ask("PATCH", path, change).catch((thrown: unknown) => {
     throw inFlags(thrown, change);
   });
   printAnswer(answer as BucketProperties, options, propertyLines);

@@ -5,6 +5,7 @@
 import { HutchError, messageOf } from "../../base/errors.ts";
 import { hostOfAddress } from "../../base/machine/this-machine.ts";
 import type { LayoutManager } from "../../cluster/membership/layout/layout-manager.ts";
+import { shortageText, shortagesOf } from "../../cluster/membership/layout/space-estimate.ts";
 import { type Config, SETTINGS } from "../../config.ts";
 import { address, type Address, Complaint, formatAddress } from "../../config/setting-kinds.ts";
 import type { Node } from "../../node.ts";
@@ -70,7 +71,15 @@ export class Neighbour {
         return this.#lookAtNames(cluster.layouts.current.newest.members);
       if (isBusy(cluster.layouts, id)) continue;
       try {
-        await cluster.layouts.stage([{ kind: "update", node: id, zone: { ...own.zone, host } }]);
+        const changes = [{ kind: "update", node: id, zone: { ...own.zone, host } }] as const;
+        const staged = cluster.layouts.current.stage(changes, {
+          hlc: cluster.local.tick(),
+          node: id,
+        });
+        const [shortage] = await shortagesOf(cluster.local, staged.next(this.#config.n));
+        if (shortage !== undefined) throw new HutchError("layout-conflict", shortageText(shortage));
+        if (isBusy(cluster.layouts, id)) continue;
+        await cluster.layouts.stage(changes);
         await cluster.layouts.apply(cluster.layouts.current.nextVersion);
         this.#logger.info("host_told", { host });
       } catch (thrown) {

@@ -126,10 +126,10 @@ export class Formation {
     const { self } = this.config;
     const { beforeMs, startedMs, local, waiting } = this;
     const layouts = local?.view.state;
-    const known = layouts?.members.values() ?? [self, ...waiting.values()];
-    const isNamesake = ({ id, name }: LayoutMember): boolean =>
-      name === member.name && id !== member.id && name !== replaces;
-    const namesake = [...known].find(isNamesake);
+    // Only a layout decides between two nodes with one name. Fresh nodes that refused each other would both exit.
+    const known =
+      layouts === undefined || layouts.members.has(member.id) ? [] : layouts.members.values();
+    const namesake = [...known].find(({ name }) => name === member.name && name !== replaces);
     if (namesake !== undefined) throw nameTaken({ member, replaces }, namesake.id, local?.view);
     const life = { beforeMs, startedMs, nowMs: this.nowMs() };
     if (local !== undefined && layouts !== undefined) {
@@ -204,8 +204,10 @@ export class Formation {
   private found(fresh: readonly LayoutMember[]): FormedCluster {
     const { config, directory, peers } = this;
     const { q, clusterId, clusterSecret } = directory.identity;
-    const all = [config.self, ...fresh, ...this.waiting.values()];
-    const members = [...new Map(all.map((one) => [one.id, one])).values()];
+    // Of the nodes with one name, the last of this list is in the layout. The others are refused when they ask again.
+    const all = [...this.waiting.values(), ...fresh, config.self];
+    const byName = new Map(all.map((one) => [one.name, one]));
+    const members = [...new Map(byName.values().map((one) => [one.id, one])).values()];
     const layout = assignLayout({ version: 1, q, n: config.n, members });
     peers.options.logger.info("cluster_founded", { nodes: members.length, partitions: q });
     return { clusterId, clusterSecret, layouts: LayoutState.first(layout) };

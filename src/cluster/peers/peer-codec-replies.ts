@@ -79,6 +79,8 @@ export const REPLY_CODES = {
   notice: 168,
   lease: 169,
   attempts: 170,
+  space: 171,
+  joins: 172,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */

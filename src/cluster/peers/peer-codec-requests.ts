@@ -84,6 +84,8 @@ export const REQUEST_CODES = {
   notice: 44,
   lease: 45,
   attempts: 46,
+  space: 47,
+  joins: 48,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;

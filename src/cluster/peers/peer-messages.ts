@@ -193,6 +193,10 @@ export const TOPIC_KINDS = {
   lease: BODY,
   /** Idempotency entries for a new replica (`hand-over-attempts.ts`). */
   attempts: BODY,
+  /** How much disk space do some buckets take at the receiver (`layout/bucket-bytes.ts`)? */
+  space: BODY,
+  /** Which joins wait at the receiver (`layout/join-admission.ts`)? */
+  joins: BODY,
 };
 
 const SCAN_FIELDS = {

@@ -21,6 +21,7 @@ import { bucketOf } from "../exchange/key-path.ts";
 import type { Route } from "../exchange/route.ts";
 import { JSON_PROBLEMS, jsonBody, view } from "../exchange/route-rows.ts";
 import {
+  querySwitch,
   spelledNumber,
   spelledSeconds,
   spelledSize,
@@ -83,6 +84,13 @@ export const BUCKET_BODY = z.strictObject({
     .describe("writes are refused while the estimated size is above it; 0 for none"),
   size: z.object({}).optional().describe("ignored, so that the response to a GET can be sent back"),
   merge: spelledSwitch().optional().describe("link although both clusters hold keys; not stored"),
+  force: spelledSwitch()
+    .optional()
+    .describe("raise n although the new replicas cannot fit; not stored"),
+});
+
+const FORCE_QUERY = z.object({
+  force: querySwitch().optional().describe("1 raises n although the new replicas cannot fit"),
 });
 
 const BUCKET = `${PREFIX}{bucket}`;
@@ -138,12 +146,14 @@ export const bucketRoutes: readonly Route[] = [
     method: "PUT",
     ...SET,
     summary: "Replace the properties of a bucket",
+    query: FORCE_QUERY,
     handle: (exchange) => setBucket(exchange, "put"),
   },
   {
     method: "PATCH",
     ...SET,
     summary: "Change some properties of a bucket",
+    query: FORCE_QUERY,
     handle: (exchange) => setBucket(exchange, "patch"),
   },
   {
@@ -229,7 +239,8 @@ async function setBucket(exchange: Exchange, mode: "put" | "patch"): Promise<Res
     await exchange.services.links?.expectFree(bucket, links, body.merge === true);
   // A change that fails may still take effect, so its line names what was requested.
   exchange.services.audit.noteChanges(exchange, before, properties);
-  const after = await kv.buckets.set(bucket, mode, properties);
+  const isForced = body.force === true || exchange.query.flag("force");
+  const after = await kv.buckets.set(bucket, mode, properties, { isForced });
   exchange.services.audit.noteChanges(exchange, before, after);
   return jsonAnswer(exchange, after);
 }
@@ -239,6 +250,7 @@ async function restoreBucket(exchange: Exchange): Promise<Response> {
   const { kv, limits } = exchange.services;
   const { links, ...body } = await readJson(exchange, BUCKET_BODY, "bad-property");
   if (links !== undefined) throw badProperty('a restore sets no "links"');
+  if (body.force !== undefined) throw badProperty('a restore takes no "force"; set "n" first');
   const before = kv.buckets.properties(bucket);
   const properties = propertiesOf(body, Math.max(limits.valueBytesMax, before.valueBytesMax), null);
   checkRelations(before, properties, "patch");
@@ -260,7 +272,7 @@ function propertiesOf(
   valueBytesMax: number,
   cacheBefore: BucketProperties["cache"],
 ): Partial<BucketProperties> {
-  const { conflicts, cache, links, merge: _, size: _size, ...rest } = body;
+  const { conflicts, cache, links, merge: _, force: _force, size: _size, ...rest } = body;
   if ((rest.valueBytesMax ?? 0) > valueBytesMax) {
     throw badProperty(`"valueBytesMax" is ${rest.valueBytesMax}, want at most ${valueBytesMax}`);
   }

@@ -78,6 +78,8 @@ export interface TransferApi {
   recovering(): readonly string[];
   /** A clause with the command that replaces this member; `undefined` if it is none. */
   replacementAdvice(name: string): string | undefined;
+  /** Sentences on the changes of the layout that would give these nodes disk space now, or "". */
+  spaceAdvice?(full: readonly string[]): string;
   /** The verdict needs the health of the `neighbours`, by name. Throws `bad-request` for an unknown name. */
   stopCheck(names: readonly string[]): {
     neighbours(): ReadonlySet<string>;

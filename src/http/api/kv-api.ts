@@ -132,6 +132,7 @@ interface BucketApi {
     bucket: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
+    options?: { readonly isForced: boolean },
   ): Promise<BucketProperties>;
   /** Forgets the properties; `bucket-not-empty` while a live key is there. */
   delete(bucket: string): Promise<void>;

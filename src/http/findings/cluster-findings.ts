@@ -59,9 +59,10 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     ...largeGroupFindings(groups),
     ...listingFindings(visible),
   ];
+  const spaceAdvice = (full: readonly string[]): string => transfers.spaceAdvice?.(full) ?? "";
   const readOnlyBuckets = readOnlyBucketsOf(exchange);
   return {
-    ...findingsOf(visible, unchecked, nowMs, nodes, further),
+    ...findingsOf(visible, unchecked, nowMs, nodes, further, spaceAdvice),
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };

@@ -37,12 +37,16 @@ export interface UncheckedNode {
   readonly replacement?: string | undefined;
 }
 
+/** Sentences on the changes of the layout that would help these full nodes. */
+type SpaceAdvice = (full: readonly string[]) => string;
+
 export function findingsOf(
   checked: readonly CheckedNode[],
   unchecked: readonly UncheckedNode[],
   nowMs: number,
   layoutNodes: Parameters<typeof thinNodeFindings>[0] = [],
   further: readonly Finding[] = [],
+  spaceAdvice: SpaceAdvice = () => "",
 ): FindingsReport {
   const findings = [
     ...uncheckedFindings(unchecked),
@@ -54,7 +58,8 @@ export function findingsOf(
     ...linkFindings(checked),
     ...memoryFindings(checked),
     ...openFileFindings(checked),
-    ...refusalFindings(checked),
+    ...refusalFindings(checked, spaceAdvice),
+    ...joinFindings(checked),
     ...snapshotFindings(checked),
     ...further,
     ...valueSizeFindings(checked),
@@ -453,18 +458,31 @@ function openFileFindings(nodes: readonly CheckedNode[]): Finding[] {
   ];
 }
 
-function refusalFindings(nodes: readonly CheckedNode[]): Finding[] {
+function refusalFindings(nodes: readonly CheckedNode[], spaceAdvice: SpaceAdvice): Finding[] {
+  const refusing = nodes.filter(({ writeRefusal }) => writeRefusal !== "");
+  if (refusing.length === 0) return [];
+  const mayDelete = !refusing.some(({ writeRefusal }) =>
+    writeRefusal.includes("deletes are refused"),
+  );
+  const remedies = [
+    "Enlarge the disk, or remove old snapshots or other files from it.",
+    mayDelete ? "Or delete keys, and run `hutch maintain compact`." : "",
+    spaceAdvice(namesOf(refusing)),
+    "If the disk has room, the log says what fails.",
+  ];
   return about(
-    nodes.filter(({ writeRefusal }) => writeRefusal !== ""),
-    {
-      code: "writes-refused",
-      severity: "problem",
-      remedy:
-        "Free disk space, for example by removing old snapshots, or by deleting keys and running " +
-        "`hutch maintain compact`, or add a node. If a layout change is filling the disk, undo it with " +
-        "`hutch layout revert`. If the disk has room, the log says what fails.",
-    },
+    refusing,
+    { code: "writes-refused", severity: "problem", remedy: remedies.filter(Boolean).join(" ") },
     (names, { name, writeRefusal }) => `Writes are refused on ${names} (${name}: ${writeRefusal}).`,
+  );
+}
+
+function joinFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const waiting = nodes.flatMap(({ waitingJoins = [] }) => waitingJoins);
+  return about(
+    waiting,
+    { code: "join-waits", severity: "problem", remedy: `To let it in, ${waiting[0]?.remedy}.` },
+    (names, { reason }) => `${names} cannot join yet. ${reason}.`,
   );
 }
 

@@ -79,6 +79,10 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), atMs: z.number() }))
     .optional()
     .describe("the members that were removed automatically in the last week"),
+  waitingJoins: z
+    .array(z.object({ name: z.string(), reason: z.string(), remedy: z.string() }))
+    .optional()
+    .describe("the nodes that have asked this one to join, and have no room or cannot be called"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

@@ -7,7 +7,7 @@ import { RangeDrop } from "../compaction/range-drop.ts";
 import { isPassing } from "../failure.ts";
 import type { Flusher } from "../flusher.ts";
 import { within } from "../range-sample.ts";
-import { dataBytesOf } from "../table/table-metadata.ts";
+import { type TableMetadata, dataBytesOf } from "../table/table-metadata.ts";
 import type { Table } from "../table/table.ts";
 import type { TableSet } from "../table-set.ts";
 import type { WritePath } from "../write-path.ts";
@@ -27,14 +27,35 @@ export class Ranges {
     this.#compactor = compactor;
   }
 
+  /** The length from which a value lies in a blob, and not in its SSTable. */
+  get blobValueBytes(): number {
+    return this.#tables.blobValueBytes;
+  }
+
+  /** The bytes of the writes that no SSTable has yet. */
+  get unflushedBytes(): number {
+    const { active, frozen } = this.#tables.views.current;
+    const activeBytes = this.#writePath.log.currentBytes + (active.blob?.bytes ?? 0);
+    return frozen.reduce((sum, one) => sum + one.heapBytes + (one.blob?.bytes ?? 0), activeBytes);
+  }
+
   /** The disk space of the range in the SSTables, to one run of blocks in each. It reads nothing from disk. */
-  bytesIn({ lower, upper }: Bounds): number {
+  bytesIn(bounds: Bounds): number {
+    return this.#shareOf(bounds, dataBytesOf);
+  }
+
+  /** As `bytesIn`, without the values in blobs. */
+  fileBytesIn(bounds: Bounds): number {
+    return this.#shareOf(bounds, ({ fileBytes }) => fileBytes);
+  }
+
+  #shareOf({ lower, upper }: Bounds, bytesOf: (metadata: TableMetadata) => number): number {
     const { levels } = this.#tables.views.current;
     const tables = levels.flatMap((level, at) => (at === 0 ? level : within(level, lower, upper)));
-    return tables.reduce(
-      (sum, table) => sum + bytesBefore(table, upper) - bytesBefore(table, lower),
-      0,
-    );
+    return tables.reduce((sum, table) => {
+      const bytes = bytesOf(table.metadata);
+      return sum + bytesBefore(table, upper, bytes) - bytesBefore(table, lower, bytes);
+    }, 0);
   }
 
   /**
@@ -86,8 +107,8 @@ export class Ranges {
   }
 }
 
-function bytesBefore({ metadata, index }: Table, key: Uint8Array): number {
-  if (compareBytes(key, metadata.largestKey) > 0) return dataBytesOf(metadata);
+function bytesBefore({ metadata, index }: Table, key: Uint8Array, bytes: number): number {
+  if (compareBytes(key, metadata.largestKey) > 0) return bytes;
   const { runs, runCount } = index.directory;
-  return Math.round((dataBytesOf(metadata) * Math.max(0, runs.findBefore(key))) / runCount);
+  return Math.round((bytes * Math.max(0, runs.findBefore(key))) / runCount);
 }

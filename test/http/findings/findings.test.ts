@@ -62,6 +62,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["kind-change-in-doubt", { bucketsInDoubt: 1 }],
   ["strong-votes-blocked", { recallWaitsFor: ["n9"] }],
   ["removal-pending", { removal: { nodes: ["b"], leftMs: HOUR, obstacle: "" } }],
+  ["join-waits", { waitingJoins: [{ name: "b", reason: "Cannot move data", remedy: "wait" }] }],
   ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
   ["removed-automatically", { pastRemovals: [{ name: "b", atMs: NOW - HOUR }] }],
   ["snapshots-keep-space", { snapshotBytes: 3e7 }],

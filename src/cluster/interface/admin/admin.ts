@@ -34,6 +34,7 @@ import { defineStoreMetrics } from "./store-metrics.ts";
 import { Strain } from "./strain.ts";
 import { repairNow, repairReport, scrubAlone, scrubAndHeal } from "./upkeep.ts";
 import { Transfers } from "./transfers.ts";
+import type { JoinAdmission } from "../../membership/layout/join-admission.ts";
 import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 
 /** The mechanisms that a single node does not have. */
@@ -46,6 +47,7 @@ export interface ClusterMechanisms {
   readonly horizon: HorizonKeeper;
   readonly load: OwnLoad;
   readonly removal: AutomaticRemoval;
+  readonly joins: JoinAdmission;
   readonly strain: Strain;
   readonly transferMeter: TransferMeter;
 }
@@ -83,7 +85,13 @@ export class Admin {
     this.report = new ClusterReport(node, this.strain, cluster?.membership.gossip);
     this.scale = new ScaleReport(node, cluster?.load);
     this.jobs = new AdminJobs(node);
-    this.layout = new LayoutOperations(node, this.report, this.jobs, cluster?.layouts);
+    this.layout = new LayoutOperations(
+      node,
+      this.report,
+      this.jobs,
+      cluster?.layouts,
+      cluster?.joins,
+    );
     this.snapshots = new NodeSnapshots(node, this.jobs);
     this.backups = new BackupTimes(node);
     this.transfers = new Transfers(node, this.report, cluster?.transferMeter);
@@ -180,6 +188,11 @@ export class Admin {
     if (removeDeadAfterMs === 0) return past;
     const removal = this.#cluster?.removal.pending();
     return { removeDeadAfterMs, ...(removal && { removal }), ...past };
+  }
+
+  joinFacts(): Pick<SelfFacts, "waitingJoins"> {
+    const waitingJoins = this.#cluster?.joins.waiting() ?? [];
+    return waitingJoins.length > 0 ? { waitingJoins } : {};
   }
 
   storage(): StoreStats {

@@ -17,11 +17,14 @@ import type {
   LayoutSummary,
   NodeChange,
   Objection,
+  PreviewSummary,
 } from "../../../administration/reports.ts";
-import type { Layout } from "../../../ring/layout.ts";
+import type { Layout, LayoutMember } from "../../../ring/layout.ts";
 import type { LayoutState } from "../../../ring/layout-state.ts";
+import { withoutNamesakes } from "../../../ring/next-layout.ts";
 import { type LayoutChange, changedNode } from "../../../ring/staged-changes.ts";
 import type { AdminJobs, OnProgress } from "./admin-jobs.ts";
+import type { JoinAdmission } from "../../membership/layout/join-admission.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterReport } from "./cluster-report.ts";
@@ -30,7 +33,7 @@ import { describeLayout } from "./layout-report.ts";
 import { changeOf, objectionsTo } from "./layout-requests.ts";
 import { spaceObjections } from "./space-objection.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "cluster">;
+type NodeParts = NodeWith<"id" | "config" | "clock" | "view" | "store" | "cluster" | "logger">;
 
 const FOLLOWED_NO_MORE =
   "Cannot follow the change any more: the node stops; the change goes on without it";
@@ -48,6 +51,7 @@ export class LayoutOperations {
   readonly #report: ClusterReport;
   readonly #jobs: AdminJobs;
   readonly #layouts: LayoutManager | undefined;
+  readonly #joins: JoinAdmission | undefined;
   #isClosed = false;
 
   /** @param layouts undefined on a single node, whose layout cannot change */
@@ -56,11 +60,13 @@ export class LayoutOperations {
     report: ClusterReport,
     jobs: AdminJobs,
     layouts: LayoutManager | undefined,
+    joins?: JoinAdmission,
   ) {
     this.#node = node;
     this.#report = report;
     this.#jobs = jobs;
     this.#layouts = layouts;
+    this.#joins = joins;
   }
 
   /** Ends the jobs. The changes that they tracked continue. */
@@ -74,12 +80,13 @@ export class LayoutOperations {
 
   /** The layout as it would be shown with `requests` staged too; nothing is staged. */
   async preview(requests: readonly ChangeRequest[]): Promise<LayoutSummary> {
-    return this.#describe(this.#stateWith(this.#changesOf(requests, "bad-request")));
+    const newcomers = await this.#newcomersFor(requests);
+    return this.#describe(this.#stateWith(this.#changesOf(requests, "bad-request", newcomers)));
   }
 
   async stage(requests: readonly ChangeRequest[]): Promise<LayoutSummary> {
     const layouts = this.#changeable();
-    const changes = this.#changesOf(requests, "bad-request");
+    const changes = this.#changesOf(requests, "bad-request", await this.#newcomersFor(requests));
     // Changes that would give no valid layout are refused before they are staged.
     this.#plan(this.#stateWith(changes));
     await layouts.stage(changes);
@@ -104,8 +111,10 @@ export class LayoutOperations {
   /** Stages one change and applies it; where that fails nothing stays staged. */
   async changeNode(request: NodeChange, { isForced }: ChangeOptions): Promise<Job> {
     const layouts = this.#changeable();
-    if (!isForced) await this.#checkSpace(this.#stateWith(this.#stepFor(request).changes));
-    const { wanted, changes } = this.#stepFor(request);
+    const newcomers = await this.#newcomersFor([request]);
+    if (!isForced)
+      await this.#checkSpace(this.#stateWith(this.#stepFor(request, newcomers).changes));
+    const { wanted, changes } = this.#stepFor(request, newcomers);
     const plan = this.#plan(this.#stateWith(changes))!; // a change is staged there
     refuse(plan.objections, isForced);
     await layouts.stage(changes);
@@ -119,8 +128,11 @@ export class LayoutOperations {
     }
   }
 
-  #stepFor(request: NodeChange): Record<"wanted" | "changes", readonly LayoutChange[]> {
-    const wanted = this.#changesOf([request], "no-such-route");
+  #stepFor(
+    request: NodeChange,
+    newcomers: readonly LayoutMember[],
+  ): Record<"wanted" | "changes", readonly LayoutChange[]> {
+    const wanted = this.#changesOf([request], "no-such-route", newcomers);
     return { wanted, changes: [...this.#postponedJoins(wanted, request.id), ...wanted] };
   }
 
@@ -192,8 +204,17 @@ export class LayoutOperations {
     return this.#node.view.state.stage(changes, stamp);
   }
 
-  #changesOf(requests: readonly ChangeRequest[], unknown: RestCode): LayoutChange[] {
-    const context = { view: this.#node.view, unknown };
+  async #newcomersFor(requests: readonly ChangeRequest[]): Promise<readonly LayoutMember[]> {
+    const namesOne = requests.some(({ action }) => action === "join" || action === "replace");
+    return namesOne && this.#joins !== undefined ? this.#joins.survey() : [];
+  }
+
+  #changesOf(
+    requests: readonly ChangeRequest[],
+    unknown: RestCode,
+    newcomers: readonly LayoutMember[],
+  ): LayoutChange[] {
+    const context = { view: this.#node.view, unknown, newcomers };
     return requests.map((request) => changeOf(request, context));
   }
 
@@ -207,12 +228,19 @@ export class LayoutOperations {
     return { next, objections: objectionsTo(changes, moved, view) };
   }
 
+  async #previewOf(state: LayoutState, { next, objections }: Plan): Promise<PreviewSummary> {
+    const preview = previewOf(state.newest, next, await this.#report.copyBytes());
+    const warnings = [...(preview.warnings ?? []), ...namesakeWarnings(state)];
+    return {
+      ...preview,
+      ...(warnings.length > 0 && { warnings }),
+      objections: [...objections, ...(await spaceObjections(this.#node, next))],
+    };
+  }
+
   async #describe(state: LayoutState): Promise<LayoutSummary> {
     const plan = state.conflicts.size > 0 ? undefined : this.#plan(state);
-    const preview = plan && {
-      ...previewOf(state.newest, plan.next, await this.#report.copyBytes()),
-      objections: [...plan.objections, ...(await spaceObjections(this.#node, plan.next))],
-    };
+    const preview = plan && (await this.#previewOf(state, plan));
     return describeLayout(this.#node.view, state, this.#layouts?.progress(), preview);
   }
 }
@@ -228,6 +256,16 @@ function shareOf(progress: ChangeSummary): number {
 }
 
 const ACK_PART = 0.1;
+
+function namesakeWarnings({ newest, staged }: LayoutState): string[] {
+  const changes = [...staged.values()];
+  const kept = new Set(withoutNamesakes(newest, changes));
+  return changes.flatMap((change) =>
+    change.kind === "join" && !kept.has(change)
+      ? `The node at ${change.member.peerAddress} will not join, because another one is called ${change.member.name}.`
+      : [],
+  );
+}
 
 function isSameAssignment(a: Layout, b: Layout): boolean {
   const ids = ({ members }: Layout): string => members.map(({ id }) => id).join();

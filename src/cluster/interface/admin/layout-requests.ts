@@ -19,6 +19,8 @@ export interface RequestContext {
   readonly view: ClusterView;
   /** The error code for an unknown `id`: an unknown route, or a bad request. */
   readonly unknown: RestCode;
+  /** The nodes that have asked to join. */
+  readonly newcomers: readonly LayoutMember[];
 }
 
 /** Throws `unknown`, `bad-request` or `layout-conflict` for an impossible request. */
@@ -67,9 +69,11 @@ function updateOf({ id, weight, zone }: ChangeRequest, context: RequestContext):
   };
 }
 
-/** A node that gossip knows and the layout does not, as it describes itself. */
+/** A node outside the layout, as it describes itself. */
 function newcomer(name: string, context: RequestContext, advice?: string): LayoutMember {
   const { view } = context;
+  const asking = context.newcomers.find((node) => node.name === name || node.id === name);
+  if (asking !== undefined && !view.isStaying(asking.id)) return asking;
   const id = findNode(name, context, "newcomer", advice);
   if (view.isStaying(id))
     throw new HutchError(

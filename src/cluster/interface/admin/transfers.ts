@@ -2,6 +2,7 @@
 import type { NodeTransfer } from "../../../administration/transfers.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { replacementAdvice } from "../../membership/layout/replacement-advice.ts";
+import { spaceAdvice } from "../../membership/layout/space-advice.ts";
 import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 import { type ClusterReport, byName, isCompleteReplica, nameInLayouts } from "./cluster-report.ts";
 import { StopCheck } from "./stop-check.ts";
@@ -54,6 +55,11 @@ export class Transfers {
     const { view } = this.#node;
     const lost = view.layout.members.find((member) => member.name === name);
     return lost && replacementAdvice(view, lost.id);
+  }
+
+  spaceAdvice(full: readonly string[]): string {
+    const { view, config } = this.#node;
+    return this.#meter === undefined ? "" : spaceAdvice(view, full, config.n);
   }
 
   stopCheck(names: readonly string[]): StopCheck {

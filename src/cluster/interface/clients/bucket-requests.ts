@@ -48,9 +48,10 @@ export class BucketRequests {
     bucketName: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
+    options?: { readonly isForced: boolean },
   ): Promise<BucketProperties> {
     this.#gate.admitChange();
-    await this.#parts.bucketAdmin.set(bucketName, mode, properties);
+    await this.#parts.bucketAdmin.set(bucketName, mode, properties, options);
     return this.properties(bucketName);
   }
 

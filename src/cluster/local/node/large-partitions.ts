@@ -125,6 +125,14 @@ export class Imbalance {
     );
   }
 
+  /** Only the partitions whose main group is in one of these buckets. */
+  within(hasBucket: (bucket: string) => boolean): Imbalance {
+    const kept = [...this.byNode].map(
+      ([node, large]) => [node, large.filter(({ bucket }) => hasBucket(bucket))] as const,
+    );
+    return new Imbalance(new Map(kept));
+  }
+
   excessIn(partition: number): number {
     return this.#excessBytes.get(partition) ?? 0;
   }

@@ -199,7 +199,10 @@ export class ClusterView {
 
   /** The configured name of the node. */
   nameOf(node: NodeId): string {
-    return this.members.get(node)?.record.name ?? this.planned.get(node)?.name ?? node;
+    const known = this.members.get(node)?.record ?? this.planned.get(node);
+    if (known !== undefined) return known.name;
+    const staged = this.state.staged.get(node);
+    return staged?.kind === "join" ? staged.member.name : node;
   }
 }
 

@@ -30,6 +30,7 @@ import {
   OUTAGE_REPORT,
   type OutageReport,
   type OutageReports,
+  SPACE_FACTOR,
   diskUseOf,
   factorsOf,
   majorityLeftMs,
@@ -37,10 +38,9 @@ import {
   remainingIn,
   replicaObstacle,
   reportObstacle,
-  spaceObstacle,
 } from "./removal-conditions.ts";
 import { PAST_REMOVALS, PAST_REMOVALS_MAX, RemovalLog } from "./removal-log.ts";
-import { Imbalance } from "../../local/node/large-partitions.ts";
+import { shortagesOf } from "./space-estimate.ts";
 
 const CHECKS_PER_DELAY = 20;
 const CHECK_EVERY_MS_MIN = 500;
@@ -182,7 +182,6 @@ export class AutomaticRemoval implements Mechanism {
       this.#calling = undefined;
       return this.#note(outage, known);
     }
-    const imbalance = await Imbalance.of(this.#node);
     const sign = await this.#signOfLife(view);
     if (sign !== "") return this.#note(outage, sign);
     const silenceLeftMs = this.#silenceLeftMs(outage);
@@ -190,8 +189,7 @@ export class AutomaticRemoval implements Mechanism {
     const reports = await this.#survey(view, own);
     const proposal = this.#removalOf(view);
     const obstacle =
-      reportObstacle(view, own, reports) ||
-      spaceObstacle(view, proposal.layout, reports, imbalance);
+      reportObstacle(view, own, reports) || (await this.#spaceObstacle(proposal, reports));
     if (obstacle !== "") return this.#note(outage, obstacle);
     const leftMs = Math.max(silenceLeftMs, majorityLeftMs(view, reports));
     if (leftMs === Infinity) return this.#note(outage, "no majority of the hosts is up");
@@ -201,6 +199,11 @@ export class AutomaticRemoval implements Mechanism {
       if (this.#outage === outage && this.#localObstacle() === "") return;
       throw new HutchError("layout-conflict", "Cannot remove the nodes: the cluster has changed");
     });
+  }
+
+  async #spaceObstacle({ layout }: Proposal, disks: OutageReports): Promise<string> {
+    const [shortage] = await shortagesOf(this.#node, layout, { margin: SPACE_FACTOR, disks });
+    return shortage ? `${shortage.name} lacks the disk space for its new replicas` : "";
   }
 
   #localObstacle(): string {

@@ -4,7 +4,10 @@
  *   the node     asks members in turn to stage its join, until a layout includes it
  *   the member   checks that the name is free, stages the join and, if configured, applies it after a short delay, so
  *                that nodes which join together share one layout version. It waits for a running layout change to end,
- *                unless the join replaces a lost node. The replacement of the only node that is down has no delay
+ *                unless the join replaces a lost node. The replacement of the only node that is down has no delay.
+ *                A join waits while its node is down or lacks the disk space (`join-admission.ts`)
+ *
+ * Of two nodes that ask with one name, a layout takes only one (`ring/next-layout.ts`), and the other is refused then.
  *
  * In a large cluster, nodes ask the aggregator (`layout-spread.ts`) first, and other members leave the vote to it for a
  * while, so that many joins do not compete in votes.
@@ -15,6 +18,7 @@ import type { Timer } from "../../../ports/clock.ts";
 import { type LayoutMember, MEMBER, MEMBER_TEXT_BYTES_MAX } from "../../../ring/layout.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { ask } from "../../peers/topics.ts";
+import { type Join, JoinAdmission } from "./join-admission.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import { aggregatorOf } from "./layout-spread.ts";
 import {
@@ -33,6 +37,8 @@ const SETTLE_INTERVALS = 5;
 const DEFERRALS_MAX = 3;
 const ASK_EVERY_MS = 1000;
 const ASK_TIMEOUT_MS = 3000;
+/** A node whose join waits logs the reason this often. */
+const WARN_EVERY_MS = 30_000;
 const TAKEN = new Uint8Array([1]);
 
 /** A joining node's description of itself. */
@@ -46,16 +52,24 @@ const QUESTION = struct({ isApplied: flag, ...newcomer });
 export const JOIN: Message<ValueOf<typeof QUESTION>> = message(QUESTION, FORMAT);
 
 export class LayoutJoin {
+  readonly admission: JoinAdmission;
   private readonly node: LocalNode;
   private readonly layouts: LayoutManager;
   private asking: Timer | undefined;
   private applying: Timer | undefined;
+  /** The members when this node started. */
+  private readonly firstMembers: ReadonlySet<NodeId>;
+  /** When this node last logged that its join waits; `undefined` unless that was the last response. */
+  private warnedMs: number | undefined;
+  private isApplying = false;
   private deferrals = 0;
   private isStopped = false;
 
   constructor(node: LocalNode, layouts: LayoutManager) {
     this.node = node;
     this.layouts = layouts;
+    this.admission = new JoinAdmission(node);
+    this.firstMembers = new Set(node.view.planned.keys());
   }
 
   /** Asks to join, if no layout includes this node. */
@@ -72,26 +86,59 @@ export class LayoutJoin {
   }
 
   private async ask(attempt = 0): Promise<void> {
-    const { clock, config, logger, view, events, id } = this.node;
-    const { random } = this.node.ports;
+    const { clock, view, events, id } = this.node;
     // A removed node does not ask to join again.
     if (this.isStopped || view.isMember || this.layouts.isRemoved(id)) return;
-    const remaining = view.others.filter((other) => view.nameOf(other) !== config.replaces);
-    const up = remaining.filter((other) => view.isUp(other));
-    const candidates = [up, remaining].find(({ length }) => length > 0) ?? view.others;
-    const any = candidates[random.u32() % Math.max(1, candidates.length)];
-    // This node may be unable to reach the aggregator.
-    const node = attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
+    const node = this.memberToAsk(attempt);
     try {
+      this.expectNoNewNamesake();
       if (node !== undefined) await this.askOne(node);
     } catch (thrown) {
       if (thrown instanceof HutchError && REFUSALS.has(thrown.code)) {
         events.failed.tell(thrown);
         return;
       }
-      logger.info("join_waits", { node, reason: messageOf(thrown) });
+      this.logWait(node, thrown);
     }
     if (!this.isStopped) this.asking = clock.after(ASK_EVERY_MS, () => void this.ask(attempt + 1));
+  }
+
+  private memberToAsk(attempt: number): NodeId | undefined {
+    const { config, view, ports } = this.node;
+    const remaining = view.others.filter((other) => view.nameOf(other) !== config.replaces);
+    const up = remaining.filter((other) => view.isUp(other));
+    const candidates = [up, remaining].find(({ length }) => length > 0) ?? view.others;
+    // All waiting nodes ask one member, which can then tell whether they fit together.
+    if (this.warnedMs !== undefined) return aggregatorOf(view) ?? candidates.toSorted()[0];
+    const any = candidates[ports.random.u32() % Math.max(1, candidates.length)];
+    // This node may be unable to reach the aggregator.
+    return attempt % 2 === 0 ? (aggregatorOf(view) ?? any) : any;
+  }
+
+  /** A member would take a node that replaces its own name for the successor of one that has just done so. */
+  private expectNoNewNamesake(): void {
+    const { config, view } = this.node;
+    const { self: member, replaces } = config;
+    const namesake = view.layout.members.find(
+      ({ id, name }) =>
+        name === member.name &&
+        !this.firstMembers.has(id) &&
+        view.members.get(id)?.liveness === "alive",
+    );
+    if (namesake !== undefined && replaces === member.name)
+      throw nameTaken({ member, replaces: "" }, namesake.id, view);
+  }
+
+  private logWait(node: NodeId | undefined, thrown: unknown): void {
+    const { clock, logger } = this.node;
+    const fields = { node, reason: messageOf(thrown) };
+    if (!(thrown instanceof HutchError) || thrown.data["isPostponed"] !== true) {
+      this.warnedMs = undefined;
+      return logger.info("join_waits", fields);
+    }
+    if (clock.monoMs() - (this.warnedMs ?? -Infinity) < WARN_EVERY_MS) return;
+    this.warnedMs = clock.monoMs();
+    logger.warn("join_waits", fields);
   }
 
   private async askOne(node: NodeId): Promise<void> {
@@ -105,16 +152,30 @@ export class LayoutJoin {
   async answer(body: Uint8Array): Promise<Uint8Array> {
     const { member, isApplied, replaces } = JOIN.decode(body);
     const { layouts } = this;
-    const replaced = this.placeOf(member, replaces);
     const { newest, staged } = layouts.current;
-    const isThere = newest.members.some(({ id }) => id === member.id);
+    if (newest.members.some(({ id }) => id === member.id)) return TAKEN;
+    const replaced = this.placeOf(member, replaces);
     const isStaged = staged.get(member.id)?.kind === "join";
-    if (!isThere && !isStaged) await layouts.stage([{ kind: "join", member, replaces: replaced }]);
-    if (isThere || !isApplied) return TAKEN;
+    const join = { kind: "join", member, replaces: replaced } as const;
+    // An operator decides on a join that is only to be staged.
+    const isAutomatic = isApplied && this.node.config.areJoinsApplied;
+    if (!isStaged) await (isAutomatic ? this.stage(join) : layouts.stage([join]));
+    if (!isApplied) return TAKEN;
     if (!isStaged && replaced !== undefined && this.node.view.down.length === 1)
       void this.applyStaged();
     else this.applyLater();
     return TAKEN;
+  }
+
+  /** Throws `layout-conflict` for a join that waits. */
+  private async stage(join: Join): Promise<void> {
+    const obstacle = this.admission.asked(join);
+    if (obstacle === "") return this.layouts.stage([join]);
+    this.applyLater();
+    throw new HutchError("layout-conflict", obstacle, {
+      retry: "safe",
+      data: { isPostponed: true },
+    });
   }
 
   /** The id of the member that it replaces. */
@@ -122,12 +183,10 @@ export class LayoutJoin {
     const { view } = this.node;
     const { newest } = view.state;
     const old = newest.members.find(({ name }) => name === replaces);
-    const namesake = newest.members.find(
-      ({ id, name }) => name === member.name && id !== member.id,
-    );
+    const namesake = newest.members.find(({ name }) => name === member.name);
     if (namesake !== undefined && namesake.id !== old?.id)
       throw nameTaken({ member, replaces }, namesake.id, view);
-    if (replaces === "" || newest.members.some(({ id }) => id === member.id)) return undefined;
+    if (replaces === "") return undefined;
     if (old === undefined)
       throw new HutchError(
         "bad-request",
@@ -158,24 +217,41 @@ export class LayoutJoin {
   private async applyStaged(): Promise<void> {
     const { layouts } = this;
     const { logger, config } = this.node;
-    const { staged, nextVersion } = layouts.current;
-    const changes = [...staged.values()];
-    const areJoins = changes.length > 0 && changes.every(({ kind }) => kind === "join");
-    if (!areJoins || !config.areJoinsApplied) {
+    const { nextVersion } = layouts.current;
+    const joins = this.admission.candidates();
+    if (joins.length === 0 || !config.areJoinsApplied) {
       this.deferrals = 0;
       return;
     }
     // The running layout change may be waiting for the very node that is being replaced.
-    const isUrgent = changes.some(
-      (change) => change.kind === "join" && change.replaces !== undefined,
-    );
+    const isUrgent = joins.some(({ replaces }) => replaces !== undefined);
     try {
       const isDue = isUrgent || layouts.progress() === undefined;
-      if (isDue && !this.defers()) await layouts.apply(nextVersion);
+      if (isDue && !this.isApplying && !this.defers()) await this.apply(joins);
     } catch (thrown) {
       logger.info("join_not_applied", { version: nextVersion, reason: messageOf(thrown) });
     }
     this.applyLater();
+  }
+
+  private async apply(joins: readonly Join[]): Promise<void> {
+    const { layouts, admission } = this;
+    const { nextVersion } = layouts.current;
+    this.isApplying = true;
+    try {
+      const { proposal, withdrawn } = await admission.judge(joins);
+      if (this.isStopped || layouts.current.nextVersion !== nextVersion) return;
+      if (withdrawn.length > 0)
+        await layouts.stage(withdrawn.map((node) => ({ kind: "none", node })));
+      // A new layout would discard a change that an operator has staged meanwhile.
+      const isWanted =
+        layouts.current.nextVersion === nextVersion && admission.candidates().length > 0;
+      if (proposal === undefined || !isWanted) return;
+      if (proposal.lost.length > 0 || layouts.progress() === undefined)
+        await layouts.propose(proposal);
+    } finally {
+      this.isApplying = false;
+    }
   }
 
   private defers(): boolean {

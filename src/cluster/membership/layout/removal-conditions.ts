@@ -16,17 +16,15 @@ import { hostOfAddress } from "../../../base/machine/this-machine.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { DEFAULT_BUCKET_PROPERTIES } from "../../../quorum/operation.ts";
 import { LAYOUT_MEMBERS_MAX, type Layout, type LayoutMember } from "../../../ring/layout.ts";
-import { ownedCounts, planTransfers } from "../../../ring/transfer-plan.ts";
 import { zoneLevels } from "../../../ring/zones.ts";
 import { copiesIn } from "../../local/buckets/replica-count.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type ClusterView, ownersIn } from "../../local/view/cluster-view.ts";
-import { Imbalance } from "../../local/node/large-partitions.ts";
 
 /** The label of a node without the setting `host`. */
 const DEFAULT_HOST = "host1";
 /** Partitions differ in size, and new data takes more space until it is compacted. */
-const SPACE_FACTOR = 2;
+export const SPACE_FACTOR = 2;
 /** The levels of `zoneLevels`, without the first. */
 const LEVEL_NAMES = ["data centres", "racks", "hosts"] as const;
 
@@ -126,46 +124,13 @@ export function reportObstacle(
   return "";
 }
 
-export function spaceObstacle(
-  view: ClusterView,
-  next: Layout,
-  reports: OutageReports,
-  imbalance = new Imbalance(),
-): string {
-  for (const [id, bytes] of incomingBytes(view.layout, next, reports, imbalance))
-    if ((reports.get(id)?.spareBytes ?? 0) <= SPACE_FACTOR * bytes)
-      return `${view.nameOf(id)} lacks the disk space for its new replicas`;
-  return "";
-}
-
 export type DiskUse = Pick<OutageReport, "storedBytes" | "spareBytes">;
 
 export function diskUseOf(store: NodeWith<"store">["store"]): DiskUse {
-  const { tableBytes, walBytes } = store.stats();
   return {
-    storedBytes: tableBytes + walBytes,
+    storedBytes: store.stats().tableBytes + store.ranges.unflushedBytes,
     spareBytes: Math.min(store.spareBytes, Number.MAX_SAFE_INTEGER),
   };
-}
-
-/** The bytes that each node would get. A new replica counts as the mean of the reported ones, and its excess. */
-export function incomingBytes(
-  current: Layout,
-  next: Layout,
-  disks: ReadonlyMap<NodeId, DiskUse>,
-  imbalance: Imbalance,
-): ReadonlyMap<NodeId, number> {
-  const owned = ownedCounts(current);
-  let [bytes, replicas] = [0, 0];
-  for (const [id, { storedBytes }] of disks) {
-    bytes += imbalance.evenBytesOf(id, storedBytes);
-    replicas += owned.get(id) ?? 0;
-  }
-  const meanBytes = bytes / Math.max(1, replicas);
-  const incoming = new Map<NodeId, number>();
-  for (const { target, partition } of planTransfers(current, next))
-    incoming.set(target, (incoming.get(target) ?? 0) + meanBytes + imbalance.excessIn(partition));
-  return incoming;
 }
 
 /** The time until a majority of the hosts has waited long enough. It is infinite if no majority has reported. */

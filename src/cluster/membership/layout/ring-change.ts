@@ -9,6 +9,7 @@ import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { PeerReply, PeerRequest } from "../../peers/peer-messages.ts";
+import { BUCKET_BYTES, BUCKET_BYTES_QUESTION, ownBucketBytes } from "./bucket-bytes.ts";
 import { takeAttempts } from "./hand-over-attempts.ts";
 import { Handover } from "./handover.ts";
 import { LayoutJoin } from "./layout-join.ts";
@@ -38,7 +39,7 @@ export class RingChange implements Mechanism {
   readonly layouts: LayoutManager;
   readonly handover: Handover;
   readonly meter: TransferMeter;
-  private readonly joining: LayoutJoin;
+  readonly joining: LayoutJoin;
   private readonly receiver: ShipReceiver;
   private readonly node: LocalNode;
 
@@ -54,8 +55,11 @@ export class RingChange implements Mechanism {
     this.topics = {
       propose: (body) => layouts.votes.answer(body),
       join: (body) => joining.answer(body),
+      joins: async () => joining.admission.answer(),
       ship: (body, from, budgetMs) => receiver.answer(body, from, budgetMs),
       attempts: (body) => takeAttempts(node, body),
+      space: async (body) =>
+        BUCKET_BYTES.encode(await ownBucketBytes(node, BUCKET_BYTES_QUESTION.decode(body))),
       layout: (body, from) => layouts.answer(body, from),
     };
   }

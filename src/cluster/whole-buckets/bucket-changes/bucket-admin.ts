@@ -32,6 +32,7 @@ import type { KindVoter } from "./kind-voter.ts";
 import type { CacheReports } from "../../keys/cache/cache-reports.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
+import { shortageText, shortagesOf } from "../../membership/layout/space-estimate.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
@@ -56,7 +57,9 @@ interface Setting {
   readonly mode: "put" | "patch";
   readonly properties: Partial<BucketProperties>;
   /** Defaults to now. */
-  readonly stamp: BucketStamp | undefined;
+  readonly stamp?: BucketStamp | undefined;
+  /** A higher n is accepted even if its replicas cannot fit. */
+  readonly isForced?: boolean;
 }
 
 export class BucketAdmin {
@@ -108,18 +111,17 @@ export class BucketAdmin {
     // A bucket that does not fit in the bucket table already has the defaults.
     if (!this.node.buckets.hasRoomFor(name, saved)) return true;
     const stamp = { ...FIRST_STAMP, hlc: Math.min(savedHlc, this.node.tick()) };
-    await this.set(name, "patch", saved, stamp);
+    await this.set(name, "patch", saved, { stamp });
     return true;
   }
 
-  /** @param stamp the timestamp of the change; defaults to now */
   async set(
     name: string,
     mode: "put" | "patch",
     properties: Partial<BucketProperties>,
-    stamp?: BucketStamp,
+    options: Pick<Setting, "stamp" | "isForced"> = {},
   ): Promise<void> {
-    await this.retrying(name, () => this.trySet({ name, mode, properties, stamp }));
+    await this.retrying(name, () => this.trySet({ name, mode, properties, ...options }));
   }
 
   /** @param attempt returns false if a concurrent change of the bucket has intervened */
@@ -148,7 +150,8 @@ export class BucketAdmin {
       // A concurrent request may have changed n, and a PATCH that does not name it must not undo that.
       const leavesN = mode === "patch" && properties.n === undefined;
       const isAtOnce =
-        wanted.cache === null && (leavesN || (await this.changeCopies(name, wanted.n)));
+        wanted.cache === null &&
+        (leavesN || (await this.changeCopies(name, wanted.n, setting.isForced)));
       const rest = this.toStore(setting, wanted, isAtOnce);
       await this.exchange.spread([await this.node.buckets.set(name, mode, rest, setting.stamp)]);
     });
@@ -484,16 +487,32 @@ export class BucketAdmin {
    * Returns true if n may be set directly, because there is no other node or no node knows the bucket. Returns false if
    * layouts determine n from now on.
    */
-  private async changeCopies(name: string, n: number): Promise<boolean> {
+  private async changeCopies(name: string, n: number, isForced = false): Promise<boolean> {
     const { layouts } = this;
     const { buckets } = this.node;
     if (layouts === undefined) return true;
     if (n === this.propertiesOf(name).n) return false;
     if (!buckets.isKnown(name)) await this.exchange.learnFromAll();
     if (!buckets.isKnown(name)) return true;
+    if (!isForced) await this.expectFit(name, n);
     const before = this.propertiesOf(name).n;
     if (n !== before) await layouts.changeCopies({ bucket: name, n, before });
     return false;
+  }
+
+  /** Throws `layout-conflict` if a node has no room for its new replicas, unless the bucket is empty. */
+  private async expectFit(name: string, n: number): Promise<void> {
+    const { view, buckets } = this.node;
+    const copies = { bucket: name, n, before: this.propertiesOf(name).n };
+    // A running change is the better reason for a refusal.
+    if (view.isChanging) return;
+    const [shortage] = await shortagesOf(this.node, view.state.nextAs(view.layout, copies));
+    if (shortage === undefined || (await isProvenEmpty(this.listing, buckets.served(name)))) return;
+    throw new HutchError(
+      "layout-conflict",
+      `${shortageText(shortage)}; bucket "${name}" keeps n = ${copies.before}; free disk space first, ` +
+        `or run \`hutch buckets set ${name} --n ${n} --force\` (with REST, ?force=1)`,
+    );
   }
 }
 

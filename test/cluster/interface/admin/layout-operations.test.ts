@@ -55,9 +55,13 @@ function setUp({ names = ["n1", "n2", "n3", "n4"], n = 3 } = {}) {
   });
   const node = makeLocalNode({ clock, views, config: { n } });
   Object.assign(node.store, {
-    stats: () => ({ tableBytes: BYTES, walBytes: 0 }),
+    stats: () => ({ tableBytes: BYTES }),
+    ranges: { unflushedBytes: 0 },
     spareBytes: Infinity,
   });
+  // The other nodes respond, but report no disk space.
+  node.cluster.relay.call = () =>
+    Promise.reject(new HutchError("not-implemented", "Cannot report"));
   const operations = new LayoutOperations(node, REPORT, jobs, control as never);
   return { operations, control, clock, jobs, layout, members: byId };
 }
