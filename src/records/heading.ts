@@ -1,6 +1,7 @@
 /** The first row of a table: the meaning of each column, and the separator. */
 import { HutchError } from "../base/errors.ts";
 import { type CellForm, parseCells } from "./cells.ts";
+import { keyAdvice } from "./key-advice.ts";
 
 const COLUMNS = [
   "key",
@@ -57,7 +58,8 @@ export function readHeading(line: string, separator: string, skipped: readonly s
   if (found === undefined)
     throw refusal(
       `no column is named "key" in ${JSON.stringify(line.slice(0, LINE_SHOWN_MAX))}; the ` +
-        "names stand in the first line, such as key,value",
+        "first line must name the columns, such as key,value; " +
+        keyAdvice(namesIn(line, widestOf(line, tried))),
     );
   const heading = headingOf(line, found, skipped, columnOf);
   const { names, columns } = heading;
@@ -66,12 +68,12 @@ export function readHeading(line: string, separator: string, skipped: readonly s
     throw refusal(
       `${unknown.map((name) => JSON.stringify(name)).join(", ")}: want ` +
         `${COLUMNS.join(", ")}; --skip-columns ${unknown.map(typeable).join(",")} leaves out the rest ` +
-        "(in a request ?skip-columns=)",
+        `(in a request ?skip-columns=); ${keyAdvice(names)}`,
     );
   const twice = columns.find((column, at) => isColumn(column) && columns.indexOf(column) < at);
   if (twice !== undefined) throw refusal(`two columns are named "${twice}"`);
   if (!columns.includes("value") && !columns.includes("valueB64"))
-    throw refusal('no column is named "value"');
+    throw refusal(`no column is named "value"; ${keyAdvice(names)}`);
   return heading;
 }
 
@@ -81,10 +83,7 @@ export function readHeading(line: string, separator: string, skipped: readonly s
  */
 export function freeHeading(line: string, separator: string, skipped: readonly string[]): Heading {
   const tried = separator === "" ? SEPARATORS : [separator];
-  const found = tried.reduce((best, one) =>
-    namesIn(line, one).length > namesIn(line, best).length ? one : best,
-  );
-  const heading = headingOf(line, found, skipped, (name) =>
+  const heading = headingOf(line, widestOf(line, tried), skipped, (name) =>
     name.trim() === "" ? undefined : "own",
   );
   const own = new Set<string>();
@@ -94,6 +93,13 @@ export function freeHeading(line: string, separator: string, skipped: readonly s
     own.add(name.trim());
   }
   return heading;
+}
+
+/** The separator that yields the most columns. */
+function widestOf(line: string, separators: readonly string[]): string {
+  return separators.reduce((best, one) =>
+    namesIn(line, one).length > namesIn(line, best).length ? one : best,
+  );
 }
 
 /** @param holds returns the meaning of the column with this name */

@@ -12,6 +12,7 @@
  */
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
 import { type Steps, atOnce, longString, shortString } from "./json-walk.ts";
+import { keyAdvice } from "./key-advice.ts";
 import { memberTexts } from "./member-texts.ts";
 import { inOwnWords, isReadAsConsuls } from "./other-stores.ts";
 import type { Row } from "./row.ts";
@@ -39,6 +40,8 @@ export type Members = {
 const OF_LISTINGS: readonly string[] = ["etag", "size", "siblings", "context"];
 /** An exported record has its own. */
 const OF_VALUES: readonly string[] = ["contentType", "contentEncoding", "meta", "ttl", "expiresAt"];
+/** The members that hold the items in DynamoDB's exports and responses. */
+const OF_DYNAMODB: readonly string[] = ["Item", "Items", "Responses"];
 /** More than the metadata of a key can take, however it is escaped. */
 const META_LENGTH_MAX = 64 * 1024;
 /** Characters of a bad member in its message. */
@@ -53,7 +56,7 @@ export function* memberSteps(json: string): Steps<Members> {
     if ((text === "null" && name !== "value") || (isListed && OF_LISTINGS.includes(name))) continue;
     const isString = text.startsWith('"');
     const string = isString ? (shortString(text) ?? (yield* longString(text))) : undefined;
-    take(members, name, text, string);
+    if (!take(members, name, text, string)) throw unknownField(name, [...texts.keys()]);
   }
   const hasValue = (members.value ?? members.valueB64) !== undefined;
   if (Number(hasValue) + Number("record" in members) + Number("patch" in members) > 1)
@@ -98,14 +101,14 @@ function whyNoValue(siblings: string | undefined): string {
     : "it comes from a listing without values; list with them, or export";
 }
 
-/** @param text valid JSON @param string its decoded value, if it is a string */
-function take(members: Members, name: string, text: string, string: string | undefined): void {
+/** Returns false for an unknown name. @param text valid JSON @param string its decoded value, if it is a string */
+function take(members: Members, name: string, text: string, string: string | undefined): boolean {
   switch (name) {
     case "value":
       if (text === "null") throw valueIsNull();
       members.value = string ?? text;
       if (string === undefined) members.contentType ??= "application/json";
-      return;
+      return true;
     case "key":
     case "keyB64":
     case "valueB64":
@@ -115,29 +118,32 @@ function take(members: Members, name: string, text: string, string: string | und
       if (string === undefined)
         throw refusal("bad-request", `"${name}" is ${text.slice(0, SHOWN_MAX)}: want a text`);
       members[name] = string;
-      return;
+      return true;
     case "meta":
       members.meta = metaOf(string ?? text);
-      return;
+      return true;
     case "ttl":
       members.ttl = string ?? secondsOf(text);
-      return;
+      return true;
     case "record":
       members.record = text;
-      return;
+      return true;
     case "patch":
       members.patch = string ?? text;
-      return;
-    case "Item":
-    case "Items":
-    case "Responses":
-      throw refusal(
-        "unknown-field",
-        `unknown field "${name}"; for items of DynamoDB, name their key, as in --key id (in a request ?key=id)`,
-      );
+      return true;
     default:
-      throw refusal("unknown-field", `unknown field ${JSON.stringify(name.slice(0, SHOWN_MAX))}`);
+      return false;
   }
+}
+
+function unknownField(name: string, names: readonly string[]): HutchError {
+  const advice = OF_DYNAMODB.includes(name)
+    ? "for items of DynamoDB, name their key, as in --key id (in a request ?key=id)"
+    : keyAdvice(names);
+  return refusal(
+    "unknown-field",
+    `unknown field ${JSON.stringify(name.slice(0, SHOWN_MAX))}; ${advice}`,
+  );
 }
 
 /** A `null` value is ambiguous, so every entry point refuses it. */

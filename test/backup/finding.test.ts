@@ -12,6 +12,7 @@ import {
   Site,
   type Store,
 } from "./fixture.ts";
+import { hutch } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { midway } from "./gate.ts";
 import { testUnless } from "../harness/skips.ts";
@@ -256,4 +257,47 @@ test("a read-only bucket without links says so to writers and in the list, and i
     expectFailure(await store.run(...words.split(" ")), "has made the bucket read-only");
   expect((await store.run("buckets")).stdout).toContain("bucket frozen is read-only\n");
   expect(await store.bodies("frozen")).toEqual({ key: "1" });
+});
+
+test.each([
+  ["plain backups", ["--keep", "4"]],
+  ["recovery points", ["--incremental"]],
+])(
+  "among %s, the refusal of a deleted bucket has the command that restores it",
+  async (kind, how) => {
+    const [place, bucket] = [site.path(kind.replace(" ", "-")), `gone-${how[0]!.slice(2)}`];
+    await store.put("stays/k", "v");
+    for (const value of ["earlier", "last"]) {
+      await store.put(`${bucket}/k`, value);
+      await store.save(place, ...how);
+    }
+    await store.delete(`${bucket}/k`);
+    await store.ask(`DELETE /v1/buckets/${bucket}`);
+    await store.save(place, ...how);
+    const refused = expectExit(await snapshot("restore", place, "--bucket", bucket, "--yes"), 64);
+    const command = /; run `hutch (snapshot restore .*)`/.exec(refused.stderr)?.[1];
+    expect(command, refused.stderr).toEndWith(`--bucket ${bucket} --url ${store.url} --undelete`);
+    expectExit(await hutch([...command!.split(" "), "--yes"]), 0);
+    expect(await store.bodies(bucket)).toEqual({ k: "last" });
+    expectFailure(
+      await snapshot("restore", place, "--bucket", "never"),
+      "no other readable backup",
+    );
+  },
+);
+
+test("the refusals of plain rows and of a bucket with keys name what works", async () => {
+  const files = { "rows.ndjson": '{"name":"Ann","id":1}\n', "rows.csv": "name;id\nBob;2\n" };
+  for (const [name, text] of Object.entries(files)) {
+    writeFileSync(site.path(name), text);
+    const refused = expectExit(await store.run("import", "rows", site.path(name)), 78);
+    const option = /as in (--key \S+)/.exec(refused.stderr)![1]!.split(" ");
+    expectExit(await store.run("import", "rows", site.path(name), ...option), 0);
+  }
+  expect(Object.keys(await store.listed("rows"))).toEqual(["1", "2"]);
+  const { stderr } = expectExit(await store.run("buckets", "delete", "rows", "--yes"), 78);
+  expect(stderr).not.toContain("only a cache");
+  const command = /`hutch (buckets delete rows [^`]*)`/.exec(stderr)![1]!.split(" ");
+  expectExit(await store.run(...command, "--yes"), 0);
+  expect(await store.listed("rows")).toEqual({});
 });

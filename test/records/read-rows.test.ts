@@ -119,8 +119,8 @@ describe("a table", () => {
     "garbage",
   ])("wants its heading first: %j", async (text) => {
     const first = text.split("\n")[0]!;
-    const why = `no column is named "key" in ${JSON.stringify(first)}; the names stand in the first line, such as key,value`;
-    await expectRead(text, [why]);
+    const why = `no column is named "key" in ${JSON.stringify(first)}; the first line must name the columns, such as key,value; `;
+    expect(await read([bytesOf(text)])).toEqual([expect.stringContaining(why)]);
   });
 
   test("has a heading of 64 KiB at most: a longer line is not searched for names", async () => {

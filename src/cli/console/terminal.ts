@@ -146,7 +146,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
   "too-old": "`hutch watch --since 0` begins with all that is there",
   "wrong-type": "`hutch get` shows the value; after `hutch delete`, the key can take another type",
   "bucket-not-empty":
-    "`hutch list BUCKET` shows its keys; `hutch buckets delete` empties only a cache",
+    "`hutch list BUCKET` shows its keys, and `hutch buckets delete BUCKET --with-keys` deletes them all",
   "disk-full": "free disk space on the node; reads and deletes still work",
   "cache-full": "`hutch buckets` shows how full it is; delete keys, or set a larger --cache",
   "quota-exceeded": "`hutch buckets` shows its size; delete keys, or set a larger --quota-bytes",

@@ -14,7 +14,6 @@ import { SavedKeys } from "../format/saved-keys.ts";
 
 /** The maximum number of buckets that a message lists. */
 const NAMES_SHOWN_MAX = 20;
-export const EARLIER_POINT = "--at TIME selects an earlier recovery point";
 
 /** The options of a restore, which are checked before any backup is read. */
 export interface Wish {
@@ -81,18 +80,7 @@ function modeOf(options: Options): RestoreMode {
   return options["undelete"] === true ? "undelete" : "merge";
 }
 
-function selected(
-  { place, manifest, layers }: Backup,
-  names: readonly string[],
-): readonly NamedBucket[] {
-  const all = manifest.buckets.map(({ name }) => name);
-  const unknown = names.find((name) => !all.includes(name));
-  if (unknown !== undefined)
-    throw new HutchError(
-      "usage",
-      `Cannot find bucket "${unknown}" in "${place.shown}": it has ${listed(all) || "none"}` +
-        (layers === undefined ? "" : `; if the bucket was deleted, ${EARLIER_POINT}`),
-    );
+function selected({ manifest }: Backup, names: readonly string[]): readonly NamedBucket[] {
   return manifest.buckets.filter(({ name }) => names.length === 0 || names.includes(name));
 }
 

@@ -10,7 +10,7 @@ import { note, visible } from "../../console/terminal.ts";
 import { timeIfGiven } from "../../console/time-option.ts";
 import { withRetries } from "../../console/with-retries.ts";
 import { Selection } from "../../transfer/selection.ts";
-import { noBackup, readCatalogue } from "../catalogue/catalogue.ts";
+import { type Catalogue, noBackup, readCatalogue } from "../catalogue/catalogue.ts";
 import { backupAt } from "../catalogue/chain.ts";
 import { findFullBackup } from "../catalogue/find-backup.ts";
 import { type Backup, spanOf } from "../format/manifest.ts";
@@ -27,8 +27,8 @@ export interface RestoreSource {
   readonly isNewestPoint: boolean;
   /** The backup is of another cluster than the one that gets its keys. */
   readonly isForeign: boolean;
-  /** The place has further backups. */
-  readonly hasOthers: boolean;
+  /** All backups of the place. */
+  readonly catalogue: Catalogue;
 }
 
 /** A backup from after `--changed-since` has the changes that are to be undone, so an earlier one is preferred. */
@@ -67,7 +67,7 @@ export async function chooseSource(place: Place, options: Options): Promise<Rest
     changedSinceMs,
     isNewestPoint: backup === newest && backup.layers !== undefined && timeMs === undefined,
     isForeign: clusterId !== "" && (backup.manifest.clusterId ?? clusterId) !== clusterId,
-    hasOthers: catalogue.length > 1,
+    catalogue,
   };
 }
 

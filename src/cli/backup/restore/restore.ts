@@ -24,7 +24,8 @@ import { type RestoreSource, chooseSource } from "./restore-source.ts";
 import { verifyBuckets } from "../catalogue/verify.ts";
 import { noteRepeated } from "../../console/run-for-each.ts";
 import { applyPlan, previewPlan } from "./apply-plan.ts";
-import { EARLIER_POINT, type Plan, listed, planOf, wishOf } from "./plan.ts";
+import { expectSavedBuckets } from "./missing-bucket.ts";
+import { type Plan, listed, planOf, wishOf } from "./plan.ts";
 import { type Result, changedCount, expectWhole } from "./restore-result.ts";
 import { runningDeletion } from "./running-deletions.ts";
 
@@ -34,6 +35,7 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   const place = openPlace(source);
   const chosen = await chooseSource(place, options);
   const { backup } = chosen;
+  await expectSavedBuckets(chosen, selection, options);
   const plan = planOf(chosen, wish);
   const buckets = plan.buckets.map(({ saved }) => saved);
   let search = searchAdvice(place, chosen, selection);
@@ -48,7 +50,9 @@ export async function restoreSnapshot(source: string, options: Options): Promise
   if (mode !== "merge") for (const name of ["key", "prefix"]) noteRepeated(options, name);
   if (mode === "exact" && selection.buckets.length === 0) await noteUnsavedBuckets(backup, options);
   if (mode !== "merge" && chosen.isNewestPoint)
-    note(`the newest point may already have a mistake; ${EARLIER_POINT}`);
+    note(
+      "the newest point may already have a mistake; --at TIME selects an earlier recovery point",
+    );
   const planned = mode !== "merge" && !isDryRun ? await previewPlan(plan, options) : undefined;
   // Named keys that would not change leave nothing to confirm, and nothing to do.
   const isDone =
@@ -107,10 +111,10 @@ function planQuestion({ buckets, counts }: Result, { at }: Manifest): string {
 /** Returns `undefined` unless the place has several backups, or earlier points of this one. */
 function searchAdvice(
   place: Place,
-  { hasOthers, isNewestPoint }: RestoreSource,
+  { catalogue, isNewestPoint }: RestoreSource,
   { addresses }: Selection,
 ): string | undefined {
-  if (!hasOthers && !isNewestPoint) return undefined;
+  if (catalogue.length === 1 && !isNewestPoint) return undefined;
   const key = addresses.map((address) => shellWord(address)).join(" --key ") || "BUCKET/KEY";
   const command = `hutch snapshot ls --from ${shellWord(place.shown)} --key ${key}`;
   return `older backups may have values that this one lacks; \`${command}\` finds them`;
