@@ -246,6 +246,8 @@ function warnOfUnknownOptions(options, owner, platform, hasResolver = false) {
   for (const name in options) {
     if (name === "metadata")
       warnOfLostMetadata(Reflect.get(options, name), platform);
+    if (name === "prefix" && Reflect.get(options, name) === null)
+      warnOfNullPrefix(owner, platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined)
       continue;
     if ("kind" in options && ENTRY.includes(name))
@@ -256,6 +258,12 @@ function warnOfUnknownOptions(options, owner, platform, hasResolver = false) {
     const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
     platform.warn?.(`the option "${name}" of ${where} has no effect${advice}`);
   }
+}
+function warnOfNullPrefix(owner, platform) {
+  if (owner === "deletePrefix" || !KNOWN_OPTIONS[owner].includes("prefix"))
+    return;
+  const effect = owner === "add" ? "the key gets no prefix" : "it selects all keys of the bucket";
+  platform.warn?.(`the option "prefix" of ${owner}() is null, so ${effect}; omit it if you mean that`);
 }
 function warnOfLostMetadata(metadata, platform) {
   for (const [name, value] of Object.entries(metadata ?? {}))

@@ -246,6 +246,20 @@ test.each(Object.entries(LISTINGS))(
   },
 );
 
+test("a prefix of null gets a warning, but an omitted one and other nulls get none", async () => {
+  const warnings: string[] = [];
+  const bucket = clientOf(warnings).bucket("paged");
+  const watch = async (_, options) => void bucket.watch(options);
+  const add = (_, options) => clientOf(warnings).bucket("b").add(1, options);
+  for (const [name, call] of Object.entries({ ...LISTINGS, watch, add })) {
+    await call(bucket, { prefix: null });
+    expect(warnings.splice(0)).toEqual([expect.stringContaining(`"prefix" of ${name}() is null`)]);
+    await call(bucket, { prefix: undefined });
+  }
+  await bucket.list({ cursor: null, start: null });
+  expect(warnings).toEqual([]);
+});
+
 test("null is no prefix of add, and lifts no condition", async () => {
   const bucket = clientOf().bucket("b");
   const { key } = await bucket.add(1, { prefix: null });

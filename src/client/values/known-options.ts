@@ -108,6 +108,7 @@ export function warnOfUnknownOptions(
   const known = KNOWN_OPTIONS[owner];
   for (const name in options) {
     if (name === "metadata") warnOfLostMetadata(Reflect.get(options, name), platform);
+    if (name === "prefix" && Reflect.get(options, name) === null) warnOfNullPrefix(owner, platform);
     if (known.includes(name) || Reflect.get(options, name) === undefined) continue;
     if ("kind" in options && ENTRY.includes(name)) continue;
     if (known === READ && VALUE.includes(name) && (hasResolver || "resolve" in options)) continue;
@@ -115,6 +116,15 @@ export function warnOfUnknownOptions(
     const advice = ADVICE.find(([names]) => names.test(name))?.[1] ?? "";
     platform.warn?.(`the option "${name}" of ${where} has no effect${advice}`);
   }
+}
+
+/** It is usually a failed lookup, such as that of a user's id, and then selects the keys of all users. */
+function warnOfNullPrefix(owner: Method | "client" | "bucket", platform: Warner): void {
+  if (owner === "deletePrefix" || !KNOWN_OPTIONS[owner].includes("prefix")) return;
+  const effect = owner === "add" ? "the key gets no prefix" : "it selects all keys of the bucket";
+  platform.warn?.(
+    `the option "prefix" of ${owner}() is null, so ${effect}; omit it if you mean that`,
+  );
 }
 
 /** A number, a `Date` or an id object has a text of its own. */
