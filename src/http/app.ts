@@ -13,7 +13,7 @@ import { RegExpRouter } from "hono/router/reg-exp-router";
 import { zValidator } from "@hono/zod-validator";
 import { BATCH_TYPE } from "../base/encoding/batch-groups.ts";
 import { HutchError } from "../base/errors.ts";
-import { problemAnswer } from "./exchange/answers.ts";
+import { problemAnswer, sendsAway } from "./exchange/answers.ts";
 import { type CallRule, Exchange } from "./exchange/exchange.ts";
 import { answerWhen, problemOf } from "./exchange/late-answer.ts";
 import type { HttpServer } from "./request/request-context.ts";
@@ -83,7 +83,7 @@ export function appOn(services: HttpServices): App {
         ? answerBatch(request, server)
         : dispatch(request, server, execution));
     const { isEnding, trouble } = services.admin;
-    const told = trouble === undefined ? answered : withTrouble(answered, trouble);
+    const told = trouble === undefined ? answered : withTrouble(services, answered, trouble);
     return isEnding ? lastAnswer(told) : told;
   };
   app.fetch = answer;
@@ -95,11 +95,14 @@ export function appOn(services: HttpServices): App {
 }
 
 function withTrouble(
+  services: HttpServices,
   answer: Response | Promise<Response>,
   trouble: NodeTrouble,
 ): Response | Promise<Response> {
-  if (answer instanceof Promise) return answer.then((response) => withTrouble(response, trouble));
+  if (answer instanceof Promise)
+    return answer.then((response) => withTrouble(services, response, trouble));
   answer.headers.set(TROUBLE_HEADER, trouble);
+  if (sendsAway(services, answer.status)) answer.headers.set("Connection", "close");
   return answer;
 }
 

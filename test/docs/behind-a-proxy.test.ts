@@ -7,14 +7,17 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { connect as connectPlain, createServer } from "node:net";
 import { connect } from "node:tls";
+import { EventSource } from "eventsource";
 import { HutchClient } from "../../src/client/hutch-client.ts";
 import { ClusterProcess } from "../harness/node-process.ts";
+import { PeerRelay } from "../harness/drills/peer-relay.ts";
 import { freePort } from "../harness/free-port.ts";
 import { until } from "../harness/until.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
-import { describeUnless, lacking, testUnless } from "../harness/skips.ts";
+import { describeUnless, lacking, lackingLoopbackAddresses, testUnless } from "../harness/skips.ts";
 import { noBrowser, startBrowser, watchedPage } from "../ui/browser.ts";
 import { required } from "../harness/prerequisites.ts";
 
@@ -22,9 +25,17 @@ const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
 const KEY = readFileSync(join(ROOT, "test/fixtures/tls/key-1.pem"), "utf8");
 const [HTTP_PART] = pageText("docs/behind-a-proxy.md").split("## The Redis port");
-const blocks = new Map(
-  blocksOf(HTTP_PART).map(({ language, lines }) => [language, `${lines.join("\n")}\n`]),
-);
+const [SITES, NGINX_LIMITS] = partitionBlocks();
+const blocks = new Map(SITES.map(({ language, lines }) => [language, `${lines.join("\n")}\n`]));
+
+/** One block of nginx belongs into its main file. */
+function partitionBlocks() {
+  const all = blocksOf(HTTP_PART);
+  const limits = all.find(({ lines }) =>
+    lines.some((line) => line.includes("worker_connections")),
+  )!;
+  return [all.filter((block) => block !== limits), limits.lines.join("\n")] as const;
+}
 
 /** What a proxy needs besides the block of the page, and how it is started in the foreground. */
 const PROXIES = {
@@ -34,7 +45,7 @@ const PROXIES = {
     const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
       .map((each) => `${each}_temp_path ${directory}/${each};`)
       .join(" ");
-    const whole = `${user} daemon off; pid ${directory}/pid; events {} http { access_log off; gzip on; ${paths} include site; }`;
+    const whole = `${user} daemon off; pid ${directory}/pid; ${NGINX_LIMITS} http { access_log off; gzip on; ${paths} include site; }`;
     writeFileSync(join(directory, "nginx.conf"), whole);
     return ["-e", "stderr", "-p", directory, "-c", join(directory, "nginx.conf")];
   },
@@ -77,6 +88,37 @@ for (const name of names.filter((each) => lacking(each) !== undefined))
   testUnless(lacking(name))(`through ${name} as on the page`, () => undefined);
 
 type Send = (url: string, init?: RequestInit) => Promise<Response>;
+
+/** The names of the events that an `EventSource` has had. */
+function watchOf(url: string, send: Send, ends: DisposableStack): ReadonlySet<string> {
+  const heard = new Set<string>();
+  const source = new EventSource(url, { fetch: (target, init) => send(String(target), init) });
+  ends.defer(() => source.close());
+  for (const name of ["ready", "change"]) source.addEventListener(name, () => heard.add(name));
+  return heard;
+}
+
+async function nodeOf(sent: Promise<Response>): Promise<string> {
+  const response = await sent;
+  await response.bytes();
+  return response.headers.get("X-Node") ?? "";
+}
+
+/** Returns the URL of a TCP balancer that passes its first connection to one node, and all later ones to another. */
+function tcpBalancer(firstUrl: string, laterUrl: string, ends: DisposableStack): string {
+  let count = 0;
+  const port = freePort();
+  const server = createServer((client) => {
+    const target = new URL(count++ === 0 ? firstUrl : laterUrl);
+    const node = connectPlain(Number(target.port), target.hostname);
+    const end = () => void [client.destroy(), node.destroy()];
+    ends.defer(end);
+    client.on("error", end).pipe(node).on("error", end).pipe(client);
+  }).listen(port, "127.0.0.1");
+  ends.defer(() => void server.close());
+  return `http://127.0.0.1:${port}`;
+}
+
 const installed = names.filter((name) => lacking(name) === undefined);
 
 describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
@@ -85,6 +127,7 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
     let directory: string;
     let cluster: ClusterProcess;
     let proxies: Bun.Subprocess[] = [];
+    let relay: PeerRelay | undefined;
 
     /** As a browser or `curl` asks: by name, which no name server knows. */
     const sendTo =
@@ -115,7 +158,9 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       const origins = names.map(originOf).join();
       writeFileSync(config, blocks.get("toml")!.replace(`https://${NAME}`, origins));
       const args = ["--config", config, "--partitions", "16"];
-      cluster = await ClusterProcess.start(3, directory, { args });
+      if (lackingLoopbackAddresses() === undefined) relay = await PeerRelay.start(3);
+      const argsOf = (index: number) => relay?.argsOf(index) ?? [];
+      cluster = await ClusterProcess.start(3, directory, { args, argsOf });
       await untilAllUp(cluster);
       proxies = installed.map(startProxy);
       for (const name of installed)
@@ -130,6 +175,7 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       for (const proxy of proxies) proxy.kill();
       await Promise.all(proxies.map(({ exited }) => exited));
       await cluster?.stop();
+      relay?.stop();
       rmSync(directory, { recursive: true, force: true });
     });
 
@@ -209,7 +255,8 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
           body: value,
           headers: { "X-Timeout": "30s" },
         });
-        expect([put.status, await (await send(path)).text()]).toEqual([204, value]);
+        const read = await send(path, { headers: { "X-Timeout": "30s" } });
+        expect([put.status, await read.text()]).toEqual([204, value]);
         let line = 0;
         const slowly = new ReadableStream({
           async pull(controller) {
@@ -292,6 +339,24 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
       expect(hangingCount).toBeLessThan(4);
     });
 
+    testUnless(lacking("nginx"))(
+      "nginx holds more watches than its default of 512 connections allows",
+      async () => {
+        using sockets = new DisposableStack();
+        const port = ports.get("nginx");
+        for (let count = 0; count < 300; count += 20) {
+          const heads = Array.from({ length: 20 }, () => {
+            const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false });
+            sockets.defer(() => socket.destroy());
+            socket.write(`GET /v1/watch/crowd HTTP/1.1\r\nHost: ${NAME}\r\n\r\n`);
+            return once(socket, "data", { signal: AbortSignal.timeout(20_000) });
+          });
+          for (const [head] of await Promise.all(heads))
+            expect(String(head)).toStartWith("HTTP/1.1 200");
+        }
+      },
+    );
+
     test("a session goes on while a node dies and comes back", async () => {
       const badGateways: ProxyName[] = [];
       const sessions = new Map(
@@ -347,6 +412,47 @@ describeUnless(installed.length === 0 ? lacking(...names) : undefined)(
         await browser.close();
       }
     });
+
+    testUnless(lackingLoopbackAddresses())(
+      "open watches and kept connections leave a node that is cut off",
+      async () => {
+        using ends = new DisposableStack();
+        await untilAllUp(cluster);
+        const [forFetch, forWatch] = [0, 1].map(() =>
+          tcpBalancer(cluster.url(2), cluster.url(0), ends),
+        );
+        const watches = [
+          watchOf(`${forWatch}/v1/watch/cut`, fetch, ends),
+          ...installed.flatMap((name) =>
+            Array.from({ length: 6 }, () =>
+              watchOf(`${originOf(name)}/v1/watch/cut`, sendTo(name), ends),
+            ),
+          ),
+        ];
+        await until("all watches are ready", () => watches.every((heard) => heard.has("ready")));
+        const read = () => nodeOf(fetch(`${forFetch}/v1/kv/cut/k`));
+        expect([await read(), await read()]).toEqual(["n3", "n3"]);
+
+        relay!.partition([2], [0, 1]);
+        await until(
+          "n3 is cut off",
+          async () => !(await fetch(`${cluster.url(2)}/readyz?quorum`)).ok,
+        );
+        expect((await fetch(cluster.key(0, "cut", "k"), { method: "PUT", body: "1" })).status).toBe(
+          204,
+        );
+        await until("all watches have the change", () =>
+          watches.every((heard) => heard.has("change")),
+        );
+        await read();
+        expect(await read()).toBe("n1");
+        await throughEach(async (_, send) => {
+          const nodes: string[] = [];
+          for (let count = 0; count < 30; count++) nodes.push(await nodeOf(send("/v1/cluster")));
+          expect(nodes.filter((node) => node === "n3").length).toBeLessThan(20);
+        });
+      },
+    );
 
     test("the last survivor is cut off, and still serves at ONE", async () => {
       await Promise.all([cluster.kill(1), cluster.kill(2)]);

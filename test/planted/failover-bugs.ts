@@ -94,6 +94,13 @@ export const FAILOVER_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   cutOffBug(
+    "cut-off-keeps-connections",
+    "Keep-alive pins a client to a node that is cut off.",
+    "http/exchange/answers",
+    'admin.trouble === "cut-off"',
+    'admin.trouble === "far"',
+  ),
+  cutOffBug(
     "dismissed-without-id",
     "An event stream that is sent away misses the changes until it reconnects.",
     "http/keys/watch-routes",

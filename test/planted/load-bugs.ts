@@ -26,10 +26,17 @@ export const LOAD: readonly PlantedBug[] = [
   ),
   ofCrowds(
     "abandoned-batch-goes-on",
-    "A batch begins writes after its client has left.",
+    "A batch begins writes long after its client has left.",
     "http/keys/batch-routes.ts",
-    "!exchange.signal.aborted",
-    "true",
+    "clock.monoMs() <= unattendedUntilMs",
+    "clock.monoMs() <= Infinity",
+  ),
+  ofCrowds(
+    "queued-batch-goes-on",
+    "A batch that has waited for admission begins writes after its client has left.",
+    "http/keys/batch-routes.ts",
+    "hasWaited = exchange.isAsynchronous",
+    "hasWaited = false",
   ),
   ofCrowds(
     "slow-body-holds-budget",

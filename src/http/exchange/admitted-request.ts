@@ -128,5 +128,7 @@ function refusal(exchange: Exchange): Response | Promise<Response> {
   headers["Retry-After"] = "1";
   if (exchange.head.isChunked) headers["Connection"] = "close";
   const response = bytesAnswer(exchange, status, body, headers, REFUSAL_HEADERS);
-  return comesFirst(exchange) ? services.bodies.drop(exchange).then(() => response) : response;
+  return comesFirst(exchange, status)
+    ? services.bodies.drop(exchange).then(() => response)
+    : response;
 }

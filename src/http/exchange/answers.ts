@@ -6,6 +6,7 @@ import { BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { ClientAborted } from "../request/body-reader.ts";
 import type { Exchange } from "./exchange.ts";
+import type { HttpServices } from "./services.ts";
 import type { HeaderScratch } from "./header-scratch.ts";
 import { RESOURCE_POLICY } from "../gate/cors.ts";
 import {
@@ -181,14 +182,26 @@ function endsConnection({ request, head, pathStart }: Exchange, status: number):
 }
 
 /**
+ * Whether a response with this status closes its connection. Behind a TCP balancer, only a new connection can take a
+ * client away from a node that is cut off. Other responses keep theirs, because the node still serves caches and `ONE`.
+ */
+export function sendsAway({ admin }: Pick<HttpServices, "admin">, status: number): boolean {
+  return (status === 503 || status === 504) && admin.trouble === "cut-off";
+}
+
+/**
  * Whether a refused body has to be read before the response, because the connection closes with the
  * response.
  */
-export function comesFirst({ request, head, pathStart }: Exchange): boolean {
+export function comesFirst(
+  { request, head, pathStart, services }: Exchange,
+  status: number,
+): boolean {
   const { headers, method, bodyUsed } = request;
   if (bodyUsed || pathStart < 0 || !TAKES_BODY.has(method)) return false;
   if (head.isChunked) return true;
-  return head.contentLength > 0 && headers.get("connection")?.toLowerCase() === "close";
+  if (head.contentLength <= 0) return false;
+  return headers.get("connection")?.toLowerCase() === "close" || sendsAway(services, status);
 }
 
 const TAKES_BODY: ReadonlySet<string> = new Set(["PUT", "POST", "PATCH"]);

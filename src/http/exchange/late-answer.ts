@@ -39,5 +39,7 @@ export function problemOf(exchange: Exchange, thrown: unknown): Response | Promi
   const { audit, bodies } = exchange.services;
   audit.refused(exchange, exchange.routeName, thrown);
   const response = problemAnswer(exchange, thrown);
-  return comesFirst(exchange) ? bodies.drop(exchange).then(() => response) : response;
+  return comesFirst(exchange, response.status)
+    ? bodies.drop(exchange).then(() => response)
+    : response;
 }

@@ -3,7 +3,11 @@
  * order given, others concurrently.
  *
  * All operations are validated before the first one runs: one that can never work refuses the batch
- * and nothing is written. One that fails when it runs fails alone. None begins after the client has left.
+ * and nothing is written. One that fails when it runs fails alone.
+ *
+ * A client may send a batch and close without reading the response, so its writes go on. But a client that has left
+ * may also write again, and a late write would undo that. So after a close, no write begins later than
+ * `request-timeout` after the batch's arrival, and none at all if the batch has waited for admission.
  *
  * An `Idempotency-Key` of the batch holds for each write as `<key>#<index>`: a retry returns the
  * results of the earlier writes and writes the rest; another value for the key of an operation is
@@ -23,7 +27,7 @@ import { valueIsNull } from "../../records/members.ts";
 import { type Steps, longString, shortString } from "../../records/json-walk.ts";
 import { entryTexts, memberTexts } from "../../records/member-texts.ts";
 import { requireType } from "../text/accept.ts";
-import { typedHeaders } from "../exchange/answers.ts";
+import { sendsAway, typedHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import {
   checkContentType,
@@ -88,12 +92,20 @@ interface Operation {
   readonly write: WriteRequest | undefined;
 }
 
+/** An operation's entry in the response. */
+type Result = { readonly status: number } & Readonly<Record<string, unknown>>;
+
 export function postBatch(exchange: Exchange): Promise<Response> {
-  const { room, limits } = exchange.services;
-  return room.within(exchange, limits.batchBytesMax, () => answerBatch(exchange), JSON_COPIES);
+  const { room, limits, clock } = exchange.services;
+  // Only a request that has not waited gets here within the server's call.
+  const hasWaited = exchange.isAsynchronous;
+  const unattendedUntilMs = hasWaited ? -Infinity : clock.monoMs() + limits.requestTimeoutMs;
+  const answer = () => answerBatch(exchange, unattendedUntilMs);
+  return room.within(exchange, limits.batchBytesMax, answer, JSON_COPIES);
 }
 
-async function answerBatch(exchange: Exchange): Promise<Response> {
+/** @param unattendedUntilMs the monotonic time until which writes begin although the client has left */
+async function answerBatch(exchange: Exchange, unattendedUntilMs: number): Promise<Response> {
   requireType(exchange.header("accept"), ["application/json"]);
   const inputs = await readOperations(exchange);
   const idempotencyKey = idempotencyKeyOf(exchange);
@@ -102,9 +114,11 @@ async function answerBatch(exchange: Exchange): Promise<Response> {
   const operations = await checkAll(exchange, inputs, idempotencyKey);
   const held = new HeldValues(exchange);
   const results = await asOperations(exchange, operations.length, () =>
-    runAll(exchange, operations, held),
+    runAll(exchange, operations, held, unattendedUntilMs),
   );
   const headers = typedHeaders(exchange, "application/json");
+  if (results.some(({ status }) => sendsAway(exchange.services, status)))
+    headers["Connection"] = "close";
   return longAnswer(exchange, 200, headers, listPieces("results", results), held);
 }
 
@@ -248,16 +262,20 @@ async function runAll(
   exchange: Exchange,
   operations: readonly Operation[],
   held: HeldValues,
-): Promise<unknown[]> {
+  unattendedUntilMs: number,
+): Promise<readonly Result[]> {
+  const { clock } = exchange.services;
+  const mayBegin = ({ write }: Operation): boolean =>
+    !exchange.signal.aborted || (write !== undefined && clock.monoMs() <= unattendedUntilMs);
   const lanes = new KeyLanes(exchange.services.limits.concurrentWritesMax);
-  const results: unknown[] = new Array(operations.length);
+  const results: Result[] = new Array(operations.length);
   const room: AnswerRoom = { leftBytes: exchange.services.limits.batchAnswerBytesMax, held };
   const slice = exchange.services.turns.begin();
   for (const [index, operation] of operations.entries()) {
     if (slice.isOver) await slice.next();
     const lane = `${operation.bucket}/${base64url(operation.key)}`;
     await lanes.add(lane, async () => {
-      if (!exchange.signal.aborted) results[index] = await run(exchange, operation, room);
+      if (mayBegin(operation)) results[index] = await run(exchange, operation, room);
     });
   }
   await lanes.drained();
@@ -272,7 +290,7 @@ interface AnswerRoom {
 }
 
 /** Never throws: a failure becomes the operation's result. */
-async function run(exchange: Exchange, operation: Operation, room: AnswerRoom): Promise<unknown> {
+async function run(exchange: Exchange, operation: Operation, room: AnswerRoom): Promise<Result> {
   const { bucket, key, write } = operation;
   try {
     exchange.requireAllowed();
@@ -292,7 +310,7 @@ async function runRead(
   exchange: Exchange,
   { bucket, key }: Operation,
   room: AnswerRoom,
-): Promise<unknown> {
+): Promise<Result> {
   if (room.leftBytes < 0) throw noRoom(exchange);
   const { kv } = exchange.services;
   const result = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
@@ -313,7 +331,7 @@ function noRoom({ services }: Exchange): HutchError {
   );
 }
 
-function readResultJson(result: ReadResult): Record<string, unknown> {
+function readResultJson(result: ReadResult): Result {
   const [only, second] = result.siblings;
   if (only === undefined || result.siblings.every((sibling) => sibling.isDeleted)) {
     throw new HutchError("key-not-found", "The key is not there", {
@@ -330,7 +348,7 @@ async function runWrite(
   { bucket, key }: Operation,
   write: WriteRequest,
   room: AnswerRoom,
-): Promise<unknown> {
+): Promise<Result> {
   const { kv } = exchange.services;
   expectStorable(write.value, kv.buckets.properties(bucket), bucket);
   const { context, state } = await kv.keys.write(bucket, key, write);
@@ -342,7 +360,7 @@ async function runWrite(
   if (!isShown || only === undefined || second !== undefined || only.isDeleted) return done;
   // The write is done, so a value that exceeds the budget is only omitted.
   if (room.leftBytes < valueBytes) return done;
-  const shown = (): Record<string, unknown> => {
+  const shown = (): Result => {
     room.held.add(valueBytes);
     room.leftBytes -= valueBytes;
     return { ...done, status: 200, ...valueMembers(only) };

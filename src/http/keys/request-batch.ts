@@ -20,7 +20,7 @@ import {
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import { parseDurationMs } from "../../base/text/spellings.ts";
-import { bytesAnswer, eventHeaders } from "../exchange/answers.ts";
+import { bytesAnswer, eventHeaders, sendsAway } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { streamOf } from "../exchange/streams.ts";
 import type { HttpServer } from "../request/request-context.ts";
@@ -72,6 +72,9 @@ export async function answerRequests(exchange: Exchange, dispatch: Dispatch): Pr
   }
   const first = await batch.nextGroup();
   const headers = eventHeaders(exchange, BATCH_TYPE);
+  // The headers leave before the slow items end, and on a node that is cut off these are likely to time out.
+  if (batch.sendsAway || (!batch.isOver && sendsAway(exchange.services, 504)))
+    headers["Connection"] = "close";
   if (batch.isOver) return bytesAnswer(exchange, 200, first, headers);
   const stream = streamOf(exchange, [{ value: first }], batch.groups(), () => undefined);
   return new Response(stream, { headers });
@@ -92,6 +95,8 @@ function itemsIn(body: Uint8Array): Group<ItemHead> {
 class RequestBatch implements HttpServer {
   readonly isBatch = true;
   hasRunItem = false;
+  /** An item has had a response that would have closed a connection of its own. */
+  sendsAway = false;
   readonly #exchange: Exchange;
   readonly #dispatch: Dispatch;
   readonly #inherited: Record<string, string> = {};
@@ -148,6 +153,7 @@ class RequestBatch implements HttpServer {
     const request = this.#mayFollow(before) ? this.#requestOf(head, body, context) : undefined;
     const result = request === undefined ? ALONE : await this.#resultOf(request);
     const { status, headers } = result;
+    this.sendsAway ||= sendsAway(this.#exchange.services, status);
     const ended = { index, status, headers, bytes: result.body.length };
     this.#heads.push(ended);
     this.#bodies.push(result.body);

@@ -9,7 +9,8 @@
  * connection alive, too. While a bucket with many deleted keys is scanned there is none yet, and
  * empty lines do that. Each event repeats the last id, because npm's `eventsource` ignores a frame without data.
  *
- * A node that is cut off sees no changes, so it ends its watches, and their clients resume on another node.
+ * A node that is cut off sees no changes, so it ends its watches, and their clients resume on another node. A new
+ * watch is dismissed and its connection closed, or an `EventSource` behind a TCP balancer would come back on it.
  */
 import { z } from "zod";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
@@ -68,7 +69,10 @@ export async function watchBucket(exchange: Exchange): Promise<Response> {
   exchange.grant?.requirePrefix(bucket, prefix);
   const headers = eventHeaders(exchange, type);
   if (exchange.request.method === "HEAD") return new Response(null, { headers });
-  if (isCutOff(exchange)) return new Response(dismissal(exchange, type, start.since), { headers });
+  if (isCutOff(exchange))
+    return new Response(dismissal(exchange, type, start.since), {
+      headers: { ...headers, Connection: "close" },
+    });
   const client = new HttpWatch(exchange, bucket, { prefix, ...start, withValues }, type);
   const body = await exchange.services.watches.open(client);
   exchange.allowSilence(0);

@@ -1,7 +1,9 @@
 /** A node that is cut off from its peers, but not from its clients. */
 import assert from "node:assert/strict";
+import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { Client } from "../../../src/client/client.ts";
+import { batchItem, batchRequest } from "../../../src/client/wire/request-batch.ts";
 import { CUT_OFF_STEADY_MS } from "../../../src/cluster/interface/admin/cut-off.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { simulatedPlatform } from "../client-platform.ts";
@@ -43,6 +45,44 @@ export const CUT_OFF_SCENES: Record<string, (seed: number) => void> = {
     sim.world.run(NOTICE_MS);
     assert.deepEqual(statuses(sim), [200, 200, 200]);
     assert.equal(sim.request(0, "/v1/kv/b/k").headers.get("X-Peer-Links"), null);
+  },
+  "its failures and dismissed watches close their connections, and no other response does"(seed) {
+    const sim = formed(seed);
+    const ONE = { "X-Consistency": "ONE" };
+    const batch = (headers = {}) => ({
+      path: "/v1/batch",
+      method: "POST",
+      headers: { "Content-Type": "application/json", ...headers },
+      body: JSON.stringify({ ops: [{ op: "get", bucket: "b", key: "k" }] }),
+    });
+    const coalesced = (headers = {}) =>
+      batchRequest([batchItem({ method: "GET", path: "/v1/kv/b/k" }, headers)]);
+    const outcomeAt = (node: number, { path, ...init }) => {
+      const { status, headers } = sim.request(node, path, init);
+      return `${status} ${headers.get("Connection") ?? "kept"}`;
+    };
+    sim.request(0, "/v1/kv/b/k", PUT);
+    cut(sim, 0);
+    for (const [request, wanted] of [
+      [{ path: "/v1/kv/b/k" }, /^503 close/],
+      [{ path: "/v1/kv/b/other", ...PUT }, /^50[34] close/],
+      [{ path: "/v1/watch/b", headers: { Accept: "text/event-stream" } }, /^200 close/],
+      [{ path: "/v1/watch/b", headers: { Accept: "application/x-ndjson" } }, /^503 close/],
+      [batch(), /^200 close/],
+      [coalesced(), /^200 close/],
+      [{ path: "/v1/kv/b/k", headers: ONE }, /^200 kept/],
+      [batch(ONE), /^200 kept/],
+      [coalesced(ONE), /^200 kept/],
+    ] as const)
+      assert.match(outcomeAt(0, request), wanted, JSON.stringify(request));
+    assert.equal(
+      outcomeAt(1, { path: "/v1/kv/b/k", headers: { "X-Consistency": "ALL" } }),
+      "503 kept",
+    );
+    // The failure of a write that has reached its replicas.
+    sim.clusterOf(0).clients.keys.write = () =>
+      Promise.reject(new HutchError("write-indeterminate", "Cannot reach write quorum"));
+    assert.equal(outcomeAt(0, { path: "/v1/kv/b/k", ...PUT }), "504 close");
   },
   "a minority is cut off as a whole, but no half of the hosts"(seed) {
     for (const [options, side, expected] of [

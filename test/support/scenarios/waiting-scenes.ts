@@ -55,6 +55,23 @@ function stalledNode() {
   return { cluster, send, gauge, statusAfterwards };
 }
 
+const RECORDS = times(200, (at) => ({ key: `k${at}`, value: "v" }));
+const LONG_BATCH = post("/v1/batch", {
+  ops: RECORDS.map((record) => ({ ...record, op: "put", bucket: "demo" })),
+});
+
+/** The statuses of the first and the last key of `RECORDS`, if the client leaves while the first writes are stalled. */
+function statusesAfterClose(request, stalledMs: number | "past the timeout") {
+  const { cluster, send, statusAfterwards } = stalledNode();
+  const controller = new AbortController();
+  void send(request, { signal: controller.signal });
+  cluster.pass(
+    stalledMs === "past the timeout" ? cluster.sim.config.requestTimeoutMs + 1 : stalledMs,
+  );
+  controller.abort();
+  return [statusAfterwards("k0"), statusAfterwards("k199")];
+}
+
 const CROWDS = {
   "CPU time": (write) => times(12, (at) => write(`k${at}`)),
   "a slot": () => times(140, (at) => ({ method: "DELETE", path: `/v1/kv/demo/k${at}` })),
@@ -141,17 +158,38 @@ export const WAITING_SCENES = {
       },
     ]),
   ),
-  "a batch or an import begins no further write after its client has left"() {
-    const records = times(200, (at) => ({ key: `k${at}`, value: "v" }));
-    const ops = records.map((record) => ({ ...record, op: "put", bucket: "demo" }));
-    for (const request of [post("/v1/batch", { ops }), post("/v1/import/demo", records)]) {
-      const { cluster, send, statusAfterwards } = stalledNode();
-      const controller = new AbortController();
-      void send(request, { signal: controller.signal });
-      cluster.pass(50);
-      controller.abort();
-      same([statusAfterwards("k0"), statusAfterwards("k199")], [200, 404]);
-    }
+  "an import begins no further write after its client has left"() {
+    same(statusesAfterClose(post("/v1/import/demo", RECORDS), 50), [200, 404]);
+  },
+  "a batch goes on after its client has left, but only within the request timeout"() {
+    same(statusesAfterClose(LONG_BATCH, 50), [200, 200]);
+    same(statusesAfterClose(LONG_BATCH, "past the timeout"), [200, 404]);
+  },
+  "a batch whose client stays has no deadline"() {
+    const { cluster, send, statusAfterwards } = stalledNode();
+    void send(LONG_BATCH);
+    cluster.pass(cluster.sim.config.requestTimeoutMs + 1);
+    same(statusAfterwards("k199"), 200);
+  },
+  "a batch that has waited for admission begins no further write after its client has left"() {
+    const cluster = new ScriptedCluster(3);
+    const { keys } = cluster.nodes[0].clients;
+    const [write, crowd] = [keys.write.bind(keys), Promise.withResolvers<void>()];
+    const controller = new AbortController();
+    keys.write = (bucket, ...rest) => {
+      if (bucket === "demo") controller.abort();
+      return crowd.promise.then(() => write(bucket, ...rest));
+    };
+    times(140, (at) => cluster.sim.send(0, `/v1/kv/crowd/k${at}`, { method: "DELETE" }));
+    cluster.pass(5);
+    const { path, ...init } = LONG_BATCH;
+    void cluster.sim.send(0, path, { ...init, signal: controller.signal });
+    cluster.pass(5);
+    ok(!controller.signal.aborted, "the batch has not waited");
+    crowd.resolve();
+    cluster.pass(500);
+    const statusOf = (key: string) => cluster.sim.request(0, `/v1/kv/demo/${key}`).status;
+    same([statusOf("k0"), statusOf("k199")], [200, 404]);
   },
   "an import repeats no write after its client has left"() {
     const cluster = new ScriptedCluster(3);
