@@ -33,6 +33,7 @@ import {
   REMOVED_MAX,
 } from "./layout-state-codec.ts";
 import {
+  type Excuse,
   furthest,
   isSameProgress,
   LayoutTrackers,
@@ -66,7 +67,7 @@ export class LayoutState {
       facts.history.active,
       facts.progress,
       facts.removed,
-      excusedIn(facts),
+      excusesIn(facts),
     );
     const members = this.layouts.flatMap((layout) => layout.members);
     this.members = new Map(
@@ -328,16 +329,18 @@ export class LayoutState {
 }
 
 /**
- * The version up to which each absent member is not waited for. A later removal may have taken the majority for which
- * it was passed over, so it is then excused only from the versions that all are known to have synced.
+ * A later removal may have taken the majority for which a member was passed over. It is then excused only from the
+ * versions that all are known to have synced.
  */
-function excusedIn({ absences, removed, history }: LayoutFacts): ReadonlyMap<string, number> {
-  const excused = new Map<string, number>();
-  if (absences.size === 0) return excused;
+function excusesIn({ absences, removed, history }: LayoutFacts): ReadonlyMap<string, Excuse> {
+  const excuses = new Map<string, Excuse>();
+  if (absences.size === 0) return excuses;
   const lastRemoval = Math.max(0, ...removed.values());
-  for (const [id, { version }] of absences)
-    excused.set(id, lastRemoval > version ? Math.min(version, history.fixed) : version);
-  return excused;
+  for (const [id, { version }] of absences) {
+    const upTo = lastRemoval > version ? Math.min(version, history.fixed) : version;
+    excuses.set(id, { upTo, passedOverIn: version });
+  }
+  return excuses;
 }
 
 /** Applies the size limits, and drops the progress of removed nodes and the absences that have ended. */

@@ -31,6 +31,12 @@ export interface Progress {
 }
 export type Tracker = keyof Progress;
 
+/** An absent node is not waited for up to a version, which is at most the one that has passed over it. */
+export interface Excuse {
+  readonly upTo: number;
+  readonly passedOverIn: number;
+}
+
 export const NO_PROGRESS: Progress = { ack: 0, sync: 0, syncAck: 0 };
 
 export class LayoutTrackers {
@@ -41,8 +47,7 @@ export class LayoutTrackers {
   /** The nodes that are waited for: the members of all active layouts, because each may write or hold data. */
   readonly nodes: ReadonlySet<string>;
   private readonly firstVersions: ReadonlyMap<string, number>;
-  /** The version up to which each absent node is not waited for. */
-  private readonly excused: ReadonlyMap<string, number>;
+  private readonly excuses: ReadonlyMap<string, Excuse>;
   /** The results of `least`. An idle node asks for them twice a second, and each takes a pass over all nodes. */
   private readonly leastKnown: Partial<Record<Tracker, number>> = {};
   /** The layout that reads use. */
@@ -52,12 +57,12 @@ export class LayoutTrackers {
     layouts: readonly Layout[],
     progress: ReadonlyMap<string, Progress> = new Map(),
     removed: { has(node: string): boolean } = new Set(),
-    excused: ReadonlyMap<string, number> = new Map(),
+    excuses: ReadonlyMap<string, Excuse> = new Map(),
   ) {
     assert(layouts.length >= 1, "a layout is active");
     this.layouts = layouts;
     this.progress = progress;
-    this.excused = excused;
+    this.excuses = excuses;
     this.firstVersions = firstVersionsOf(layouts, removed);
     this.nodes = new Set(this.firstVersions.keys());
     this.readLayout = this.newestAmong(this.syncedByAll());
@@ -80,7 +85,12 @@ export class LayoutTrackers {
   }
 
   private counted(node: string, tracker: Tracker): number {
-    return Math.max(this.of(node)[tracker], this.excused.get(node) ?? 0);
+    const reached = this.of(node)[tracker];
+    const excuse = this.excuses.get(node);
+    if (excuse === undefined) return reached;
+    // While the node was passed over, the others may have skipped the layout at which its sync stands.
+    if (tracker === "sync" && reached < excuse.passedOverIn) return excuse.upTo;
+    return Math.max(reached, excuse.upTo);
   }
 
   /** The version whose replicas every write in flight reaches, so that the handover to them may start. */

@@ -50,3 +50,18 @@ test("a removal makes the change wait for the absent member again", () => {
   expect(removed.readLayout.version).toBe(1);
   expect(removed.trackers.behind("sync", 2)).toEqual([away]);
 });
+
+test("a removal does not move reads to a reverted layout that only the absent member has synced", () => {
+  const left = start.stage([{ kind: "leave", node: rest[0]! }], { hlc: 1, node: away });
+  const handedOver = left.withLayout(left.next(3)).report(away, { ack: 2, sync: 2 });
+  const reverted = handedOver.withLayout(handedOver.nextAs(start.newest));
+  const absence = { id: away, version: 4, partitions: [1] };
+  const passedOver = reverted.withLayout(reverted.nextAs(start.newest), [], [absence]);
+  const synced = reported(passedOver, rest, { ack: 4, sync: 4, syncAck: 1 });
+  expect(synced.readLayout.version).toBe(1);
+  const removed = synced.withLayout(synced.nextAs(synced.newest), [second]);
+  expect(removed.readLayout.version).toBe(1);
+  expect(reported(removed, rest, { ack: 5, sync: 5, syncAck: 1 }).readLayout.version).toBe(1);
+  const returned = reported(removed, [...rest, away], { ack: 5, sync: 5, syncAck: 1 });
+  expect(returned.readLayout.version).toBe(5);
+});
