@@ -113,4 +113,18 @@ export const HANDOVER_GAP_BUGS: readonly PlantedBug[] = [
     "isUnchanged ? this.keptCount : 0",
     "this.keptCount",
   ),
+  bug(
+    "tree-outlives-drop",
+    "A partition that returns during its drop keeps a tree of the dropped records.",
+    "membership/layout/handover",
+    "if (isForgotten) trees.forget(partition);",
+    "",
+  ),
+  bug(
+    "former-leader-stores",
+    "A leader goes on deciding after it has dropped the partition.",
+    "keys/strong/leader",
+    "if (!this.node.cluster.isOwner(place)) throw",
+    "if (false) throw",
+  ),
 ];

@@ -1,14 +1,19 @@
 /** Every node reports its handover, and a write may still be missing from the replicas that are read next. */
 import { deepStrictEqual as same, ok } from "node:assert";
 import { WriteBatch } from "../../../src/storage/store.ts";
+import { differencesIn } from "../../../src/simulator/contents.ts";
 import { announceRelease } from "../announce-release.ts";
 import { ScriptedCluster, type ScriptedNode, codeOf } from "../scripted-cluster.ts";
 
 const isHint = ({ request }) => request.purpose === "handoff";
 const syncOf = ({ local, id }: ScriptedNode) => local.view.state.trackers.of(id).sync;
 
-function post({ cluster, index }: ScriptedNode, path: string) {
-  const init = { method: "POST", body: "{}", headers: { "Content-Type": "application/json" } };
+function post({ cluster, index }: ScriptedNode, path: string, json = {}) {
+  const init = {
+    method: "POST",
+    body: JSON.stringify(json),
+    headers: { "Content-Type": "application/json" },
+  };
   const { status, text } = cluster.sim.request(index, `/v1/cluster/${path}`, init);
   ok(status < 300, text);
 }
@@ -87,6 +92,33 @@ function skipLayout(count: number, properties: { n: number; strong?: boolean }) 
   holders.forEach(holdHandover);
   releaseLast();
   untilChanged(holders[0], 3000);
+}
+
+function reweigh(node: ScriptedNode, weight: number) {
+  post(node, "layout/stage", { changes: [{ id: node.name, weight }] });
+  post(node, "layout/apply", { version: node.local.view.state.nextVersion });
+}
+
+/** A node's drop by range waits until the next change has given its partitions back, and their trees are built. */
+function regainDuringDrop() {
+  const cluster = clusterWith(4, { n: 3 }, { tableBytes: "64KiB", weight: "100" });
+  const [node, other] = cluster.nodes;
+  for (let at = 0; at < 48; at++) other.put(`k${at}`, Bun.SHA512.hash(`k${at}`, "hex").repeat(64));
+  cluster.run(node.store.flush());
+  const { ranges } = node.store;
+  const { promise: isRegained, resolve } = Promise.withResolvers<void>();
+  let isHeld = false;
+  const drop = ranges.drop.bind(ranges);
+  ranges.drop = (...parts) => ((isHeld = true), isRegained.then(() => drop(...parts)));
+  reweigh(node, 1);
+  cluster.until("the drop begins", () => isHeld, 60_000);
+  for (const each of cluster.nodes) untilChanged(each);
+  reweigh(node, 100);
+  cluster.pass(1000);
+  resolve();
+  for (const each of cluster.nodes) untilChanged(each);
+  cluster.pass(3000);
+  same(differencesIn(cluster.sim), []);
 }
 
 const WRITES = {
@@ -229,6 +261,19 @@ export const HANDOVER_GAP_SCENES: Record<string, () => void> = {
     skipLayout(5, { n: 3, strong: true }),
   "the aggregator announces that no node stands at the skipped layout": () =>
     skipLayout(10, { n: 3 }),
+  "a partition that returns during its drop has the tree of its records": regainDuringDrop,
+  "a former leader stores no late write in a partition that it has dropped"() {
+    const cluster = clusterWith(4, { n: 3, strong: true }, { weight: "100" });
+    const [leader, , , sender] = cluster.walk("k");
+    sender.put("k", "v", { level: "STRONG" });
+    const { request } = cluster.sent.findLast(({ from, to }) => from === sender && to === leader);
+    reweigh(leader, 1);
+    for (const node of cluster.nodes) untilChanged(node);
+    cluster.pass(1000);
+    same(leader.stored("k"), []);
+    leader.ask(request, sender);
+    same(differencesIn(cluster.sim), []);
+  },
 };
 
 export function runHandoverGaps(): string {

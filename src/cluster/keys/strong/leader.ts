@@ -137,6 +137,7 @@ export class Leader {
    */
   basisOf(key: LedKey, copy: Copy, shared: SharedBatch | undefined): Basis | undefined {
     if (this.node.clock.monoMs() >= key.deadlineMonoMs) return undefined;
+    if (!this.node.cluster.isOwner(key.place)) return undefined;
     const lead = this.leadOf(this.copies.groupOf(key.place));
     const held = copy.single;
     if (lead !== undefined && held !== undefined && termOf(held.counter) === lead.term)
@@ -156,6 +157,7 @@ export class Leader {
     for (let attempt = 0; attempt < TRIES_MAX && clock.monoMs() < deadlineMonoMs; attempt++) {
       const basis = this.basisOf(key, this.copies.read(place), undefined);
       if (basis !== undefined) return decide(basis);
+      this.expectReplica(key);
       const lead = this.leadOf(group);
       const others = lead === undefined ? this.taking.get(group) : undefined;
       if (others !== undefined) {
@@ -164,8 +166,9 @@ export class Leader {
       }
       const shown =
         lead === undefined ? await this.takeTerm(group, key) : await this.askOwners(key, lead);
-      // Since the promise phase, other requests may have advanced the key or the term, and the deadline may have
-      // passed.
+      // Since the promise phase, the layout may have changed, other requests may have advanced the key or the term,
+      // and the deadline may have passed.
+      this.expectReplica(key);
       const isInTime = clock.monoMs() < deadlineMonoMs;
       if (shown !== undefined && isInTime && this.leadOf(group) === shown.lead) {
         const copy = this.copies.read(place);
@@ -181,6 +184,11 @@ export class Leader {
       await clock.sleep(PAUSE_MS + (random.u32() % PAUSE_SPREAD_MS));
     }
     throw noMajority(this.node, key.sets);
+  }
+
+  /** A term outlives the drop of its partition, because the new replicas have inherited its promise. */
+  private expectReplica({ place, sets }: LedKey): void {
+    if (!this.node.cluster.isOwner(place)) throw noMajority(this.node, sets, this.copies.silence);
   }
 
   /**
@@ -223,8 +231,7 @@ export class Leader {
   private async beginTerm(group: number, key: LedKey): Promise<Shown | undefined> {
     const { place } = key;
     const { silence } = this.copies;
-    if (silence !== undefined || !this.node.cluster.isOwner(place))
-      throw noMajority(this.node, key.sets, silence);
+    if (silence !== undefined) throw noMajority(this.node, key.sets, silence);
     const floor = await this.passedFloor();
     const lagMs = Math.min(LAG_MS_MAX, this.node.config.gcDelayMs / GC_SHARE_LAG);
     const known = Math.max(

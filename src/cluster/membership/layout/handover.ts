@@ -29,6 +29,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { bucketNameOf, bucketPrefix, internalKeyOf } from "../../../ring/partition.ts";
 import { WriteBatch } from "../../../storage/store.ts";
 import type { AntiEntropy } from "../../repair/anti-entropy/anti-entropy.ts";
+import { holdsPartition } from "../../repair/anti-entropy/held-trees.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { handoverTargets } from "../../local/view/handover-targets.ts";
 import { handOverTerms } from "../../keys/strong/hand-over-terms.ts";
@@ -174,8 +175,9 @@ export class Handover {
 
   /** Deletes the data that this node replicates in no active layout. */
   dropForeign(): Promise<void> {
-    const { view, id } = this.node;
-    return this.dropAll((partition, n) => !view.holders(partition, n).includes(id));
+    const { node } = this;
+    // A partition that the next change gives back meanwhile is left to `dropLeftOver`.
+    return this.dropAll((partition, n) => !node.view.holders(partition, n).includes(node.id));
   }
 
   /**
@@ -193,7 +195,7 @@ export class Handover {
 
   private async dropAll(isForeign: (partition: number, n: ReplicaCount) => boolean): Promise<void> {
     const { clock, identity, store } = this.node;
-    const { copies } = this.node.cluster;
+    const { copies, leftOver } = this.node.cluster;
     const { replica } = this.node.data;
     // A shipped SSTable that became visible after the drop would survive it.
     const installing = store.ingestion.whenVisible(store.lastSequence);
@@ -205,14 +207,15 @@ export class Handover {
       if (partition > 0 && partition % DROP_PARTITIONS === 0) await clock.sleep(0);
       const foreign = copies.all().filter((n) => isForeign(partition, n));
       if (foreign.length === 0) continue;
-      if (foreign.length < copies.all().length)
+      if (foreign.length < copies.all().length) {
         await this.dropBuckets(partition, (bucket) => foreign.includes(copies.copiesOf(bucket)));
-      else if (
-        this.isLarge(partition) &&
-        (await this.nextBucket(partition, EMPTY_BYTES)) !== undefined
-      )
+        continue;
+      }
+      // In this turn, so that no write of a later layout arrives before the drop.
+      leftOver.begin(partition);
+      if (this.isLarge(partition) && (await this.nextBucket(partition, EMPTY_BYTES)) !== undefined)
         large.push(partition);
-      else await this.dropPartition(partition);
+      else await this.dropPartition(partition, false);
     }
     if (large.length > 0 && !this.isStopped) await this.dropRanges(large);
     // If dropped keys return, writes to them need a new actor.
@@ -231,30 +234,39 @@ export class Handover {
 
   /** The partitions go together, so that an SSTable with several of them is rewritten once. */
   private async dropRanges(partitions: readonly number[]): Promise<void> {
-    const { store, cluster, logger } = this.node;
-    for (const partition of partitions) {
-      cluster.leftOver.begin(partition);
-      this.antiEntropy.trees.forget(partition);
-    }
+    const { store, logger } = this.node;
+    for (const partition of partitions) this.antiEntropy.trees.forget(partition);
     this.hasDropped = true;
     const ranges = partitions.map((partition) => boundsIn(partition));
     if (!(await store.ranges.drop(ranges, () => !this.isStopped)))
       logger.warn("partitions_dropped_by_key", { reason: "no disk space or descriptor is left" });
     this.emptyBelow = 0;
     // This finds whatever is left, and ends each drop.
-    for (const partition of partitions) if (!this.isStopped) await this.dropPartition(partition);
+    for (const partition of partitions)
+      if (!this.isStopped) await this.dropPartition(partition, true);
   }
 
-  private async dropPartition(partition: number): Promise<void> {
-    if (partition < this.emptyBelow) return this.node.cluster.leftOver.end(partition);
-    let isForgotten = false;
-    await this.dropAs(undefined, partition, EVERYTHING, (records) => {
-      if (!isForgotten) this.antiEntropy.trees.forget(partition);
-      isForgotten = true;
-      const batch = new WriteBatch();
-      for (const { key } of records) batch.delete(key);
-      return this.node.store.apply(batch);
-    });
+  /**
+   * The trees do not see these deletes. A later layout may give the partition back meanwhile, and have them built from
+   * records that are about to go. So they are forgotten before the first delete, and again after the last.
+   *
+   * @param hasBegun a drop by range has taken records
+   */
+  private async dropPartition(partition: number, hasBegun: boolean): Promise<void> {
+    const { trees } = this.antiEntropy;
+    let isForgotten = hasBegun;
+    if (partition >= this.emptyBelow)
+      await this.dropPages(partition, EVERYTHING, (records) => {
+        if (!isForgotten) trees.forget(partition);
+        isForgotten = true;
+        const batch = new WriteBatch();
+        for (const { key } of records) batch.delete(key);
+        return this.node.store.apply(batch);
+      });
+    if (this.isStopped) return;
+    if (isForgotten) trees.forget(partition);
+    if (isForgotten && holdsPartition(this.node, partition)) trees.hold(partition);
+    this.node.cluster.leftOver.end(partition);
   }
 
   /** A bucket's keys are contiguous in a partition, so each bucket is visited once. */
@@ -264,14 +276,19 @@ export class Handover {
   ): Promise<void> {
     const { clock } = this.node;
     const { pace } = this.node.work;
+    const { leftOver } = this.node.cluster;
     let lower = EVERYTHING.lower;
     for (;;) {
       const startMs = clock.monoMs();
       const found = await this.nextBucket(partition, lower);
       if (found === undefined || this.isStopped) return;
       const { name, range } = found;
-      if (isForeign(name))
-        await this.dropAs(name, partition, range, (records) => dropRecords(this.node, records));
+      if (isForeign(name)) {
+        leftOver.begin(partition, name);
+        await this.dropPages(partition, range, (records) => dropRecords(this.node, records));
+        if (this.isStopped) return;
+        leftOver.end(partition, name);
+      }
       lower = range.upper;
       await pace.rest(clock.monoMs() - startMs, 0);
     }
@@ -287,16 +304,14 @@ export class Handover {
     return { name, range: { lower: start, upper: prefixSuccessor(start)! } }; // it ends with 0x00
   }
 
-  private async dropAs(
-    bucket: string | undefined,
+  /** Deletes all records of the range, unless the node stops. */
+  private async dropPages(
     partition: number,
     range: KeyRange,
     drop: (records: readonly ScannedEntry[]) => Promise<void>,
   ): Promise<void> {
     const { store, clock } = this.node;
     const { pace } = this.node.work;
-    const { leftOver } = this.node.cluster;
-    leftOver.begin(partition, bucket);
     // Each page resumes where the last one ended, so that it does not rescan the entries deleted so far.
     for (let lower: Uint8Array | undefined = range.lower; lower !== undefined;) {
       const rest = { lower, upper: range.upper };
@@ -317,7 +332,6 @@ export class Handover {
       await durable;
       await pace.rest(workMs, page.bytes);
     }
-    leftOver.end(partition, bucket);
   }
 
   /** Reads one page of the range, to which nothing is written meanwhile. */
