@@ -65,6 +65,7 @@ export function nightlySteps(seedsMs: number, seed: number): readonly Step[] {
     drill("power-loss", "--rounds", "20", ...seeded),
     { words: ["drill", "--rounds", "6", ...seeded] },
     { words: ["elastic", "--records", "20000", ...seeded] },
+    { words: ["drill:ageing", ...seeded, "--logs", join(LOGS, "ageing")] },
     { words: ["bench", "soak", ...SHORT_SOAK] },
     { words: ["nemesis", ...tenth, ...seeded, "--out", join(LOGS, "nemesis")] },
     ...["late-dns", "deploy", "image", "kubernetes", "musl", "arm64"].map((name) =>
