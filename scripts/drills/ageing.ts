@@ -2,7 +2,8 @@
  * `bun run drill:ageing`: three real nodes go through a compressed year under load, in about ten minutes.
  *
  *   --short              two months with less data, as in the system tests
- *   --rest-seconds 90    the time within which the disk space has to return at each rest
+ *   --rest-seconds 180   the time within which the disk space has to return at each rest. The collection of
+ *                        tombstones writes for up to `gc-delay`, and the 30 s of rest begin after that.
  *   --seed 1             --logs DIR    keeps the logs of the nodes
  *
  * Exits with 1 if a write fails, an acknowledged write is lost, or a node at rest takes too much disk space.
@@ -16,7 +17,7 @@ import { SHORT, YEAR } from "../../test/harness/drills/ageing/plans.ts";
 const { values } = parseArgs({
   options: {
     short: { type: "boolean", default: false },
-    "rest-seconds": { type: "string", default: "90" },
+    "rest-seconds": { type: "string", default: "180" },
     seed: { type: "string", default: "1" },
     logs: { type: "string" },
   },
