@@ -18,7 +18,7 @@ import { checkBucket, connect } from "../console/connect.ts";
 import { spanText } from "../console/progress.ts";
 import { printAnswer, terminalWidth } from "../console/screen.ts";
 import { type Column, counted, sizeText, tableLines } from "../console/table.ts";
-import { note, print, visible } from "../console/terminal.ts";
+import { TypingMistake, note, print, visible } from "../console/terminal.ts";
 import { deletePrefix } from "./delete-prefix.ts";
 import { FRESH_SIZES_WAIT_MS, withFreshSizes } from "./fresh-sizes.ts";
 
@@ -213,10 +213,10 @@ export async function deleteBucket(bucket: string, options: Options): Promise<vo
     refusal = await deleteIfEmpty(bucket, options);
   }
   if (refusal === undefined) return note(`bucket ${bucket} has the default properties again`);
-  const message = withKeys
-    ? `Cannot delete bucket "${bucket}": keys were written meanwhile; stop its writers, and repeat the command`
-    : `${refusal.message}, or run \`hutch buckets delete ${bucket} --with-keys\``;
-  throw new HutchError(refusal.code, message, { cause: refusal });
+  const [why, advice] = withKeys
+    ? ["keys were written meanwhile", "stop its writers, and repeat the command"]
+    : ["it holds keys", `\`hutch buckets delete ${bucket} --with-keys\` deletes them too`];
+  throw new TypingMistake(`Cannot delete bucket "${bucket}": ${why}`, advice, refusal.code);
 }
 
 /** Returns the node's refusal if the bucket holds keys. */
