@@ -62,16 +62,16 @@ async function workOnAll(work: UpkeepKind, options: Options): Promise<void> {
   );
 }
 
-const ACTIVITIES = {
-  repair: "repairing",
-  flush: "flushing",
-  compact: "compacting",
-  scrub: "scrubbing",
-  drain: "draining",
+const HEADINGS = {
+  repair: "node",
+  flush: "flushing node",
+  compact: "compacting node",
+  scrub: "scrubbing node",
+  drain: "draining node",
 } as const satisfies Record<UpkeepKind, string>;
 
 function headingOf(work: UpkeepKind, node: string): string {
-  return `${ACTIVITIES[work]} node ${visible(node)}`;
+  return `${HEADINGS[work]} ${visible(node)}`;
 }
 
 function connectToOne(
