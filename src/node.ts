@@ -20,7 +20,7 @@ import type { ClusterNode } from "./cluster/cluster-node.ts";
 import { ClientRequests } from "./cluster/interface/clients/client-requests.ts";
 import { BucketExchange } from "./cluster/local/node/bucket-exchange.ts";
 import { recoverBucketsAtStart } from "./cluster/whole-buckets/bucket-changes/bucket-recovery.ts";
-import { dueOfEntry } from "./cluster/local/keyspace/replica-store.ts";
+import { dueOfEntry, retainEntries } from "./cluster/local/keyspace/replica-store.ts";
 import { Links } from "./cluster/links/links.ts";
 import { LocalNode } from "./cluster/local/node/local-node.ts";
 import { MechanismList } from "./cluster/local/node/mechanism.ts";
@@ -189,6 +189,7 @@ function storeOptionsOf(
     flushJitter: FLUSH_JITTER,
     retention: retained,
     mayScrub,
+    retain: retainEntries,
     dueOf: dueOfEntry,
   };
 }

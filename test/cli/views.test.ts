@@ -71,6 +71,13 @@ describe("hutch status", () => {
 });
 
 describe("hutch nodes", () => {
+  test("dead bytes get a column, which is empty for a node that does not report them", () => {
+    const nodes = [node("n1", { deadBytes: 3 << 20 }), node("n2", {})];
+    const [head, first, second] = nodesLines({ nodes }, WIDE);
+    expect(head).toMatch(/ data +dead bytes /);
+    expect([first, second].map((line) => line!.includes("3.0 MiB"))).toEqual([true, false]);
+  });
+
   test("all fields of the contract on a wide terminal, the needed ones on a narrow one", () => {
     const [head, , suspect] = nodesLines({ nodes: NODES }, WIDE);
     expect(head!.split(/ {2,}/)).toEqual(

@@ -218,6 +218,7 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: fc
       .record({
         delayMs: fc.nat(),
+        deadBytes: fc.option(fc.nat(), { nil: undefined }),
         refusedLastMinute: fc.nat(),
         slowNodes: fc.array(fc.stringMatching(/^[0-9a-f]{16}$/), { maxLength: 3 }),
       })

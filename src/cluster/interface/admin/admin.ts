@@ -274,8 +274,11 @@ export class Admin {
     const { collected, postponed } = await this.#tombstones.collector.run();
     const told = `${collected} tombstones are collected, ${postponed} have to wait; `;
     onProgress(HALF, `${told}merging tables`);
-    await this.#node.store.compact();
-    return `${told}all tables are merged into one level`;
+    const keptBytes = await this.#node.store.compact();
+    const merged = `${told}all tables are merged into one level`;
+    if (keptBytes === 0) return merged;
+    const kept = `${keptBytes} dead bytes stay in blobs`;
+    return `${merged}; ${kept}: remove the node snapshots or free disk space, and compact again`;
   }
 }
 

@@ -8,7 +8,7 @@ import { SYSTEM_KEY_MARK } from "../../../causality/retention.ts";
 import type { Store } from "../../../storage/store.ts";
 
 /** The store needs it for the values that it writes straight to a blob (`StoreOptions.dueOf`). */
-export { dueOfEntry } from "../../../causality/retention.ts";
+export { dueOfEntry, retainEntries } from "../../../causality/retention.ts";
 
 /** Partition 0x0000, the system mark, a name: sorts before every bucket of partition 0. */
 export function systemKey(name: string): Uint8Array {

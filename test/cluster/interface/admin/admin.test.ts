@@ -55,7 +55,7 @@ describe("Admin", () => {
       {
         ...{ id: "n1", address: "127.0.0.1:7001", peerAddress: "127.0.0.1:7101", zone: self.zone },
         ...{ weight: 1, state: "up", phi: 0, incarnation: 1, partitions: 16 },
-        ...{ keys: 0, bytes: expect.any(Number), hintsFor: 0 },
+        ...{ keys: 0, bytes: expect.any(Number), deadBytes: 0, hintsFor: 0 },
       },
     ]);
     expect(await admin.report.hints()).toEqual([]);
@@ -88,6 +88,9 @@ describe("Admin", () => {
     expect(await ended(alone, "compact")).toMatchObject({
       detail: "0 tombstones are collected, 0 have to wait; all tables are merged into one level",
     });
+    const { admin: kept, node } = await adminWith();
+    node.store.compact = async () => 5000;
+    expect((await ended(kept, "compact")).detail).toContain("; 5000 dead bytes stay in blobs: ");
     expect(alone.repair()).toEqual({});
     expect(alone.scrub()).toEqual({ quarantinedTables: 0, lostRanges: 0 });
     expect(alone.suspects()).toEqual([]);
