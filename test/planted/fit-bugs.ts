@@ -55,7 +55,7 @@ export const FIT: readonly PlantedBug[] = [
     "shortage === undefined || (false && await",
   ),
   bugOf(
-    9,
+    25,
     "full-member-blocks-join",
     "A full member prevents the join that would relieve it.",
     ESTIMATE,

@@ -240,7 +240,7 @@ export const KEY_COMMANDS: Commands = {
 };
 
 function addSet(buckets: HutchCommand): void {
-  const brief = { without: `${USUALLY.without} cache-policy siblings-max quota-bytes` };
+  const brief = { without: `${USUALLY.without} cache-policy siblings-max quota-bytes force` };
   clientCommand(buckets, "set <BUCKET>", "set properties of a bucket", { brief })
     .description("Sets the named properties of a bucket on all nodes, and keeps the others.")
     .option("--n <NUMBER>", "replication factor, 1 to 15")

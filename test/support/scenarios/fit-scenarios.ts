@@ -220,9 +220,6 @@ function fullRacks(seed: number): void {
   for (const [at, config] of cluster.configs.entries())
     cluster.configs[at] = { ...config, rack: `rack${at + 1}` };
   cluster.form();
-  // The first replica of some partitions changes among the old members too.
-  expectSet(cluster, "single", 1);
-  fill(cluster, "single/k", 16 * KIB, KIB / 4);
   fill(cluster, "b/k");
   leaveSpare(cluster, -40 * KIB, [0, 2]);
   const { remedy } = findingOf(cluster, "writes-refused")!;
@@ -235,6 +232,17 @@ function fullRacks(seed: number): void {
   untilMembers(cluster, ["n1", "n2", "n3", "n4", "n5"]);
   const held = (index: number): number => cluster.clusterOf(index).view.held(3).length;
   ok(held(0) < held(1) && held(2) < held(1));
+}
+
+function joinRelieves(seed: number): void {
+  const cluster = formed(seed, 3);
+  // The first replica of some partitions moves from one old member to another.
+  expectSet(cluster, "single", 1);
+  fill(cluster, "single/k", 8 * KIB, KIB / 4);
+  fill(cluster, "b/k");
+  leaveSpare(cluster, -40 * KIB);
+  cluster.add();
+  untilMembers(cluster, ["n1", "n2", "n3", "n4"]);
 }
 
 function fewerNodesThanReplicas(seed: number): void {
@@ -458,7 +466,7 @@ export const FIT_SCENARIOS = {
   "full disks block no empty bucket, and no n that adds no replica": neverBlocked,
   "a removal that cannot fit can be forced, and doctor advises no revert of it": forcedRemoval,
   "a higher n can be forced, and doctor then advises neither a revert nor a node": forcedN,
-  "doctor advises a node for each full rack, and full members do not prevent the joins": fullRacks,
+  "doctor advises a node for each full rack": fullRacks,
   "doctor advises enough nodes, and no deletes that are refused": fewerNodesThanReplicas,
   "a join waits until its node has room, and says why": joinWaitsForRoom,
   "a join that waits can be forced, and reverted": forcedJoin,
@@ -474,6 +482,7 @@ export const FIT_SCENARIOS = {
   "of two replacements with one name, one exits": twinsReplace,
   "of two seeds with one name, one exits": twinsFound,
   "two members with one name still start, and let others join": twinsAreMembers,
+  "full members do not prevent the join that relieves them": joinRelieves,
 };
 
 /** The seed also selects the scenario. */
