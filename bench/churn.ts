@@ -18,6 +18,7 @@ import { HutchClient, bytes } from "../src/client/index.ts";
 import { Load } from "../src/load/load-generator.ts";
 import { hutchProtocol } from "../src/load/protocol.ts";
 import { eachKeyOnce } from "../src/load/workload.ts";
+import { writtenBytesOf } from "./shapes/gauges.ts";
 import { directoryOf } from "./support/checkouts.ts";
 import { refuse } from "./support/options.ts";
 import { CHECKOUT, type Cluster, startHutchCluster } from "./support/clusters.ts";
@@ -62,6 +63,8 @@ interface Sample {
   /** The mean of the nodes that are up. */
   readonly diskMiB: number;
   readonly written: number;
+  /** By all nodes since their start. */
+  readonly diskWriteBytes: number;
   /** The keys that are due, and not collected. */
   readonly backlog: number;
 }
@@ -126,6 +129,7 @@ async function samplesOf(name: Name, cluster: Cluster, hasEvents: boolean): Prom
       seconds,
       diskMiB: diskBytes / nodesUp / MIB,
       written: load.tally.succeeded,
+      diskWriteBytes: writtenBytesOf(targets.map((_, index) => cluster.pid(index))),
       backlog: Math.max(0, (writtenBySecond[seconds - dueSeconds] ?? 0) - collected),
     });
   }
@@ -160,6 +164,11 @@ function print(name: Name, both: readonly Sample[][]): void {
     `In the last quarter: ${pair((samples) => rangeText(disks(samples), (mib) => mib.toFixed(1)))} MiB, which is ${ratio}.`,
   );
   console.log(`The backlog was ${pair(backlogs)} keys.`);
+  const kbPerKey = (samples: Sample[]): string => {
+    const { diskWriteBytes, written } = samples.at(-1)!;
+    return (diskWriteBytes / written / 1000).toFixed(2);
+  };
+  console.log(`The nodes wrote ${pair(kbPerKey)} KB to their disks for each key.`);
 }
 
 const names = options.only.split(",") as Name[];

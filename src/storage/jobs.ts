@@ -10,7 +10,7 @@ import { type SalvageJob, salvageTable } from "./compaction/salvage-table.ts";
 import { type IngestJob, writeSortedEntries } from "./ingest/sorted-entries.ts";
 import { type FlushJob, flushMemtable } from "./memory/flush-memtable.ts";
 import type { Retain, RetentionParameters } from "./options.ts";
-import { readSample, type SampleQuery } from "./reclaim/read-sample.ts";
+import { sampleTables, type SampleQuery } from "./reclaim/sample-job.ts";
 import { type VerifyJob, verifyTable } from "./scrub/verify-table.ts";
 import { type ValuesJob, verifyValues } from "./scrub/verify-values.ts";
 import { alwaysDue, type DueOf } from "./table/block-summary.ts";
@@ -61,7 +61,8 @@ export function createStorageJobs(
     },
     sample: {
       lane: "background",
-      run: (environment, job: readonly SampleQuery[]) => readSample(environment, job, compression),
+      run: (environment, job: readonly SampleQuery[]) =>
+        sampleTables(environment, job, compression),
     },
     verify: { ...SCRUB_LANE, run: (environment, job: VerifyJob) => verifyTable(environment, job) },
     "verify-values": {

@@ -61,6 +61,11 @@ export class Quarantine {
     return work;
   }
 
+  /** Is a corrupt value of that blob being looked for? */
+  isChecking(blobId: number): boolean {
+    return this.inFlight.size > 0 && this.inFlight.has(fileName("blob", blobId));
+  }
+
   private async tryToReplace(file: string): Promise<boolean> {
     const { changes } = this.tables;
     const parsed = parseFileName(file);

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { concatBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
 import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import { crc32 } from "../../src/kernels/kernels.ts";
+import { readScrubMark } from "../../src/storage/scrub/scrub-mark.ts";
 import { lastAliveMs } from "../../src/storage/alive-mark.ts";
 import { readIdentity } from "../../src/storage/data-directory.ts";
 import {
@@ -11,6 +12,7 @@ import {
   fileName,
   IDENTITY_FILE,
   parseFileName,
+  SCRUB_FILE,
 } from "../../src/storage/file-names.ts";
 import {
   decodeEdit,
@@ -355,6 +357,19 @@ const smallFiles: readonly Decoder[] = [
     valid: identity,
     decode: (input) => readIdentity(diskWith({ [IDENTITY_FILE]: input })),
     refusals: ["data-refused"],
+    sealed: "whole",
+    reseal: (damaged) => sealedLine(Buffer.from(damaged).toString("utf8").split("\n")[0]!),
+  }),
+  decoder({
+    name: "SCRUB",
+    covers: ["storage/scrub/scrub-mark.ts readScrubMark"],
+    valid: fc
+      .tuple(fc.nat(), fc.nat(), fc.nat(), fc.uint8Array({ maxLength: 20 }))
+      .map(([reached, start, since, key]) =>
+        sealedLine(`${reached} ${start} ${since} ${key.toHex()}`),
+      ),
+    decode: (input) => readScrubMark(diskWith({ [SCRUB_FILE]: input })),
+    refusals: [],
     sealed: "whole",
     reseal: (damaged) => sealedLine(Buffer.from(damaged).toString("utf8").split("\n")[0]!),
   }),

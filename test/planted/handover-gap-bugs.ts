@@ -117,7 +117,7 @@ export const HANDOVER_GAP_BUGS: readonly PlantedBug[] = [
     "tree-outlives-drop",
     "A partition that returns during its drop keeps a tree of the dropped records.",
     "membership/layout/handover",
-    "if (isForgotten) trees.forget(partition);",
+    "for (const partition of partitions) this.renewTrees(partition);",
     "",
   ),
   bug(

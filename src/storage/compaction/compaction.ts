@@ -27,6 +27,8 @@ export interface Compaction {
   readonly isMove?: boolean;
   /** The inputs leave the store unread. */
   readonly isRemoval?: boolean;
+  /** Its only purpose is to copy the values of `wastedBlobs`. */
+  readonly isCopy?: boolean;
   /** See `MergeJob` for these two. */
   readonly dropped?: readonly Bounds[];
   readonly splitKey?: Uint8Array;

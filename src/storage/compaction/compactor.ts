@@ -14,7 +14,7 @@ import { Histogram } from "../../base/telemetry/metrics.ts";
 import type { Admission } from "../admission.ts";
 import type { DiskSnapshots } from "../disk-snapshots.ts";
 import { isPassing } from "../failure.ts";
-import { fileName } from "../file-names.ts";
+import { fileName, parseFileName } from "../file-names.ts";
 import type { CompactJob } from "../jobs.ts";
 import { totalOf } from "../levels/level-sums.ts";
 import { type Levels, levelBytes } from "../levels/levels.ts";
@@ -142,6 +142,12 @@ export class Compactor {
     return smaller === step || this.snapshots.keptFiles.size === 0 ? smaller : step;
   }
 
+  /** The rewrite of a blob frees nothing while a snapshot keeps it, and may fail while the quarantine checks it. */
+  movableBlobs(): (id: number) => boolean {
+    const kept = this.snapshots.keptFiles;
+    return (id) => !kept.has(fileName("blob", id)) && !this.quarantine.isChecking(id);
+  }
+
   async drained(): Promise<void> {
     while (this.running !== undefined) await this.running;
   }
@@ -188,11 +194,10 @@ export class Compactor {
     if (wastedBytes === 0 || wastedBytes < tableBytes * WASTED_SHARE_MIN) return undefined;
     if (this.space.state !== "ok") return undefined;
     const roomBytes = this.space.spareBytes / 2;
-    const kept = this.snapshots.keptFiles;
     const wasted = blobs.wasted(
       Math.max(largestCompactionBytes(options), tableBytes),
       roomBytes,
-      (id) => !kept.has(fileName("blob", id)),
+      this.movableBlobs(),
     );
     const step = pickWasteful(levels, wasted, options, 1);
     return step !== undefined && levelBytes(step.inputs) <= roomBytes ? step : undefined;
@@ -210,9 +215,13 @@ export class Compactor {
 
   /** Resolves when the next pick may be made. Rethrows an error that is not transient. */
   private async recoverFrom(error: unknown): Promise<void> {
-    const { clock, logger } = this.tables.ports;
+    const { failStop, ports } = this.tables;
+    const { clock, logger } = ports;
     if (error instanceof CorruptionError) {
-      await this.quarantine.replace(error.file);
+      const replaced = this.quarantine.replace(error.file);
+      // The check of a blob may read thousands of tables, and level 0 cannot wait for that.
+      if (parseFileName(error.file)?.kind === "blob") void failStop.supervise(replaced);
+      else await replaced;
       await clock.sleep(CORRUPTION_RETRY_MS);
     } else if (isPassing(error)) {
       logger.warn("compaction_postponed", { reason: messageOf(error) });
@@ -263,6 +272,10 @@ export class Compactor {
   private jobOf(compaction: Compaction): CompactJob {
     const { options, manifest } = this.tables;
     const sizes = new LevelSizes(manifest.state.levels, options);
+    const copied = compaction.wastedBlobs ?? this.crowdedBlobs(compaction);
+    // A step that exists only to copy must meet the corruption, or it would be repeated for nothing.
+    const mayCopy = (id: number): boolean =>
+      compaction.isCopy === true || !this.quarantine.isChecking(id);
     return {
       inputs: compaction.inputs,
       firstOutputId: manifest.reserveFileIds(OUTPUTS_MAX),
@@ -279,7 +292,7 @@ export class Compactor {
       bytesPerSecond: options.compactionBytesPerSecond,
       hurry: this.tables.hurry,
       blobValueBytes: this.tables.blobValueBytes,
-      wastedBlobs: compaction.wastedBlobs ?? this.crowdedBlobs(compaction),
+      wastedBlobs: new Set(copied.values().filter(mayCopy)),
       retention: options.retention(),
     };
   }

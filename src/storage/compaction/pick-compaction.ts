@@ -113,7 +113,7 @@ export function pickWasteful(
       .filter(({ bytes }, at) => (leftBytes -= bytes) >= 0 || at === 0);
     const wastedBlobs = new Set(copied.map(({ id }) => id));
     const step = { sourceLevel: level, targetLevel: level, isBottommost: false };
-    return { ...step, inputs: [table], wastedBlobs };
+    return { ...step, inputs: [table], wastedBlobs, isCopy: true };
   }
   return undefined;
 }

@@ -12,7 +12,7 @@
  * their live bytes plus `tableBytes`. The rule itself leaves 1.11 times, and the rest is a margin for the sample's
  * error. Only a node snapshot, a pinned reader, or a disk without room for one step delays that.
  *
- * No step takes a disk below its reserve. On a disk that is below it already, the steps use the reserve.
+ * No step takes a disk below its reserve, unless the disk already refuses puts.
  */
 import type { Compaction } from "../compaction/compaction.ts";
 import type { Compactor, IdlePick } from "../compaction/compactor.ts";
@@ -62,7 +62,7 @@ export class Reclaimer {
   readonly #space: SpaceGuard;
   readonly #snapshots: DiskSnapshots;
   /** `WritePath.writtenBytes` at the last calls, of which only the first is older than `REST_MS`. */
-  readonly #written: { readonly atMs: number; readonly bytes: number }[];
+  readonly #written: { readonly atMs: number; readonly bytes: number }[] = [];
 
   constructor(
     tables: TableSet,
@@ -80,17 +80,16 @@ export class Reclaimer {
     this.#compactor = compactor;
     this.#space = space;
     this.#snapshots = snapshots;
-    this.#written = [{ atMs: tables.ports.clock.monoMs(), bytes: 0 }];
   }
 
   /** Applies the rule once. Call it every few seconds. */
   async reclaim(): Promise<void> {
-    const excusedBytes = this.#dailyBytes() + this.#tables.options.tableBytes * EXCUSED_SHARE;
-    const measure = async (): Promise<Due> => this.#dueOf(await this.#dead.renew(), excusedBytes);
-    let due = await measure();
-    if (due.isFlush && (await this.#flush())) due = await measure();
-    if (due.isMerge && (await this.#mergeLevels())) due = await measure();
-    if (due.isRewrite || this.#space.state !== "ok") await this.rewriteBlobs();
+    let dead = await this.#dead.renew();
+    if (this.#dueOf(dead).isFlush && !this.#isAnyTableKept && (await this.#flush()))
+      dead = await this.#dead.renew();
+    if (this.#dueOf(dead).isMerge && (await this.#mergeLevels(dead)))
+      dead = await this.#dead.renew();
+    if (this.#dueOf(dead).isRewrite || this.#space.state !== "ok") await this.rewriteBlobs();
   }
 
   /**
@@ -100,43 +99,50 @@ export class Reclaimer {
   async rewriteBlobs(): Promise<boolean> {
     const { blobs, manifest, options } = this.#tables;
     const isFull = this.#space.state !== "ok";
-    const isDone = (): boolean => blobs.garbageBytes <= this.#storedBytes * GARBAGE_SHARE_LEFT;
+    const usedShareMax = isFull ? USED_SHARE_MIN_WHEN_FULL : 1 - GARBAGE_SHARE_LEFT;
     // Overwrites make new garbage meanwhile. Blobs that are written from now on wait for the next call.
     const { nextFileId } = manifest.state;
-    while (isFull || !isDone()) {
+    const isOld = (id: number): boolean => id < nextFileId;
+    while (isFull || blobs.garbageBytes > this.#storedBytes * GARBAGE_SHARE_LEFT) {
       // Every table may refer to a blob of the batch, so a smaller batch would not pay for their rewrite.
       const tableBytes = totalOf(manifest.state.levels.tables, "fileBytes");
       const wantedBytes = Math.max(largestCompactionBytes(options), tableBytes);
-      const kept = this.#snapshots.keptFiles;
-      const batch = blobs.sparsest(
-        isFull ? USED_SHARE_MIN_WHEN_FULL : 1 - GARBAGE_SHARE_LEFT,
-        wantedBytes,
-        this.#roomBytes() / 2,
-        (id) => id < nextFileId && !kept.has(fileName("blob", id)),
-      );
-      if (batch.size === 0) return isDone();
+      const mayMove = this.#compactor.movableBlobs();
+      const isFit = (id: number): boolean => isOld(id) && mayMove(id);
+      const batch = blobs.sparsest(usedShareMax, wantedBytes, this.#roomBytes() / 2, isFit);
+      if (batch.size === 0) return blobs.sparsest(usedShareMax, 1, Infinity, isOld).size === 0;
       const pick = (): Compaction | undefined =>
         pickWasteful(manifest.state.levels, batch, options, 0);
+      // The batch has only blobs of a flush that is not in the manifest yet.
+      if (pick() === undefined) return true;
       await this.#run(() => this.#ifRoom(pick(), this.#roomBytes() / 2));
       if (pick() !== undefined) return false;
     }
     return true;
   }
 
-  #dueOf(dead: DeadEstimate, excusedBytes: number): Due {
+  #dueOf(dead: DeadEstimate): Due {
+    const excusedBytes = this.#dailyBytes() + this.#tables.options.tableBytes * EXCUSED_SHARE;
     const hiddenBytes = dead.deletedBytes + Math.max(0, dead.otherBytes - excusedBytes);
     const garbageBytes = Math.max(0, dead.garbageBytes - excusedBytes);
     const bytesMin = Math.max(
       (this.#storedBytes + this.#writePath.segmentBytes) * DEAD_SHARE_MIN,
       this.#tables.options.tableBytes * TABLE_SHARE_MIN,
     );
-    const isWorth = hiddenBytes + garbageBytes >= bytesMin;
-    const isMerge = isWorth && hiddenBytes >= garbageBytes;
+    const isMostlyHidden = (bytes: number): boolean =>
+      bytes + garbageBytes >= bytesMin && bytes >= garbageBytes;
     return {
-      isFlush: isMerge && dead.unflushedBytes >= hiddenBytes * DEAD_SHARE_MIN,
-      isMerge,
-      isRewrite: isWorth && garbageBytes > 0,
+      isFlush: isMostlyHidden(hiddenBytes) && dead.unflushedBytes >= hiddenBytes * DEAD_SHARE_MIN,
+      // A merge frees nothing that only the memtables hide.
+      isMerge: isMostlyHidden(hiddenBytes - dead.unflushedBytes),
+      isRewrite: hiddenBytes + garbageBytes >= bytesMin && garbageBytes > 0,
     };
+  }
+
+  get #isAnyTableKept(): boolean {
+    const kept = this.#snapshots.keptFiles;
+    const { tables } = this.#tables.manifest.state.levels;
+    return kept.size > 0 && tables.flat().some(({ id }) => kept.has(fileName("table", id)));
   }
 
   get #storedBytes(): number {
@@ -150,7 +156,7 @@ export class Reclaimer {
     const written = this.#written;
     const now = { atMs: ports.clock.monoMs(), bytes: this.#writePath.writtenBytes };
     written.push(now);
-    while (written[1]!.atMs <= now.atMs - REST_MS) written.shift();
+    while (written.length > 1 && written[1]!.atMs <= now.atMs - REST_MS) written.shift();
     const spanMs = now.atMs - written[0]!.atMs;
     if (spanMs < REST_MS) return Infinity;
     const bytes = now.bytes - written[0]!.bytes - options.tableBytes * TABLE_SHARE_MIN;
@@ -159,6 +165,7 @@ export class Reclaimer {
 
   /** Returns false if the disk has no room for it, or has refused it. */
   async #flush(): Promise<boolean> {
+    this.#tables.failStop.refuseStopped();
     const { active } = this.#tables.views.current;
     if (active.usedBytes > this.#roomBytes()) return false;
     if (active.entryCount > 0) this.#writePath.tryFreeze();
@@ -171,15 +178,13 @@ export class Reclaimer {
     }
   }
 
-  /** Returns whether it has merged anything. */
-  #mergeLevels(): Promise<boolean> {
+  /** Returns whether it has merged anything. It ends early if writes resume that excuse `dead`. */
+  #mergeLevels(dead: DeadEstimate): Promise<boolean> {
     const start = this.#tables.manifest.state;
     return this.#run((levels, options) => {
-      const kept = this.#snapshots.keptFiles;
-      const isKept = ({ id }: { id: number }): boolean => kept.has(fileName("table", id));
-      if (kept.size > 0 && levels.tables.some((tables) => tables.some(isKept))) return undefined;
+      if (this.#isAnyTableKept || !this.#dueOf(dead).isMerge) return undefined;
       const step = pickFullStep(levels, options, start);
-      // Below the reserve a step is always tried, because it may drop most of its entries.
+      // On a disk that refuses puts a step is always tried, because it may drop most of its entries.
       if (step === undefined || this.#space.state !== "ok") return step;
       const roomBytes = this.#roomBytes();
       return this.#ifRoom(fitCompaction(levels, step, roomBytes), roomBytes * MERGED_SHARE_MAX);

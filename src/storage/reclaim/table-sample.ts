@@ -23,7 +23,7 @@ import { tableFor } from "../store-view.ts";
 import { dataBytesOf } from "../table/table-metadata.ts";
 import type { Table } from "../table/table.ts";
 import type { TableSet } from "../table-set.ts";
-import { entryOf, type SampleAnswer, type SampledEntry, type SampleQuery } from "./read-sample.ts";
+import { entryOf, type SampleAnswer, type SampledEntry, type SampleQuery } from "./sample-job.ts";
 
 const POINTS_MIN = 256;
 /** A small store has fewer points: at most one in this part of `tableBytes`. */

@@ -2,9 +2,9 @@
  * The scrub of the values in blobs. A compaction copies their references without reading them, so the age of a table
  * says nothing about them. A round goes through the keys instead, in steps of `tableBytes` (`verify-values.ts`).
  *
- * A step that reads b of all B bytes makes the next one due after the b / B-th part of a round. Load may postpone a
- * step by half of the time that a round leaves of the interval. So a value is read again within the interval, unless
- * `scrubBytesPerSecond` is too low for the store.
+ * A step of b of all B bytes is due the b / B-th part of a round after the last one, so a growing store makes it due
+ * sooner. Load may postpone a step by half of the time that a round leaves of the interval. So a value is read again
+ * within the interval, unless `scrubBytesPerSecond` is too low for the store.
  *
  * A step pins the tables and blobs while it runs, and holds no lock.
  */
@@ -52,8 +52,8 @@ export class BlobScrub {
   /** Unix ms: no value was read, or written, longer ago. */
   get verifiedSince(): number {
     if (this.bytes === 0) return Infinity;
-    const { sinceMs, dueMs } = this.#mark;
-    return Math.max(sinceMs, dueMs - roundMsOf(this.#tables.options));
+    const { sinceMs, reachedMs } = this.#mark;
+    return Math.max(sinceMs, reachedMs - roundMsOf(this.#tables.options));
   }
 
   /** Takes the next step of the steady round. Returns false if none is due, or if it is postponed. */
@@ -61,26 +61,29 @@ export class BlobScrub {
     const { options } = this.#tables;
     const allBytes = this.bytes;
     if (allBytes === 0) return false;
-    const mark = (this.#saved = this.#mark);
+    const mark = this.#mark;
+    if (mark !== this.#saved) this.#save(mark);
     const roundMs = roundMsOf(options);
+    // After a long downtime, one round at the full rate is enough to catch up.
+    const startMs =
+      mark.key.length > 0 ? mark.startMs : Math.max(mark.startMs, this.#nowMs - roundMs);
+    const after = (bytes: number): number =>
+      Math.min(Math.max(mark.reachedMs, startMs) + (roundMs * bytes) / allBytes, startMs + roundMs);
+    const dueMs = after(options.tableBytes);
     const pauseMs = options.mayScrub?.() === false ? (options.scrubIntervalMs - roundMs) / 2 : 0;
-    if (this.#nowMs < mark.dueMs + pauseMs) return false;
-    const startedMs = mark.key.length === 0 ? this.#nowMs : mark.startedMs;
+    if (this.#nowMs < Math.min(dueMs, mark.startMs + roundMs) + pauseMs) return false;
     const step = await this.step(mark.key, options.scrubBytesPerSecond);
     if (step === undefined) return false;
     this.roundBytes += step.bytes;
-    // Not from "now", so that the scrub catches up after a pause.
-    const dueMs = Math.min(mark.dueMs + (roundMs * step.bytes) / allBytes, startedMs + roundMs);
-    if (step.next === undefined) this.endRound(startedMs, Math.max(dueMs, startedMs));
-    else this.#save({ ...mark, key: step.next, dueMs, startedMs });
+    if (step.next === undefined) this.endRound(startMs, dueMs);
+    else this.#save({ ...mark, key: step.next, reachedMs: after(step.bytes), startMs });
     return true;
   }
 
-  /** All values have been read since `startedMs`. */
-  endRound(startedMs: number, nextDueMs: number): void {
+  /** All values have been read since `sinceMs`. The schedule of the next round begins at `startMs`. */
+  endRound(sinceMs: number, startMs: number): void {
     this.roundBytes = 0;
-    if (this.bytes > 0)
-      this.#save({ key: EMPTY_BYTES, dueMs: nextDueMs, startedMs, sinceMs: startedMs });
+    if (this.bytes > 0) this.#save({ key: EMPTY_BYTES, reachedMs: startMs, startMs, sinceMs });
   }
 
   /**
@@ -121,17 +124,17 @@ export class BlobScrub {
     }
   }
 
-  /** Without a mark, or with one that a wrong clock has dated, a round is due now. */
+  /** Without a mark, or with one that a wrong clock has dated, a round has begun with the oldest table. */
   get #mark(): ScrubMark {
     const nowMs = this.#nowMs;
-    if (this.#saved !== undefined && this.#saved.startedMs <= nowMs + AHEAD_MS_MAX)
+    if (this.#saved !== undefined && this.#saved.reachedMs <= nowMs + AHEAD_MS_MAX)
       return this.#saved;
     const tables = this.#tables.views.current.levels.flat();
     const sinceMs = tables.reduce(
       (oldest, { createdMs }) => Math.min(oldest, createdMs),
       Math.min(nowMs, this.#openedMs),
     );
-    return { key: EMPTY_BYTES, dueMs: nowMs, startedMs: nowMs, sinceMs };
+    return { key: EMPTY_BYTES, reachedMs: sinceMs, startMs: sinceMs, sinceMs };
   }
 
   #save(mark: ScrubMark): void {

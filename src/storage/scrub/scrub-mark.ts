@@ -1,5 +1,5 @@
 /**
- * SCRUB records how far the scrub has read the values in blobs, as a checked line of `dueMs startedMs sinceMs key`,
+ * SCRUB records how far the scrub has read the values in blobs, as a checked line of `reachedMs startMs sinceMs key`,
  * with the key in hex. It is not synced: without it, the next start begins a new round.
  */
 import { hex } from "../../base/bytes.ts";
@@ -13,9 +13,10 @@ import { readWholeFile } from "../log/log-scan.ts";
 export interface ScrubMark {
   /** Where the next step begins; empty between two rounds. */
   readonly key: Uint8Array;
-  readonly dueMs: number;
-  /** When this round took its first step. */
-  readonly startedMs: number;
+  /** The place of `key` in the schedule of this round. */
+  readonly reachedMs: number;
+  /** The beginning of that schedule. */
+  readonly startMs: number;
   /** The same for the last round that has ended. */
   readonly sinceMs: number;
 }
@@ -27,17 +28,17 @@ export function readScrubMark(disk: Disk): ScrubMark | undefined {
   const bytes = attempt(DiskError, () => attempt(CorruptionError, read));
   const fields = /^(\d+) (\d+) (\d+) ((?:[\da-f]{2})*)$/.exec((bytes && lineIn(bytes)) ?? "");
   if (fields === null) return undefined;
-  const [dueMs, startedMs, sinceMs] = [Number(fields[1]), Number(fields[2]), Number(fields[3])];
-  return { key: Uint8Array.fromHex(fields[4]!), dueMs, startedMs, sinceMs };
+  const [reachedMs, startMs, sinceMs] = [Number(fields[1]), Number(fields[2]), Number(fields[3])];
+  return { key: Uint8Array.fromHex(fields[4]!), reachedMs, startMs, sinceMs };
 }
 
 /** Throws `DiskError`. */
-export function writeScrubMark(disk: Disk, { key, dueMs, startedMs, sinceMs }: ScrubMark): void {
+export function writeScrubMark(disk: Disk, { key, reachedMs, startMs, sinceMs }: ScrubMark): void {
   const temporary = temporaryName(SCRUB_FILE);
   if (disk.sizeOf(temporary) >= 0) disk.unlink(temporary);
   const file = disk.create(temporary);
   try {
-    const times = [dueMs, startedMs, sinceMs].map((ms) => Math.max(0, Math.floor(ms)));
+    const times = [reachedMs, startMs, sinceMs].map((ms) => Math.max(0, Math.floor(ms)));
     file.append(checkedLine(`${times.join(" ")} ${hex(key)}`));
   } finally {
     file.close();

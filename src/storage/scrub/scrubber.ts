@@ -200,7 +200,6 @@ export class Scrubber {
       onStep(step.bytes);
       next = step.next;
     }
-    // The steady round has to reach the last value within the interval, so it begins again at once.
     this.blobs.endRound(startedMs, startedMs);
     return true;
   }

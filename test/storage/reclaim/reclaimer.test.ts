@@ -178,3 +178,20 @@ test("a pinned reader keeps its values while the space is reclaimed", () => {
   aged.world.run(100);
   expectBound(aged);
 });
+
+test("a rewrite of the blobs ends although a flush has garbage that the manifest does not list yet", () => {
+  const aged = new AgedStore("flushing", { memtableBytes: 1 << 20, walSegmentBytes: 2 << 20 });
+  aged.put("first", 20, 5000);
+  aged.world.run(100);
+  aged.put("stream", 20, 5000);
+  aged.put("stream", 20, 5000);
+  const { tables, reclaimer } = aged.store;
+  const append = tables.manifest.append.bind(tables.manifest);
+  let isDone;
+  tables.manifest.append = async (edit, applied) => {
+    if (edit.flushedSequence !== undefined) isDone = await reclaimer.rewriteBlobs();
+    return append(edit, applied);
+  };
+  aged.wait(aged.store.flush());
+  expect(isDone).toBe(true);
+});

@@ -1,7 +1,7 @@
 /** The values in blobs are read within the interval, and neither that nor their damage stops writes. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../src/base/bytes.ts";
-import { filesOf, SCRUB_FILE } from "../../../src/storage/file-names.ts";
+import { fileName, filesOf, SCRUB_FILE } from "../../../src/storage/file-names.ts";
 import { AgedStore } from "../../support/aged-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 
@@ -155,4 +155,42 @@ test("a missing blob loses its values alone", () => {
   expect(lost).toHaveLength(valueCount);
   for (const key of lost) aged.model.delete(key);
   aged.expectContents();
+});
+
+test("values that fill a young store just after its round are read within the interval", () => {
+  const aged = new AgedStore("young", { scrubIntervalMs: INTERVAL_MS });
+  aged.put("first", 2, VALUE_BYTES);
+  aged.wait(aged.store.scrub());
+  aged.wait(aged.store.compact());
+  aged.world.run(5000);
+  aged.put("large", COUNT, VALUE_BYTES);
+  aged.wait(aged.store.compact());
+  const reads = watchReads(aged);
+  aged.world.run(INTERVAL_MS - 5000);
+  expect(reads.size).toBe(COUNT + 2);
+});
+
+test("level 0 is merged while the quarantine looks for a value that a compaction could not copy", () => {
+  const aged = new AgedStore("copy", { tableBytes: 65_536 });
+  aged.put("first", 1, VALUE_BYTES);
+  aged.wait(aged.store.flush());
+  damageOf(aged.disk).flipBit(fileName("blob", aged.store.openTables[0]!.metadata.id), 8 * 20);
+  const { quarantine } = aged.store;
+  // Each step of the check finds nothing, as in a store with thousands of tables.
+  const checkBlob = quarantine.checkBlob;
+  let stepCount = 0;
+  quarantine.checkBlob = (_, lower) =>
+    aged.machine.clock.sleep(10).then(() => (stepCount++, lower));
+  aged.store.compactor.crowdedBlobs = ({ inputs }) =>
+    new Set(inputs.flatMap(({ blobs }) => blobs.map(({ id }) => id)));
+  for (let flush = 0; flush < 25; flush++) {
+    aged.put("small", 1, 100);
+    aged.wait(aged.store.flush());
+    aged.world.run(200);
+  }
+  expect(stepCount).toBeGreaterThan(10);
+  expect(aged.store.stats()).toMatchObject({ refusedWrites: 0, lostRanges: 0 });
+  quarantine.checkBlob = checkBlob;
+  aged.world.run(1000);
+  expect(aged.store.lostRanges).toHaveLength(1);
 });

@@ -35,13 +35,13 @@ interface StrainAnswer {
   readonly delayMs: number;
   readonly refusedLastMinute: number;
   readonly slowNodes: readonly NodeId[];
-  readonly deadBytes?: number;
+  readonly deadBytes?: number | undefined;
 }
 
 const FIELDS = { delayMs: varint, refusedLastMinute: varint, slowNodes: list(nodeId, NAMED_MAX) };
 const FIRST_ANSWER = message(struct<Omit<StrainAnswer, "deadBytes">>(FIELDS), FORMAT);
 const SECOND_ANSWER = message(
-  struct<Required<StrainAnswer>>({ ...FIELDS, deadBytes: varint }),
+  struct<StrainAnswer & { readonly deadBytes: number }>({ ...FIELDS, deadBytes: varint }),
   FORMAT_WITH_DEAD_BYTES,
 );
 export const STRAIN_ANSWER: Message<StrainAnswer> = {

@@ -175,9 +175,12 @@ export class Handover {
 
   /** Deletes the data that this node replicates in no active layout. */
   dropForeign(): Promise<void> {
-    const { node } = this;
-    // A partition that the next change gives back meanwhile is left to `dropLeftOver`.
-    return this.dropAll((partition, n) => !node.view.holders(partition, n).includes(node.id));
+    const { view, id } = this.node;
+    // A later layout may arrive meanwhile. What it gives back is left to `dropLeftOver`, and what it takes has not been
+    // handed over yet.
+    return this.dropAll((partition, n) =>
+      [view, this.node.view].every((each) => !each.holders(partition, n).includes(id)),
+    );
   }
 
   /**
@@ -215,7 +218,7 @@ export class Handover {
       leftOver.begin(partition);
       if (this.isLarge(partition) && (await this.nextBucket(partition, EMPTY_BYTES)) !== undefined)
         large.push(partition);
-      else await this.dropPartition(partition, false);
+      else await this.dropPartition(partition);
     }
     if (large.length > 0 && !this.isStopped) await this.dropRanges(large);
     // If dropped keys return, writes to them need a new actor.
@@ -238,23 +241,30 @@ export class Handover {
     for (const partition of partitions) this.antiEntropy.trees.forget(partition);
     this.hasDropped = true;
     const ranges = partitions.map((partition) => boundsIn(partition));
-    if (!(await store.ranges.drop(ranges, () => !this.isStopped)))
-      logger.warn("partitions_dropped_by_key", { reason: "no disk space or descriptor is left" });
+    try {
+      if (!(await store.ranges.drop(ranges, () => !this.isStopped)))
+        logger.warn("partitions_dropped_by_key", { reason: "no disk space or descriptor is left" });
+    } finally {
+      for (const partition of partitions) this.renewTrees(partition);
+    }
     this.emptyBelow = 0;
     // This finds whatever is left, and ends each drop.
-    for (const partition of partitions)
-      if (!this.isStopped) await this.dropPartition(partition, true);
+    for (const partition of partitions) if (!this.isStopped) await this.dropPartition(partition);
   }
 
   /**
-   * The trees do not see these deletes. A later layout may give the partition back meanwhile, and have them built from
-   * records that are about to go. So they are forgotten before the first delete, and again after the last.
-   *
-   * @param hasBegun a drop by range has taken records
+   * The trees do not see the deletes of a whole partition. A later layout may give it back during its drop, and have
+   * them built from records that are about to go. So they are forgotten before the first delete, and renewed here.
    */
-  private async dropPartition(partition: number, hasBegun: boolean): Promise<void> {
+  private renewTrees(partition: number): void {
+    if (this.isStopped) return;
+    this.antiEntropy.trees.forget(partition);
+    if (holdsPartition(this.node, partition)) this.antiEntropy.trees.hold(partition);
+  }
+
+  private async dropPartition(partition: number): Promise<void> {
     const { trees } = this.antiEntropy;
-    let isForgotten = hasBegun;
+    let isForgotten = false;
     if (partition >= this.emptyBelow)
       await this.dropPages(partition, EVERYTHING, (records) => {
         if (!isForgotten) trees.forget(partition);
@@ -264,8 +274,7 @@ export class Handover {
         return this.node.store.apply(batch);
       });
     if (this.isStopped) return;
-    if (isForgotten) trees.forget(partition);
-    if (isForgotten && holdsPartition(this.node, partition)) trees.hold(partition);
+    if (isForgotten) this.renewTrees(partition);
     this.node.cluster.leftOver.end(partition);
   }
 

@@ -42,7 +42,7 @@ export interface SampleAnswer {
 }
 
 /** Gives `undefined` for a table that is corrupt, or that a compaction has removed meanwhile. */
-export async function readSample(
+export async function sampleTables(
   { disk }: JobEnvironment,
   queries: readonly SampleQuery[],
   compression: Compression,
