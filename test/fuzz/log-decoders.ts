@@ -370,7 +370,9 @@ const smallFiles: readonly Decoder[] = [
       ),
     decode: (input) => readScrubMark(diskWith({ [SCRUB_FILE]: input })),
     refusals: [],
-    sealed: "whole",
+    sealed: (origin, value) =>
+      value === undefined ||
+      Bun.deepEquals(value, readScrubMark(diskWith({ [SCRUB_FILE]: origin }))),
     reseal: (damaged) => sealedLine(Buffer.from(damaged).toString("utf8").split("\n")[0]!),
   }),
   decoder({
