@@ -83,11 +83,23 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
       { file: SENDER, find: "!this.mustStay(stored)", replace: "true" },
     ],
   },
-  bug(
-    "full-disk-waits-for-a-tenth",
-    "A full node compacts only if deletions seem to hide a tenth of it.",
-    ["storage/compaction/idle-compaction.ts", 'this.space.state !== "ok" &&', "false &&"],
-  ),
+  {
+    name: "full-disk-waits-for-a-tenth",
+    what: "A full node compacts only if a tenth of it is dead.",
+    foundBy: "full disks",
+    edits: [
+      {
+        file: "storage/compaction/idle-compaction.ts",
+        find: 'this.space.state !== "ok" &&',
+        replace: "false &&",
+      },
+      {
+        file: "storage/reclaim/reclaimer.ts",
+        find: "bytesMin = isFull",
+        replace: "bytesMin = false",
+      },
+    ],
+  },
   bug(
     "first-round-waits",
     "After a restart, the horizon waits for its regular rounds.",

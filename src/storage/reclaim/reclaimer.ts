@@ -32,6 +32,8 @@ import type { DeadBytes, DeadEstimate } from "./dead-bytes.ts";
 
 /** Reclaiming may rewrite the whole store, so this bounds its cost at about ten bytes for each byte freed. */
 const DEAD_SHARE_MIN = 0.1;
+/** The same on a disk that refuses puts: half of the default reserve, which it needs to take them again. */
+const DEAD_SHARE_MIN_WHEN_FULL = 0.025;
 /** Less than this part of `tableBytes` is not worth a compaction, and does not count as writing: 1 MiB by default. */
 const TABLE_SHARE_MIN = 1 / 32;
 /** This part of `tableBytes` in overwritten entries, and as much in garbage, may stay in a store at rest. */
@@ -89,7 +91,7 @@ export class Reclaimer {
       dead = await this.#dead.renew();
     if (this.#dueOf(dead).isMerge && (await this.#mergeLevels(dead)))
       dead = await this.#dead.renew();
-    if (this.#dueOf(dead).isRewrite || this.#space.state !== "ok") await this.rewriteBlobs();
+    if (this.#dueOf(dead).isRewrite) await this.rewriteBlobs();
   }
 
   /**
@@ -122,20 +124,22 @@ export class Reclaimer {
   }
 
   #dueOf(dead: DeadEstimate): Due {
-    const excusedBytes = this.#dailyBytes() + this.#tables.options.tableBytes * EXCUSED_SHARE;
+    const { tableBytes } = this.#tables.options;
+    const isFull = this.#space.state !== "ok";
+    const excusedBytes = isFull ? 0 : this.#dailyBytes() + tableBytes * EXCUSED_SHARE;
     const hiddenBytes = dead.deletedBytes + Math.max(0, dead.otherBytes - excusedBytes);
     const garbageBytes = Math.max(0, dead.garbageBytes - excusedBytes);
-    const bytesMin = Math.max(
-      (this.#storedBytes + this.#writePath.segmentBytes) * DEAD_SHARE_MIN,
-      this.#tables.options.tableBytes * TABLE_SHARE_MIN,
-    );
+    const allBytes = this.#storedBytes + this.#writePath.segmentBytes;
+    const bytesMin = isFull
+      ? Math.max(1, allBytes * DEAD_SHARE_MIN_WHEN_FULL)
+      : Math.max(allBytes * DEAD_SHARE_MIN, tableBytes * TABLE_SHARE_MIN);
     const isMostlyHidden = (bytes: number): boolean =>
       bytes + garbageBytes >= bytesMin && bytes >= garbageBytes;
     return {
       isFlush: isMostlyHidden(hiddenBytes) && dead.unflushedBytes >= hiddenBytes * DEAD_SHARE_MIN,
       // A merge frees nothing that only the memtables hide.
       isMerge: isMostlyHidden(hiddenBytes - dead.unflushedBytes),
-      isRewrite: hiddenBytes + garbageBytes >= bytesMin && garbageBytes > 0,
+      isRewrite: isFull || (hiddenBytes + garbageBytes >= bytesMin && garbageBytes > 0),
     };
   }
 

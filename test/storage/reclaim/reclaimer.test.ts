@@ -195,3 +195,17 @@ test("a rewrite of the blobs ends although a flush has garbage that the manifest
   aged.wait(aged.store.flush());
   expect(isDone).toBe(true);
 });
+
+test("a disk that refuses puts frees less than a tenth, and takes them again", () => {
+  const aged = new AgedStore("full", { diskReserveBytes: 150_000 });
+  aged.put("large", 1000, 1500);
+  aged.wait(aged.store.compact());
+  aged.put("large", 65, 20);
+  aged.world.run(RESTED_MS);
+  aged.disk.faults.quotaBytes = aged.disk.image.usedBytes() + 149_000;
+  aged.world.run(1000);
+  expect(aged.store.hasRoomFor("put")).toBe(false);
+  aged.world.run(RESTED_MS);
+  expect(aged.store.hasRoomFor("put")).toBe(true);
+  aged.expectContents();
+});
