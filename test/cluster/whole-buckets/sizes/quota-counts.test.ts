@@ -95,7 +95,9 @@ test.each(Object.keys(WAYS))("the bytes of a write count for the share: %s", (wa
   const bucket = `app.db${1 + Object.keys(WAYS).indexOf(way)}`;
   create(bucket, { quotaBytes: 50_000, valueBytesMax: "32MiB" });
   expect([countsOf(() => put(bucket)), countsOf(() => WAYS[way]!(bucket))]).toEqual([1, 0]);
-  expect(countsOf(() => put(bucket))).toBe(1);
+  // The write that starts the count may be judged before or after its end.
+  const init = { method: "PUT", body: "value" };
+  expect(countsOf(() => void cluster().request(0, `/v1/kv/${bucket}/key`, init))).toBe(1);
   put(bucket, "value", 507);
 });
 
