@@ -132,7 +132,8 @@ export class RecordWriter {
     before: Uint8Array | undefined,
     after: Uint8Array | undefined,
   ): void {
-    const copies = this.views.view.copiesOf(bucket);
+    // The write may have waited since it looked up its bucket, and a tree has to follow the present n.
+    const copies = this.views.view.copiesOf(this.buckets.get(bucket.name));
     for (let i = 0; i < this.observers.length; i++)
       this.observers[i]!.changing(batch, partition, copies, internalKey, before, after, bucket);
   }

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { SEARCHES_MAX } from "../../../../src/cluster/repair/anti-entropy/factor-changes.ts";
+import { addressOf } from "../../../../src/ring/partition.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { MerkleCrashRun } from "../../../support/scenarios/merkle-crash-run.ts";
 import { settled } from "../../../support/hint-world.ts";
@@ -50,6 +51,22 @@ test("a new, empty bucket with its own n makes no node read a record, and a fill
   send("PATCH", "buckets/new", '{"n":1}');
   // Two replicas, at the beginning and at the end of the change.
   expect(sum("built") - built).toBeWithin(1, 5);
+});
+
+test("a first write that waits while its bucket gets another n enters the tree of that n", () => {
+  const cluster = new SimCluster("late write", { nodes: 3, flags: { partitions: "16" } }).form();
+  const { local, antiEntropy } = cluster.clusterOf(0);
+  const placeIn = (bucket: string) => addressOf(local.buckets.get(bucket), utf8("key"), 4);
+  cluster.request(0, "/v1/kv/old/key", { method: "PUT", body: "value" });
+  const place = placeIn("new");
+  expect(cluster.request(0, "/v1/buckets/new", { method: "PUT", body: '{"n":5}' }).status).toBe(
+    200,
+  );
+  cluster.quiesce();
+
+  const record = local.store.get(placeIn("old").internalKey)!.value.slice();
+  cluster.world.runUntil(local.data.replica.writer.write(place, undefined, record, undefined));
+  expect(antiEntropy.trees.trees()).toContainEqual({ partition: place.partition, n: 5 });
 });
 
 test("only the partitions with a record or a chunk of the bucket are rebuilt", async () => {
