@@ -16,6 +16,8 @@ import type { ClientPort } from "./client-port.ts";
 import type { Options } from "../console/option-values.ts";
 
 const LOOK_EVERY_MS = 1000;
+/** An estimate asks every node. While a new host name cannot fit, the pause between two doubles up to this. */
+const SHORTAGE_PAUSE_MS_MAX = 300_000;
 /**
  * A member that is not ready for so long may be all that is left of the cluster, so it serves the
  * data that it has.
@@ -63,7 +65,7 @@ export class Neighbour {
     const { cluster } = this.#node.inside;
     if (cluster === undefined) return;
     const { id } = cluster.local;
-    for (; ; await Bun.sleep(LOOK_EVERY_MS)) {
+    for (let pauseMs = LOOK_EVERY_MS; ; await Bun.sleep(pauseMs)) {
       const own = cluster.layouts.current.newest.members.find((member) => member.id === id);
       const { host } = this.#config;
       // A node that is about to join brings the correct name.
@@ -77,7 +79,13 @@ export class Neighbour {
           node: id,
         });
         const [shortage] = await shortagesOf(cluster.local, staged.next(this.#config.n));
-        if (shortage !== undefined) throw new HutchError("layout-conflict", shortageText(shortage));
+        if (shortage !== undefined) {
+          if (pauseMs === LOOK_EVERY_MS)
+            this.#logger.warn("host_not_told", { host, reason: shortageText(shortage) });
+          pauseMs = Math.min(2 * pauseMs, SHORTAGE_PAUSE_MS_MAX);
+          continue;
+        }
+        pauseMs = LOOK_EVERY_MS;
         if (isBusy(cluster.layouts, id)) continue;
         await cluster.layouts.stage(changes);
         await cluster.layouts.apply(cluster.layouts.current.nextVersion);
