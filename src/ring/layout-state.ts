@@ -158,6 +158,11 @@ export class LayoutState {
     return new Map(wanted.map(([node, { change }]) => [node, change]));
   }
 
+  /** When and by which member the node's change was staged or withdrawn. */
+  stampOf(node: string): ChangeStamp | undefined {
+    return this.facts.staged.get(node)?.stamp;
+  }
+
   /** The members that the staged changes declare lost. Pass them to `withLayout` together with the layout of `next`. */
   get lost(): readonly string[] {
     const { ids } = this.facts.history;

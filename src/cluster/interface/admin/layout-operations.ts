@@ -26,6 +26,7 @@ import { type LayoutChange, changedNode } from "../../../ring/staged-changes.ts"
 import type { AdminJobs, OnProgress } from "./admin-jobs.ts";
 import type { JoinAdmission } from "../../membership/layout/join-admission.ts";
 import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
+import { RecentCount } from "../../membership/layout/space-estimate.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { ClusterReport } from "./cluster-report.ts";
 import { previewOf } from "./layout-plan.ts";
@@ -52,6 +53,8 @@ export class LayoutOperations {
   readonly #jobs: AdminJobs;
   readonly #layouts: LayoutManager | undefined;
   readonly #joins: JoinAdmission | undefined;
+  /** The dashboard polls `show`. A check before a change counts anew. */
+  readonly #shownCount = new RecentCount();
   #isClosed = false;
 
   /** @param layouts undefined on a single node, whose layout cannot change */
@@ -230,11 +233,13 @@ export class LayoutOperations {
 
   async #previewOf(state: LayoutState, { next, objections }: Plan): Promise<PreviewSummary> {
     const preview = previewOf(state.newest, next, await this.#report.copyBytes());
+    // A preview has another state, and so has a `show` that a change has overtaken.
+    const recent = state === this.#node.view.state ? this.#shownCount : undefined;
     const warnings = [...(preview.warnings ?? []), ...namesakeWarnings(state)];
     return {
       ...preview,
       ...(warnings.length > 0 && { warnings }),
-      objections: [...objections, ...(await spaceObjections(this.#node, next))],
+      objections: [...objections, ...(await spaceObjections(this.#node, next, recent))],
     };
   }
 

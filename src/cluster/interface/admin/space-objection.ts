@@ -3,12 +3,17 @@ import type { Objection } from "../../../administration/reports.ts";
 import type { Layout } from "../../../ring/layout.ts";
 import {
   type EstimatingNode,
+  type RecentCount,
   shortageText,
   shortagesOf,
 } from "../../membership/layout/space-estimate.ts";
 
-export async function spaceObjections(node: EstimatingNode, next: Layout): Promise<Objection[]> {
-  const [shortage] = await shortagesOf(node, next);
+export async function spaceObjections(
+  node: EstimatingNode,
+  next: Layout,
+  recent?: RecentCount,
+): Promise<Objection[]> {
+  const [shortage] = await shortagesOf(node, next, { recent });
   if (shortage === undefined) return [];
   const remedy = shortage.kind === "silent" ? "start it" : "add a node or free disk space";
   const detail = `${shortageText(shortage)}; ${remedy} first, or pass --force`;

@@ -37,19 +37,22 @@ interface Request {
 export interface Verdict {
   /** `undefined` if no join fits. */
   readonly proposal: Proposal | undefined;
-  /** The nodes whose joins this member has staged, and now has to withdraw. */
+  /** The nodes whose staged joins this member has to withdraw. */
   readonly withdrawn: readonly NodeId[];
 }
 
 export class JoinAdmission {
   readonly #node: LocalNode;
-  /** The joins that this member has staged, or that wait here. An operator's staged join is never withdrawn. */
+  /** Later than the stamps of this member's earlier runs. */
+  readonly #startedHlc: number;
+  /** The joins that this member has staged at their nodes' request, or that wait here. */
   readonly #requests = new Map<NodeId, Request>();
   /** The result of the last `survey`. */
   #surveyed: readonly LayoutMember[] = [];
 
   constructor(node: LocalNode) {
     this.#node = node;
+    this.#startedHlc = node.tick();
   }
 
   /** Notes the request of a node whose join is not staged. Returns why it waits, or "" if it is to be staged. */
@@ -57,8 +60,7 @@ export class JoinAdmission {
     const { id } = join.member;
     this.#forgetOld();
     const obstacle = this.#requests.get(id)?.obstacle;
-    if (this.#requests.size < STAGED_MAX || this.#requests.has(id))
-      this.#requests.set(id, { join, obstacle, askedMs: this.#node.clock.monoMs() });
+    this.#remember({ join, obstacle, askedMs: this.#node.clock.monoMs() });
     return obstacle === undefined ? "" : `${obstacle.reason}; ${obstacle.remedy}`;
   }
 
@@ -133,12 +135,13 @@ export class JoinAdmission {
     return state.stage(changes, { hlc: Number.MAX_SAFE_INTEGER, node: this.#node.id });
   }
 
-  /** Returns true if this member has staged the join. */
+  /** Returns true if the join is to be withdrawn. An operator's join stays staged, unless it is an orphan. */
   #refuse(join: Join, shortage: Shortage): boolean {
     const { view, logger, clock } = this.#node;
     const { id, name } = join.member;
     const request = this.#requests.get(id);
-    if (request === undefined) return false;
+    const isOrphan = this.#isOrphan(id);
+    if (request === undefined && !isOrphan) return false;
     const force =
       join.replaces === undefined
         ? `\`hutch layout stage --node ${name} --action join\` and \`hutch layout apply --force\``
@@ -152,14 +155,30 @@ export class JoinAdmission {
       reason: shortageText(shortage),
       remedy: `${repair}, or force the join with ${force}`,
     };
-    const wasStaged = request.obstacle === undefined;
-    this.#requests.set(id, {
+    const wasStaged = isOrphan || request?.obstacle === undefined;
+    this.#remember({
       join,
       obstacle,
       askedMs: wasStaged ? clock.monoMs() : request.askedMs,
     });
     if (wasStaged) logger.warn("join_postponed", { node: name, reason: obstacle.reason });
     return wasStaged;
+  }
+
+  /**
+   * Only the member that has staged a join knows whether an operator asked for it. If that member is down or has
+   * restarted, the join counts as automatic, because it would otherwise stay staged for ever.
+   */
+  #isOrphan(node: NodeId): boolean {
+    const { view, id } = this.#node;
+    const stamp = view.state.stampOf(node);
+    if (stamp === undefined || !view.state.staged.has(node)) return false;
+    return stamp.node === id ? stamp.hlc < this.#startedHlc : !view.isUp(stamp.node);
+  }
+
+  #remember(request: Request): void {
+    const { id } = request.join.member;
+    if (this.#requests.size < STAGED_MAX || this.#requests.has(id)) this.#requests.set(id, request);
   }
 
   #staged(): Join[] {

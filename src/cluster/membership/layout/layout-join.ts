@@ -35,6 +35,8 @@ const FORMAT = 1;
 const SETTLE_INTERVALS = 5;
 /** A member lets this many of its delays pass before it applies joins in place of the aggregator. */
 const DEFERRALS_MAX = 3;
+/** An estimate asks every node. While it refuses the same joins, the pause before the next one doubles up to this. */
+const REFUSAL_PAUSE_MS_MAX = 60_000;
 const ASK_EVERY_MS = 1000;
 const ASK_TIMEOUT_MS = 3000;
 /** A node whose join waits logs the reason this often. */
@@ -51,6 +53,14 @@ export const newcomer = {
 const QUESTION = struct({ isApplied: flag, ...newcomer });
 export const JOIN: Message<ValueOf<typeof QUESTION>> = message(QUESTION, FORMAT);
 
+/** The last verdict, if no join fitted. */
+interface Refusal {
+  /** The layout state and the joins that were judged. */
+  readonly subject: string;
+  readonly pauseMs: number;
+  readonly untilMs: number;
+}
+
 export class LayoutJoin {
   readonly admission: JoinAdmission;
   private readonly node: LocalNode;
@@ -61,6 +71,7 @@ export class LayoutJoin {
   private readonly firstMembers: ReadonlySet<NodeId>;
   /** When this node last logged that its join waits; `undefined` unless that was the last response. */
   private warnedMs: number | undefined;
+  private refusal: Refusal | undefined;
   private isApplying = false;
   private deferrals = 0;
   private isStopped = false;
@@ -236,10 +247,15 @@ export class LayoutJoin {
 
   private async apply(joins: readonly Join[]): Promise<void> {
     const { layouts, admission } = this;
-    const { nextVersion } = layouts.current;
+    const { nextVersion, hash } = layouts.current;
+    const subject = [hash, ...joins.map(({ member }) => member.id)].join();
+    const last = this.refusal?.subject === subject ? this.refusal : undefined;
+    if (last !== undefined && this.node.clock.monoMs() < last.untilMs) return;
     this.isApplying = true;
     try {
       const { proposal, withdrawn } = await admission.judge(joins);
+      const isSettled = proposal === undefined && withdrawn.length === 0;
+      this.refusal = isSettled ? this.refusalAfter(last, subject) : undefined;
       if (this.isStopped || layouts.current.nextVersion !== nextVersion) return;
       if (withdrawn.length > 0)
         await layouts.stage(withdrawn.map((node) => ({ kind: "none", node })));
@@ -252,6 +268,13 @@ export class LayoutJoin {
     } finally {
       this.isApplying = false;
     }
+  }
+
+  private refusalAfter(last: Refusal | undefined, subject: string): Refusal {
+    const { clock, config } = this.node;
+    const firstMs = SETTLE_INTERVALS * config.gossipIntervalMs;
+    const pauseMs = Math.min(last === undefined ? firstMs : 2 * last.pauseMs, REFUSAL_PAUSE_MS_MAX);
+    return { subject, pauseMs, untilMs: clock.monoMs() + pauseMs };
   }
 
   private defers(): boolean {

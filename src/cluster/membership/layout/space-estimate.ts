@@ -33,6 +33,9 @@ import { type DiskUse, OUTAGE_REPORT, diskUseOf } from "./removal-conditions.ts"
 export type EstimatingNode = NodeWith<"view" | "store" | "cluster" | "clock" | "logger">;
 
 const REPORT_TIMEOUT_MS = 1000;
+/** A `RecentCount` is used for this long, unless the stored bytes change by more than the share. */
+const RECENT_COUNT_MS_MAX = 15_000;
+const RECENT_DRIFT_SHARE_MAX = 0.01;
 
 /** A node that cannot take its new replicas. */
 export type Shortage = { readonly node: NodeId; readonly name: string } & (
@@ -46,10 +49,40 @@ export interface EstimateOptions {
   readonly margin?: number;
   /** The nodes' reports, if the caller has them already. */
   readonly disks?: Disks;
+  /** For a caller that polls the estimate of the staged changes. The nodes' spare bytes are always fresh. */
+  readonly recent?: RecentCount | undefined;
+}
+
+/** Shares the costly third step among the estimates of one layout state. */
+export class RecentCount {
+  #stateHash = -1;
+  #allBytes = 0;
+  #untilMs = 0;
+  #traffic: Promise<Traffic> | undefined;
+
+  trafficOf(
+    node: EstimatingNode,
+    stateHash: number,
+    movements: readonly Movement[],
+    disks: Disks,
+  ): Promise<Traffic> {
+    const nowMs = node.clock.monoMs();
+    const allBytes = allBytesIn(node.view, disks);
+    const isSame =
+      stateHash === this.#stateHash &&
+      Math.abs(allBytes - this.#allBytes) <= RECENT_DRIFT_SHARE_MAX * allBytes;
+    if (this.#traffic !== undefined && isSame && nowMs < this.#untilMs) return this.#traffic;
+    this.#stateHash = stateHash;
+    this.#allBytes = allBytes;
+    this.#untilMs = nowMs + RECENT_COUNT_MS_MAX;
+    this.#traffic = trafficOf(node, movements, disks);
+    return this.#traffic;
+  }
 }
 
 type Disks = ReadonlyMap<NodeId, DiskUse>;
 type BytesByNode = ReadonlyMap<NodeId, number>;
+type Traffic = Record<"incoming" | "outgoing", BytesByNode>;
 
 /** The buckets that have the same replicas before and after the change. */
 interface Movement {
@@ -68,9 +101,10 @@ interface Movement {
 export async function shortagesOf(
   node: EstimatingNode,
   next: Layout,
-  { margin = 1, disks: known }: EstimateOptions = {},
+  { margin = 1, disks: known, recent }: EstimateOptions = {},
 ): Promise<Shortage[]> {
   const { view } = node;
+  const { state } = view;
   const movements = movementsTo(node, next);
   const joining = next.members.filter(({ id }) => !view.planned.has(id));
   const gaining = new Set(movements.flatMap(({ gained }) => [...gained.keys()]));
@@ -85,7 +119,8 @@ export async function shortagesOf(
   const allBytes = allBytesIn(view, disks);
   if ([...gaining].every((id) => spareOf(id) >= margin * allBytes)) return silent;
 
-  const { incoming, outgoing } = await trafficOf(node, movements, disks);
+  const { incoming, outgoing } = await (recent?.trafficOf(node, state.hash, movements, disks) ??
+    trafficOf(node, movements, disks));
   const full = next.members.flatMap(({ id, name }): Shortage[] => {
     const [bytes, spareBytes] = [incoming.get(id) ?? 0, spareOf(id)];
     // A join is the remedy for a full node, so a member that it relieves does not prevent it.
