@@ -81,7 +81,10 @@ describe("buckets", () => {
       const answer = await json("PATCH", "/v1/buckets/refused", reserved);
       expectProblem(answer, 501, "not-implemented");
     }
-    expect((await call("GET", "/v1/buckets/refused")).json).toEqual(before);
+    expect((await call("GET", "/v1/buckets/refused")).json).toEqual({
+      ...before,
+      size: { ...before.size, ageMs: expect.any(Number) },
+    });
     expectProblem(await json("PUT", "/v1/buckets/REFUSED", {}), 400, "bad-bucket");
   });
 

@@ -38,6 +38,12 @@ test.each([
       .result.filter((member: string) => !inDoubt.includes(member))
       .toSorted();
   for (const side of sides) expect(members(side)).toEqual(wanted.toSorted());
+  // A last write whose outcome is unknown crosses the link only with the next comparison.
+  const stateAt = (side: SimCluster) => side.stateOf(0, SHOP, command).join();
+  for (let second = 0; stateAt(sides[0]!) !== stateAt(sides[1]!); second++) {
+    expect([inDoubt.length > 0, second < 30]).toEqual([true, true]);
+    world.run(1000);
+  }
   expect(run(sides[0]!, "EXPIRE", command, "600")).toEqual({ result: 1 });
   world.run(2000);
   expect(all.get(sides[1]!, command).status).toBe(200);

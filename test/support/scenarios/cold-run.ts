@@ -28,7 +28,8 @@ const VISIBLE_READS: Flags = { readMode: "read", blockCacheBytes: "0" };
 const SMALL_BLOCKS: Flags = { blockBytes: "512", blobValueBytes: "2KiB" };
 const TABLE_OR_BLOB = /\.(?:sst|blob)$/;
 /** Jobs run on other threads, which may block. */
-const JOB_FRAME = /storage\/(?:compaction\/|memory\/flush-memtable)/;
+const JOB_FRAME =
+  /storage\/(?:compaction\/|memory\/flush-memtable|reclaim\/sample-job|scrub\/verify-)/;
 
 const valueOf = (at: number): string => `${at}/`.padEnd(200, "v");
 const keyOf = (at: number): string => `k${String(at).padStart(2, "0")}`;
