@@ -104,7 +104,10 @@ async function watchExpiries({ targets }: Cluster): Promise<() => string> {
   };
 }
 
-async function samplesOf(name: Name, cluster: Cluster, hasEvents: boolean): Promise<Sample[]> {
+/** @param checkoutAt 0 for this version, 1 for the base */
+async function samplesOf(name: Name, cluster: Cluster, checkoutAt: number): Promise<Sample[]> {
+  const version = checkoutAt === 0 ? "this version" : options.base;
+  const hasEvents = options["expiry-events"] && checkoutAt === 0;
   const endWatch = hasEvents ? await watchExpiries(cluster) : undefined;
   const { ttl, dueSeconds, valueBytes, nodesUp, load: shape } = WORKLOADS[name];
   if (nodesUp < 3) await cluster.kill(2);
@@ -136,7 +139,8 @@ async function samplesOf(name: Name, cluster: Cluster, hasEvents: boolean): Prom
   if (endWatch !== undefined) console.log(`${name}: ${endWatch()}`);
   await load.stop();
   await cluster.stop();
-  if (load.tally.failed > 0) console.log(`${name}: writes failed${load.tally.problemText()}`);
+  if (load.tally.failed > 0)
+    console.log(`${name}: writes to ${version} failed${load.tally.problemText()}`);
   return samples;
 }
 
@@ -176,7 +180,6 @@ for (const name of names)
   if (!(name in WORKLOADS))
     refuse(`No workload "${name}": there are ${Object.keys(WORKLOADS).join(", ")}`);
 const checkouts = [CHECKOUT, await directoryOf(options.base)];
-const hasEvents = (checkoutAt: number): boolean => options["expiry-events"] && checkoutAt === 0;
 const start = (name: Name, checkout: string): Promise<Cluster> =>
   startHutchCluster(3, WORKLOADS[name].flags.split(" "), checkout);
 
@@ -186,16 +189,13 @@ for (const name of names.filter((each) => each !== "sessions"))
   light.push([name, [await start(name, checkouts[0]!), await start(name, checkouts[1]!)]]);
 await Promise.all(
   light.map(async ([name, clusters]) =>
-    print(
-      name,
-      await Promise.all(clusters.map((cluster, at) => samplesOf(name, cluster, hasEvents(at)))),
-    ),
+    print(name, await Promise.all(clusters.map((cluster, at) => samplesOf(name, cluster, at)))),
   ),
 );
 if (names.includes("sessions")) {
   const both: Sample[][] = [];
   for (const [at, checkout] of checkouts.entries())
-    both.push(await samplesOf("sessions", await start("sessions", checkout), hasEvents(at)));
+    both.push(await samplesOf("sessions", await start("sessions", checkout), at));
   print("sessions", both);
 }
 process.exit();
