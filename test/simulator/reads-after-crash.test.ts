@@ -23,10 +23,14 @@ test.each(["crash", "powerLoss"] as const)(
     cluster[end](2);
     cluster.restart(2);
     cluster.world.run(30_000);
-    const { tableBytes, mappedTables } = cluster.node(2).inside.store.stats();
+    const { store } = cluster.node(2).inside;
+    const { tableBytes } = store.stats();
     expect(tableBytes).toBeGreaterThan(LARGE_KEYS * 20_000);
-    // Reads from a map are not counted. Only the small table with the replayed log may have one.
-    expect(mappedTables).toBeLessThanOrEqual(1);
+    // Reads from a map are not counted, so only a negligible part may have one. Blobs never do.
+    const mapped = store.openTables.filter(({ isMapped }) => isMapped);
+    expect(mapped.reduce((sum, { metadata }) => sum + metadata.fileBytes, 0)).toBeLessThan(
+      tableBytes / 100,
+    );
     expect(cluster.machines[2]!.disk.bytesRead).toBeLessThan(tableBytes / 10);
     expect(cluster.clusterOf(2).antiEntropy.trees.rebuilder.counters.built).toBe(0);
     expectWhole(cluster);

@@ -624,7 +624,10 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
       .getByText("a node was down")
       .waitFor();
     await late.page.locator(".fact", { hasText: "Repair" }).getByText("incomplete").waitFor();
-    expect(await late.page.locator("tr", { hasText: "n3" }).getByText("–").count()).toBe(3);
+    // One reading of both, because the column of dead bytes comes and goes.
+    const table = await late.page.locator("table", { hasText: "Data on disk" }).innerText();
+    const row = table.slice(table.lastIndexOf("n3"));
+    expect(row.match(/–/g)).toHaveLength(table.includes("Dead bytes") ? 4 : 3);
     const { stdout } = await hutch(["repair", "--show", "--url", cluster.url(0)]);
     expect(stdout).toContain("incomplete  the replicas on 1 down node");
     await late.page.goto(`${cluster.url(0)}/ui#/repair`);

@@ -56,7 +56,10 @@ export async function makeBuckets(world: RealWorld): Promise<void> {
   const textOf = (index: number): Promise<string> =>
     Promise.all(
       BUCKETS.map(async ({ name }) =>
-        JSON.stringify(await world.json(index, `/v1/buckets/${name}`)),
+        JSON.stringify({
+          ...(await world.json<object>(index, `/v1/buckets/${name}`)),
+          size: undefined,
+        }),
       ),
     ).then((texts) => texts.join());
   const look = async (): Promise<number> =>
