@@ -3198,6 +3198,7 @@ var CALLBACK_MS_MAX = 1000;
 var CALLBACK_ALONE_MS_MAX = 1e4;
 var BEAT_MS = 20;
 var DROPPED_MS = 1000;
+var FORGOTTEN_MS = 60000;
 
 class WriteOrder {
   platform;
@@ -3209,7 +3210,7 @@ class WriteOrder {
   }
   async run(places, commutes, write) {
     if (this.mayDrop)
-      this.removeDropped(this.lines.values().next().value);
+      this.removeDropped(this.lines.values().next().value, FORGOTTEN_MS);
     const turn = new Turn(this, places, commutes);
     try {
       return await write(turn);
@@ -3217,9 +3218,9 @@ class WriteOrder {
       turn.leave();
     }
   }
-  removeDropped(line) {
+  removeDropped(line, silentMs) {
     for (const turn of line?.first.turns ?? [])
-      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS)
+      if (this.platform.nowMs() - turn.beatMs > silentMs)
         turn.leave(true);
   }
 }
@@ -3290,10 +3291,13 @@ class Turn {
     await clock.wait((resolve) => {
       if (!order.mayDrop)
         this.#begin = resolve;
+      let checkedMs = -Infinity;
       const check = () => {
-        if (order.mayDrop)
+        const wasBlocked = order.platform.nowMs() - checkedMs > DROPPED_MS / 4;
+        checkedMs = order.platform.nowMs();
+        if (order.mayDrop && !wasBlocked)
           for (const line of lines)
-            order.removeDropped(line);
+            order.removeDropped(line, DROPPED_MS);
         if (this.#behindCount === 0)
           resolve();
         this.moved(movedMs());

@@ -58,6 +58,27 @@ test("a slow callback keeps its place before the writes that were waiting", asyn
   expect(bodies()).toEqual(["1", "2"]);
 });
 
+test("on Workers, a blocked event loop lets no write pass one that is under way", async () => {
+  const { world, pause } = clientOf(0);
+  let blockedMs = 0;
+  const nowMs = () => world.platform.nowMs() + blockedMs;
+  // The heartbeats are overdue after the block, and ring before the next poll but one.
+  const alarm = (ms: number, ring: () => void) => world.platform.alarm(ms > 5 ? 4 : ms, ring);
+  const order = new WriteOrder({ ...world.platform, nowMs, alarm }, true);
+  const ended: string[] = [];
+  const write = (name: string, forMs: number) =>
+    order.run(["k"], false, async (turn) => {
+      await turn.reached(10_000, undefined);
+      await pause(forMs);
+      ended.push(name);
+    });
+  const writes = [write("first", 100), write("second", 0)];
+  await world.run(pause(9));
+  blockedMs = 2000;
+  await world.run(Promise.all([...writes, write("third", 0)]));
+  expect(ended).toEqual(["first", "second", "third"]);
+});
+
 test("on Workers, a write waits for a slow one, and passes one that was dropped with its request", async () => {
   const { world, pause } = clientOf(0);
   let isDropping = true;

@@ -19,6 +19,8 @@ const CALLBACK_ALONE_MS_MAX = 10_000;
 const BEAT_MS = 20;
 /** A turn without a heartbeat for this long was dropped with its Worker's request, and its outcome is unknown. */
 const DROPPED_MS = 1000;
+/** The same for a turn that no write waits for. It outlasts any block of the event loop, which stops heartbeats too. */
+const FORGOTTEN_MS = 60_000;
 
 /** Writes that may run at the same time. */
 interface Group {
@@ -56,7 +58,7 @@ export class WriteOrder {
     write: (turn: Turn) => Promise<Result>,
   ): Promise<Result> {
     // Without this, a dropped write of a key that is never written again would stay.
-    if (this.mayDrop) this.removeDropped(this.lines.values().next().value);
+    if (this.mayDrop) this.removeDropped(this.lines.values().next().value, FORGOTTEN_MS);
     const turn = new Turn(this, places, commutes);
     try {
       return await write(turn);
@@ -65,9 +67,9 @@ export class WriteOrder {
     }
   }
 
-  removeDropped(line: Line | undefined): void {
+  removeDropped(line: Line | undefined, silentMs: number): void {
     for (const turn of line?.first.turns ?? [])
-      if (this.platform.nowMs() - turn.beatMs > DROPPED_MS) turn.leave(true);
+      if (this.platform.nowMs() - turn.beatMs > silentMs) turn.leave(true);
   }
 }
 
@@ -151,8 +153,13 @@ export class Turn {
     await clock.wait<void>((resolve) => {
       // A Worker's request must not be resumed by another one, so it polls.
       if (!order.mayDrop) this.#begin = resolve;
+      let checkedMs = -Infinity;
       const check = (): number => {
-        if (order.mayDrop) for (const line of lines) order.removeDropped(line);
+        // After a block of the event loop, the heartbeats that it has delayed must ring first.
+        const wasBlocked = order.platform.nowMs() - checkedMs > DROPPED_MS / 4;
+        checkedMs = order.platform.nowMs();
+        if (order.mayDrop && !wasBlocked)
+          for (const line of lines) order.removeDropped(line, DROPPED_MS);
         if (this.#behindCount === 0) resolve();
         this.moved(movedMs());
         return Math.min(leftMs(), order.mayDrop ? BEAT_MS / 4 : timeoutMs / 4);

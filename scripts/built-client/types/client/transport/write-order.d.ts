@@ -25,7 +25,7 @@ export declare class WriteOrder {
 	constructor(platform: Platform, mayDrop: boolean);
 	/** @param commutes the write need not wait for other writes that commute */
 	run<Result>(places: Iterable<string>, commutes: boolean, write: (turn: Turn) => Promise<Result>): Promise<Result>;
-	removeDropped(line: Line | undefined): void;
+	removeDropped(line: Line | undefined, silentMs: number): void;
 }
 export declare class Turn {
 	#private;
