@@ -56,7 +56,9 @@ test("a restore of the newest point leads to the earlier ones", async () => {
     /--at TIME.*snapshot ls/s,
   );
   expect((await restore("--key", "users/bob", "--undelete")).stderr).toContain("Write 1 key");
-  expect(expectExit(await restore("--bucket", "locks"), 64).stderr).toContain("--at TIME");
+  expect(expectExit(await restore("--bucket", "locks"), 64).stderr).toMatch(
+    /--bucket locks.* --at \d{4}-|--at \d{4}-.*--bucket locks/,
+  );
 });
 
 test("--exact names the buckets that it changes, and those that the backup lacks", async () => {
