@@ -66,7 +66,9 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), "hutch-dashboard-"));
     [cluster, browser] = await Promise.all([
-      ClusterProcess.start(3, directory, { args: ["--partitions", PARTITIONS] }),
+      ClusterProcess.start(3, directory, {
+        args: ["--partitions", PARTITIONS, "--request-timeout", "8s"],
+      }),
       startBrowser(),
     ]);
     await untilAllUp(cluster);

@@ -14,7 +14,9 @@ const directory = mkdtempSync(join(tmpdir(), "hutch-redis-"));
 let cluster: ClusterProcess;
 let clients: Redis[];
 beforeAll(async () => {
-  cluster = await ClusterProcess.start(3, directory, { args: ["--partitions", "16"] });
+  cluster = await ClusterProcess.start(3, directory, {
+    args: ["--partitions", "16", "--request-timeout", "8s"],
+  });
   await untilAllUp(cluster);
   clients = cluster.urls.map((url) => new Redis({ url: `${url}/redis/app`, token: "local" }));
 });
