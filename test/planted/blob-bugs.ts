@@ -18,13 +18,14 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
   }),
   bug("shrunk-values-uncounted", "The tombstone of a large value counts as any other put.", 3, {
     file: "storage/reclaim/table-sample.ts",
-    find: "DELETED_SHARE_MAX = 1 / 4",
-    replace: "DELETED_SHARE_MAX = 0",
+    find: "if (newerBytes === undefined) {",
+    replace: "if (newerBytes !== 0) {",
   }),
   bug("restart-forgets-shrunk-values", "A starting store assumes that no value is hidden.", 4, {
     file: "storage/reclaim/table-sample.ts",
-    find: "this.#tables = tables;",
-    replace: "this.#tables = tables;\n    this.#sampledLevels = tables.manifest.state.levels;",
+    find: "const query = pointsIn(",
+    replace:
+      "if (table.createdMs < (this.firstMs ??= this.#tables.ports.clock.wallMs())) continue;\nconst query = pointsIn(",
   }),
   bug("small-blobs-pile-up", "Compaction never joins small blobs.", 5, {
     file: "storage/compaction/compactor.ts",
@@ -51,9 +52,9 @@ export const BLOB_BUGS: readonly PlantedBug[] = [
     find: "spanMs < REST_MS",
     replace: "true",
   }),
-  bug("sample-ignores-memtables", "Only flushed entries count as hiding older ones.", 8, {
+  bug("sample-ignores-blobs", "Only the files of the tables are sampled.", 8, {
     file: "storage/reclaim/table-sample.ts",
-    find: "unflushed ?? flushed",
-    replace: "flushed",
+    find: "draw(dataBytesOf(metadata) - fileBytes)",
+    replace: "[]",
   }),
 ];
