@@ -70,8 +70,8 @@ test("soak: the application reads back its writes from three nodes", () =>
       "application",
       "--rate",
       "200",
-      // Three cold nodes on two slow cores can miss the default timeout.
-      "--flags=--request-timeout 8s",
+      // Three cold nodes on two slow cores can miss both default timeouts.
+      "--flags=--request-timeout 8s --replica-timeout 8s",
     );
     expect(problems).toEqual({});
     expect(readBack?.losses).toEqual([]);

@@ -23,8 +23,8 @@ import type { Consistency } from "../../../quorum/consistency.ts";
 import type { WaitObserver } from "../../../quorum/operation.ts";
 import { levelConsistency, neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import { ReadQuorum } from "../../../quorum/read-quorum.ts";
-import { readTimeout, type Expiring } from "../../peers/pacing/deadlines.ts";
-import { sessionUnsatisfied, unavailable } from "../request/errors.ts";
+import type { Expiring } from "../../peers/pacing/deadlines.ts";
+import { repliesTimedOut, sessionUnsatisfied, unavailable } from "../request/errors.ts";
 import { timeoutForReading } from "../../peers/transfer-time.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
@@ -355,8 +355,14 @@ export class ReadOperation implements Expiring {
         "absence-unproven",
         "Cannot tell whether the key is absent: too few replicas that have all of the partition responded",
       );
-    if (this.hasTimeout) return readTimeout(this.options.timeoutMs);
+    if (this.hasTimeout) return this.timedOut();
     return unavailable("read", this.quorum.ok, r);
+  }
+
+  private timedOut(): HutchError {
+    const { consistency, timeoutMs, deadlineMonoMs } = this.options;
+    const leftMs = Math.max(0, deadlineMonoMs - this.node.clock.monoMs());
+    return repliesTimedOut(this.quorum.ok, consistency.r, timeoutMs - leftMs);
   }
 
   /** Read repair: no client sees a state that the next read might not find. */
@@ -456,8 +462,8 @@ export class ReadOperation implements Expiring {
   }
 
   expire(): void {
-    const { deadlineMonoMs, timeoutMs } = this.options;
-    if (this.deadlineMonoMs === deadlineMonoMs) return this.reject(readTimeout(timeoutMs));
+    const { deadlineMonoMs } = this.options;
+    if (this.deadlineMonoMs === deadlineMonoMs) return this.reject(this.timedOut());
     // Few reads last until the first alarm, so only they compute the time of their hedge.
     const hedgeMs = this.startedMs + this.hedgeAfterMs();
     const isDue = this.node.clock.monoMs() >= hedgeMs;

@@ -23,6 +23,14 @@ export function unavailable(what: "read" | "write", reachable: number, needed: n
   );
 }
 
+/** @param waitedMs less than the request's timeout if `replica-timeout` has passed for each remaining replica */
+export function repliesTimedOut(ok: number, required: number, waitedMs: number): HutchError {
+  return new HutchError(
+    "read-timeout",
+    `Cannot read: ${ok} of ${required} required replicas responded within ${Math.round(waitedMs)} ms`,
+  );
+}
+
 /** The write was sent, and too few replicas acknowledged it. Pending replicas count as timed out. */
 export function writeIndeterminate(
   quorum: WriteQuorum,

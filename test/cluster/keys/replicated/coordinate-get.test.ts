@@ -239,7 +239,12 @@ test("a peer that never answers costs a hedge, not the read", () => {
 test("two that never answer are 504 read-timeout", () => {
   const [a, b, c] = start(3);
   for (const node of [b, c]) node.fault = "lost";
-  expect(codeOf(() => a.get("k"))).toBe("read-timeout");
+  const startMs = cluster.nowMs;
+  const { code, message } = errorOf(() => a.get("k"));
+  expect(code).toBe("read-timeout");
+  // The read ends with `replica-timeout`, long before its own.
+  const [, waitedMs] = /1 of 2 required replicas responded within (\d+) ms/.exec(message)!;
+  expect(Number(waitedMs)).toBeCloseTo(cluster.nowMs - startMs, -1);
 });
 
 test("a hedge goes out after the slowest peer's p95 and never before 5 ms", () => {
