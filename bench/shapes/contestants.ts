@@ -83,13 +83,13 @@ export abstract class Contestant {
   }
 }
 
-/** Repeats a step of the set-up while the cluster sheds it, or its links are not up yet. */
+/** Repeats a step of the set-up while the cluster sheds it, is too busy to respond in time, or has no links yet. */
 async function insist(step: () => Promise<unknown>): Promise<void> {
   const isDone = (): Promise<boolean> =>
     step().then(
       () => true,
       (error) =>
-        /overloaded|indeterminate/.test(messageOf(error)) ? false : Promise.reject(error),
+        /overloaded|indeterminate|read-timeout/.test(messageOf(error)) ? false : Promise.reject(error),
     );
   await until("the cluster accepts the data", isDone, Boolean, WAIT_MS_MAX);
 }
