@@ -362,7 +362,7 @@ export class ReadOperation implements Expiring {
   private timedOut(): HutchError {
     const { consistency, timeoutMs, deadlineMonoMs } = this.options;
     const leftMs = Math.max(0, deadlineMonoMs - this.node.clock.monoMs());
-    return repliesTimedOut(this.quorum.ok, consistency.r, timeoutMs - leftMs);
+    return repliesTimedOut(this.quorum, consistency.r, timeoutMs - leftMs);
   }
 
   /** Read repair: no client sees a state that the next read might not find. */

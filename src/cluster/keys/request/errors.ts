@@ -1,5 +1,6 @@
 /** The errors of a request that did not get through. */
 import { HutchError } from "../../../base/errors.ts";
+import type { ReadQuorum } from "../../../quorum/read-quorum.ts";
 import type { Ack, WriteQuorum } from "../../../quorum/write-quorum.ts";
 
 export function sessionUnsatisfied(): HutchError {
@@ -24,10 +25,18 @@ export function unavailable(what: "read" | "write", reachable: number, needed: n
 }
 
 /** @param waitedMs less than the request's timeout if `replica-timeout` has passed for each remaining replica */
-export function repliesTimedOut(ok: number, required: number, waitedMs: number): HutchError {
+export function repliesTimedOut(
+  quorum: ReadQuorum,
+  required: number,
+  waitedMs: number,
+): HutchError {
+  const who =
+    quorum.state === "reached"
+      ? "no replica with the session's versions"
+      : `${quorum.ok} of ${required} required replicas`;
   return new HutchError(
     "read-timeout",
-    `Cannot read: ${ok} of ${required} required replicas responded within ${Math.round(waitedMs)} ms`,
+    `Cannot read: ${who} responded within ${Math.round(waitedMs)} ms`,
   );
 }
 
