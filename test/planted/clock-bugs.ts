@@ -160,7 +160,7 @@ export const CLOCKS: readonly PlantedBug[] = [
   ]),
   bug("deletion-starts-at-own-clock", "A deletion by prefix does not read the other clocks.", [
     COMMON,
-    "  await exchange(node, node.tick());\n",
+    "  if (!(await exchange(node, node.tick()))) await node.clock.sleep(DRIFT_WARN_MS + 1);\n",
     "",
   ]),
   bug("deletion-start-not-stored", "A member adopts the start of a deletion only in memory.", [
