@@ -113,13 +113,14 @@ export class Horizon {
   }
 
   /**
-   * A write before this time had reached all replicas when the store was at `sequence`. A node that knew no horizon
-   * then, such as a new one, assumes that of the writes that were older than `gc-delay` at its start.
+   * A write before this time had reached all replicas when the store was at `sequence`. A new node that knew no
+   * horizon then assumes that of the writes that were older than `gc-delay` at its start. Any other assumes nothing.
    */
   reachedMsAt(sequence: number): number {
     if (!this.isAwaited) return Infinity;
     const then = this.#past.find(({ untilSequence }) => sequence < untilSequence) ?? this.times;
-    return then.writesMs || this.#unknownUntilMs - this.#parts.config.gcDelayMs;
+    const { store, config } = this.#parts;
+    return then.writesMs || (store.isNew ? this.#unknownUntilMs - config.gcDelayMs : 0);
   }
 
   /** A removal before this time may be forgotten: it is older than `gc-delay`, and so is all that competed with it. */
