@@ -10,6 +10,7 @@
  * One differing entry costs about 1 KB. A node of an older version knows only step 4, and sends its whole table.
  */
 import type { Mechanism } from "./mechanism.ts";
+import { Routine } from "../../peers/pacing/routine.ts";
 import { type Topics, ask, isExpected } from "../../peers/topics.ts";
 import { HutchError, messageOf } from "../../../base/errors.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -30,8 +31,9 @@ import {
 } from "../buckets/table-messages.ts";
 import type { NodeWith } from "./local-node.ts";
 
-type NodeParts = NodeWith<"logger" | "cluster" | "buckets" | "view">;
+type NodeParts = NodeWith<"clock" | "logger" | "cluster" | "buckets" | "view">;
 
+const FIRST_FETCH_RETRY_MS = 100;
 const EXCHANGE_TIMEOUT_MS = 2000;
 /** How long a change of properties waits for the others; slower nodes learn of it from gossip. */
 const SPREAD_TIMEOUT_MS = 500;
@@ -44,9 +46,30 @@ export class BucketExchange implements Mechanism {
   private readonly node: NodeParts;
   /** The nodes with which an exchange is in progress. */
   private readonly inProgress = new Set<NodeId>();
+  private readonly firstFetch: Routine;
 
   constructor(node: NodeParts) {
     this.node = node;
+    this.firstFetch = new Routine(node.clock, FIRST_FETCH_RETRY_MS, () => this.fetchFirst());
+  }
+
+  start(): void {
+    if (this.node.buckets.isUnfetched) void this.firstFetch.run();
+  }
+
+  stop(): void {
+    this.firstFetch.stop();
+  }
+
+  /** A new node refuses requests until this has succeeded. */
+  private async fetchFirst(): Promise<void> {
+    const { buckets, logger } = this.node;
+    try {
+      if (buckets.isUnfetched) await this.learnFromOne();
+      this.firstFetch.stop();
+    } catch (thrown) {
+      logger.debug("exchange_failed", { topic: "buckets", reason: messageOf(thrown) });
+    }
   }
 
   /** The body of the reply. Throws `DecodeError`, `bad-property`. */
@@ -134,12 +157,21 @@ export class BucketExchange implements Mechanism {
 
   /** Exchanges the table with any one node. Rejects if none responds. */
   async learnFromOne(): Promise<void> {
-    if (this.node.view.others.length === 0) return;
+    const { buckets, view } = this.node;
+    // Another new node may have no table either.
+    const sources = buckets.isUnfetched
+      ? view.readLayout.members.map(({ id }) => id).filter((id) => id !== view.self)
+      : view.others;
+    if (sources.length > 0) await this.exchangeWithAny(sources.filter((id) => view.isUp(id)));
+    buckets.isUnfetched = false;
+  }
+
+  private async exchangeWithAny(nodes: readonly NodeId[]): Promise<void> {
     let failure: unknown = new HutchError(
       "unavailable",
       "Cannot fetch the buckets: no other node is up",
     );
-    for (const node of this.others)
+    for (const node of nodes)
       try {
         await this.exchange(node);
         return;

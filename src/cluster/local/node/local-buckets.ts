@@ -24,6 +24,8 @@ export class LocalBuckets extends Buckets {
   readonly floors: BucketFloors;
   /** Throws while a member may not know grouped buckets. The node sets it, because members come after buckets. */
   expectGroups: (name: string) => void = () => undefined;
+  /** A node that starts outside the layout has no table yet, and would take every bucket for an ordinary one. */
+  isUnfetched: boolean;
   readonly #views: ViewHolder;
   readonly #partitionBits: number;
 
@@ -37,13 +39,15 @@ export class LocalBuckets extends Buckets {
     this.fences = new BucketFences(store);
     this.floors = new BucketFloors(store);
     this.#views = views;
+    const { self, readLayout } = views.view;
+    this.isUnfetched = readLayout.members.every(({ id }) => id !== self);
     this.#partitionBits = partitionBitsOf(identity.q);
   }
 
   /**
-   * The bucket for a request. Throws if damage has destroyed its entry, so that the client can ask another node until
-   * the entry is fetched. It also throws if a later version has set a property that this one does not know, because
-   * this node would then behave differently from the others.
+   * The bucket for a request. Throws if the node is new or damage has destroyed the entry, so that the client can ask
+   * another node until the entry is fetched. It also throws if a later version has set a property that this one does
+   * not know, because this node would then behave differently from the others.
    */
   served(name: string): Bucket {
     const bucket = this.#readable(name);
@@ -56,6 +60,11 @@ export class LocalBuckets extends Buckets {
   }
 
   #readable(name: string): Bucket {
+    if (this.isUnfetched)
+      throw new HutchError(
+        "unavailable",
+        `Cannot use bucket "${name}" yet: this new node is still fetching the buckets from the others`,
+      );
     try {
       return this.get(name);
     } catch (thrown) {
