@@ -3,6 +3,7 @@
  * simulation.
  */
 import type { Metrics } from "../base/telemetry/metrics.ts";
+import type { NodeParameters } from "../cluster/local/node/node-parameters.ts";
 import type { Access } from "../http/gate/access.ts";
 import type { AuditSink } from "../http/gate/audit.ts";
 import type { LoadMeter } from "../ports/load-meter.ts";
@@ -37,6 +38,8 @@ export interface NodePorts extends StorePorts {
   readonly onSeedsMissing?: () => void;
   /** Records administrative actions and refused requests, in addition to the log. */
   readonly auditSink?: AuditSink;
+  /** Only a simulation changes these. */
+  readonly parameters?: Partial<NodeParameters>;
   /** Defines the metrics that are measured outside the node. */
   readonly defineMetrics?: (metrics: Metrics) => void;
   /**

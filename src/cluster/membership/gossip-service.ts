@@ -24,7 +24,6 @@ import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
-import { VERSIONS } from "../peers/peer-protocol.ts";
 import { ask, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../local/view/cluster-view.ts";
 import { BrokenLinks } from "../peers/health/broken-links.ts";
@@ -64,7 +63,7 @@ export class GossipService {
     const { random } = node.ports;
     const { state } = view;
     const { record } = view.members.get(id)!; // the first view has this node in it
-    const self = { ...record, version: firstRecordVersion(VERSIONS.max) };
+    const self = { ...record, version: firstRecordVersion(node.parameters.announcedVersion) };
     const { clusterId } = identity;
     const { gossipIntervalMs: intervalMs } = config;
     const times = { nowMs: clock.monoMs(), wallMs: node.time.trusted.wallMs() };

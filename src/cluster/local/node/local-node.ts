@@ -29,6 +29,7 @@ import { LocalBuckets } from "./local-buckets.ts";
 import { LocalData } from "./local-data.ts";
 import type { NodeConfig, NodeDirectory, NodeIdentity } from "./node-config.ts";
 import { warnOfMangledName } from "./mangled-name.ts";
+import { NODE_PARAMETERS, type NodeParameters } from "./node-parameters.ts";
 import { NodeEvents } from "./node-events.ts";
 import { NodeWork } from "./node-work.ts";
 import { GROUPED_FORMAT } from "../buckets/grouped-format.ts";
@@ -60,12 +61,14 @@ export interface LocalNodeInputs
   readonly views: ViewHolder;
   /** If omitted, the stages run in a microtask. */
   readonly stages?: Stages | undefined;
+  readonly parameters?: Partial<NodeParameters>;
 }
 
 export class LocalNode {
   readonly id: NodeId;
   readonly identity: NodeIdentity;
   readonly config: NodeConfig;
+  readonly parameters: NodeParameters;
 
   readonly clock: Clock;
   readonly logger: Logger;
@@ -88,6 +91,7 @@ export class LocalNode {
     this.id = hex(directory.identity.nodeId);
     this.identity = directory.identity;
     this.config = config;
+    this.parameters = { ...NODE_PARAMETERS, ...parts.parameters };
     this.clock = clock;
     this.logger = logger;
     this.store = store;

@@ -36,7 +36,6 @@ import { deathOf } from "../../../causality/retention.ts";
 
 /** The rate to one serving target, from all nodes together. */
 const BYTES_PER_SECOND = 1024 * 1024;
-const PAGE_HINTS = 128;
 /** The maximum number of unacknowledged keys in one pass. */
 const PASS_KEYS = 4096;
 /** The pause between pages while new hints are being stored for the target, which shows that it is in trouble. */
@@ -161,9 +160,10 @@ export class HintSender {
   }
 
   private async sendHints(): Promise<void> {
-    const { hints } = this.shared.node.data;
+    const { data, parameters } = this.shared.node;
+    const { hints } = data;
     if (!this.maySend) return;
-    for await (const page of hints.pages(this.target, PAGE_HINTS)) {
+    for await (const page of hints.pages(this.target, parameters.handoffPageHints)) {
       await hints.whenExpiryCached(page);
       const additions = hints.additionsFor(this.target);
       for (const stored of page) {

@@ -27,7 +27,6 @@ import { Trimmer } from "./trimmer.ts";
 const LOOK_MS = 1000;
 /** A look continues where the last one ended. A value may arrive after its expiry, so every tenth starts over. */
 const LOOKS_PER_PASS = 10;
-const PAGE_KEYS = 256;
 /** One turn of the event loop reads this much, and one record more. */
 const SLICE_BYTES = 1024 * 1024;
 /** A search of all partitions is followed by a rest of so many times its length. */
@@ -91,11 +90,11 @@ export class ExpirySweep implements RecordObserver {
 
   /** It is not paced, because each entry stands for one write that the node has accepted. */
   async #sweep(): Promise<void> {
-    const { store, clock, config } = this.#node;
+    const { store, clock, config, parameters } = this.#node;
     const expiredByMs = this.#node.nowMs() - config.driftMaxMs;
     let after: Uint8Array | undefined = encodeReminder({ atMs: this.#doneMs, key: EMPTY_BYTES });
     while (after !== undefined && !this.looks.isStopped) {
-      await EXPIRIES.whenCached(store, PAGE_KEYS, SLICE_BYTES, after);
+      await EXPIRIES.whenCached(store, parameters.expiryPageKeys, SLICE_BYTES, after);
       const due: Reminder[] = [];
       after = this.#readPage(after, expiredByMs, due);
       if (due.length > 0 && !this.#mayTrim) return;
@@ -144,13 +143,14 @@ export class ExpirySweep implements RecordObserver {
 
   /** Fills `due`, and returns the position of the next page. */
   #readPage(after: Uint8Array, expiredByMs: number, due: Reminder[]): Uint8Array | undefined {
+    const { expiryPageKeys } = this.#node.parameters;
     using snapshot = this.#node.store.snapshot();
     const take = (rest: Uint8Array): boolean => {
       const reminder = decodeReminder(rest);
-      return reminder.atMs <= expiredByMs && due.push(reminder) < PAGE_KEYS;
+      return reminder.atMs <= expiredByMs && due.push(reminder) < expiryPageKeys;
     };
     const reached = EXPIRIES.visitPage(snapshot.scan(), take, after);
-    if (due.length === PAGE_KEYS) return encodeReminder(due.at(-1)!);
+    if (due.length === expiryPageKeys) return encodeReminder(due.at(-1)!);
     return reached && decodeReminder(reached).atMs <= expiredByMs ? reached : undefined;
   }
 

@@ -43,8 +43,6 @@ import { expectHintsDelivered } from "./undelivered-hints.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import type { BucketExchange } from "../../local/node/bucket-exchange.ts";
 
-/** Each page costs a seek in every partition and a sync. */
-const PAGE_KEYS = 10_000;
 const KEYS_IN_FLIGHT_MAX = 512;
 const TURN_KEYS = 512;
 const SINGLE_KEYS_IN_FLIGHT_MAX = 32;
@@ -141,6 +139,7 @@ export class DeletionRun {
 
   async #deletePage(): Promise<void> {
     const job = this.#job;
+    const { deletionPageKeys } = this.#parts.node.parameters;
     let page: readonly Uint8Array[] = [];
     let ordered: readonly Uint8Array[] = [];
     const unlisted = await this.#withRetries([job.cursor], async (cursor) => {
@@ -148,7 +147,7 @@ export class DeletionRun {
         job.bucket,
         job.prefix,
         cursor,
-        PAGE_KEYS,
+        deletionPageKeys,
       );
       ordered = await this.#byPartition(listed);
       page = listed;
@@ -161,7 +160,7 @@ export class DeletionRun {
       job.problem = this.#lastProblem.slice(0, PROBLEM_CHARACTERS_MAX);
     if (page.length > 0) job.cursor = concatBytes(page.at(-1)!, ZERO);
     if (unlisted.length > 0 || job.failedCount >= DELETION_FAILED_KEYS_MAX) job.state = "failed";
-    else if (page.length < PAGE_KEYS)
+    else if (page.length < deletionPageKeys)
       job.state = job.failedCount > 0 || job.problem !== "" ? "failed" : "done";
   }
 

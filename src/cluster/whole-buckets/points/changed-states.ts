@@ -18,9 +18,8 @@ import { digestOf, isDigest } from "../listing/record-digest.ts";
 import { type ChangedQuestion, PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
 import type { PointRound } from "./point-round.ts";
 
-/** The size of a page's records, and their number. */
+/** The size of a page's records. */
 const PAGE_BYTES = 2 * 1024 * 1024;
-const PAGE_KEYS = PAGE_KEYS_MAX / 2;
 
 export type NodeSpan = Pick<ChangedQuestion, "since" | "point">;
 
@@ -80,7 +79,7 @@ export class ChangedStates {
   ): Promise<void> {
     const round = this.#round;
     const whole = this.#wholeRecordsFrom(reliable);
-    const keysMax = this.#shareOf(PAGE_KEYS);
+    const keysMax = this.#shareOf(round.node.parameters.pointPageKeys);
     const question = { ...this.#question, kind: "changed", after, keysMax } as const;
     for (const isReliable of [true, false]) {
       const heard = await round.ask(

@@ -4,11 +4,10 @@
  *   waiting -> in the round that is being read -> delivered, or waiting again, or postponed until the next tick
  */
 import { isExpiredEtag } from "../../local/node/expiry-events.ts";
+import { NODE_PARAMETERS } from "../../local/node/node-parameters.ts";
 import type { Marker } from "./marker.ts";
 import type { ChangedName } from "./watched-nodes.ts";
 
-/** At this length a watch leaves its feed, and catches up later. */
-const KEYS_MAX = 10_000;
 /** Beyond this many keys in all queues of a node, each takes only `KEYS_MIN`. */
 const NODE_KEYS_MAX = 200_000;
 const KEYS_MIN = 16;
@@ -27,14 +26,16 @@ export interface PendingKey {
 export class PendingKeys {
   lastNumber = 0;
   readonly #node: { pendingCount: number };
+  readonly #keysMax: number;
   readonly #waiting = new Map<string, PendingKey>();
   #round: PendingKey[] = [];
   #postponed: PendingKey[] = [];
   /** This queue's part of the node's count. */
   #count = 0;
 
-  constructor(node: { pendingCount: number }) {
+  constructor(node: { pendingCount: number }, keysMax = NODE_PARAMETERS.watchQueueKeys) {
     this.#node = node;
+    this.#keysMax = keysMax;
   }
 
   get hasWaiting(): boolean {
@@ -46,12 +47,12 @@ export class PendingKeys {
   }
 
   get isFull(): boolean {
-    return this.#count >= (this.#node.pendingCount < NODE_KEYS_MAX ? KEYS_MAX : KEYS_MIN);
+    return this.#count >= (this.#node.pendingCount < NODE_KEYS_MAX ? this.#keysMax : KEYS_MIN);
   }
 
   /** A catch-up fills only half of the room, and leaves the rest to new changes. */
   get wantsBatch(): boolean {
-    return this.#count < KEYS_MAX / 2 && this.#node.pendingCount < NODE_KEYS_MAX / 2;
+    return this.#count < this.#keysMax / 2 && this.#node.pendingCount < NODE_KEYS_MAX / 2;
   }
 
   /** It holds room that the catch-ups of other watches may need. */

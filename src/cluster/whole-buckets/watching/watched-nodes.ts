@@ -27,7 +27,7 @@ import type { FeedCursor } from "./feed-cursor.ts";
 import { Marker } from "./marker.ts";
 
 export type NodeParts = NodeWith<
-  "id" | "config" | "clock" | "peers" | "cluster" | "buckets" | "view" | "nowMs"
+  "id" | "config" | "parameters" | "clock" | "peers" | "cluster" | "buckets" | "view" | "nowMs"
 >;
 type ChangeEvent = Extract<WatchEvent, { readonly kind: "change" }>;
 

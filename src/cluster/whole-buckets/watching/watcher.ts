@@ -35,7 +35,7 @@ export class Watcher {
     this.id = ++nodes.lastWatchId;
     this.prefix = request.prefix.toHex();
     this.openedMs = request.isDuration === true ? nodes.nowMs : 0;
-    this.pending = new PendingKeys(nodes);
+    this.pending = new PendingKeys(nodes, nodes.node.parameters.watchQueueKeys);
     this.position = since ?? nodes.markerOfNow;
     this.isFromNow = since === undefined;
     this.isCopying = request.since === "0";

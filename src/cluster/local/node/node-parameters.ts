@@ -1,0 +1,22 @@
+/**
+ * Values that no user sets. A simulated run has too few keys to fill a page or a queue of these sizes, so its plan may
+ * draw small ones.
+ */
+import { VERSIONS } from "../../peers/peer-protocol.ts";
+
+export const NODE_PARAMETERS = {
+  /** Each page of a deletion by prefix costs a seek in every partition and a sync. */
+  deletionPageKeys: 10_000,
+  /** The changed keys in one page of a recovery point. */
+  pointPageKeys: 4096,
+  /** At this length of its queue, a watch leaves its feed and catches up later. */
+  watchQueueKeys: 10_000,
+  /** The reminders of expiries that the sweep reads at once. */
+  expiryPageKeys: 256,
+  /** The hints that are read from the store at once. */
+  handoffPageHints: 128,
+  /** The protocol version that gossip announces. The other members use no later capability beside this node. */
+  announcedVersion: VERSIONS.max,
+};
+
+export type NodeParameters = Readonly<typeof NODE_PARAMETERS>;
