@@ -5,12 +5,14 @@
  *
  *   --only NAME,NAME   these bugs               --seed 1       where the seeds begin, if not at the bug's own
  *   --minutes 10       of CPU time for each bug --jobs 2       processes
+ *   --features         only the bugs of `test/planted/feature-bugs.ts`, each within 40 seeds of its workload
  *   --seeds 1          how many seeds at most; with `--only` and `--seed` this repeats one run, and tells all of it
  *
  * Prints a table of the bugs. The exit code is 1 where a bug was not found or a run without one is broken.
  */
 import { parseArgs } from "node:util";
-import { BUGS, type OwnRun, type PlantedBug } from "../../test/planted/bugs.ts";
+import { BUGS, type PlantedBug, type RunName } from "../../test/planted/bugs.ts";
+import { FEATURE_BUGS, FEATURE_SEEDS_MAX } from "../../test/planted/feature-bugs.ts";
 import { type Catch, hunt } from "../../test/planted/hunt.ts";
 import { bugOf } from "../../test/planted/planted-source.ts";
 import { brokenBySavedPlan, hasSavedPlan } from "../../test/planted/saved-plans.ts";
@@ -22,6 +24,7 @@ const WORDS = 40;
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
+    features: { type: "boolean", default: false },
     seed: { type: "string" },
     seeds: { type: "string", default: "1000000" },
     minutes: { type: "string", default: "10" },
@@ -29,7 +32,8 @@ const { values } = parseArgs({
   },
 });
 
-const bugs = values.only === undefined ? BUGS : values.only.split(",").map(bugOf);
+const known = values.features ? FEATURE_BUGS : [...BUGS, ...FEATURE_BUGS];
+const bugs = values.only?.split(",").map((name) => bugOf(name, known)) ?? known;
 const seeds = Number(values.seeds);
 const jobs = Number(values.jobs);
 const common = {
@@ -53,7 +57,7 @@ function rowOf({ name, what }: PlantedBug, { found, runs, seconds, cpuSeconds }:
 }
 
 interface Found {
-  readonly run: OwnRun | undefined;
+  readonly run: RunName | undefined;
   readonly seed: number;
 }
 
@@ -84,7 +88,14 @@ const caught: { bug: PlantedBug; result: Catch }[] = [];
 await inParallel(bugs, jobs, async (bug) => {
   if (await isFoundByPlan(bug)) return;
   const firstSeed = Number(values.seed ?? bug.firstSeed ?? 1);
-  const result = await hunt({ ...common, bug: bug.name, firstSeed });
+  const seedsMax = FEATURE_BUGS.includes(bug) ? Math.min(seeds, FEATURE_SEEDS_MAX) : seeds;
+  const result = await hunt({
+    ...common,
+    seeds: seedsMax,
+    bug: bug.name,
+    run: bug.foundBy,
+    firstSeed,
+  });
   caught.push({ bug, result });
   console.log(rowOf(bug, result));
 });
@@ -92,7 +103,9 @@ await inParallel(bugs, jobs, async (bug) => {
 console.log("\nThe one command that repeats each:\n");
 for (const { bug, result } of caught)
   if (result.found !== undefined)
-    console.log(`  bun run planted --only ${bug.name} --seed ${result.found.seed} --seeds 1`);
+    console.log(
+      `  bun run planted ${FEATURE_BUGS.includes(bug) ? "--features " : ""}--only ${bug.name} --seed ${result.found.seed} --seeds 1`,
+    );
 
 const missed = caught.filter(({ result }) => result.found === undefined);
 const found = caught.flatMap(({ bug, result }) =>

@@ -29,6 +29,8 @@ export interface DiskLoss {
   readonly removedMs?: number;
   /** The versions of each key on the other disks at that moment. */
   readonly known: ReadonlyMap<string, Seen>;
+  /** The versions of each key on the lost disk; `undefined` if they are unknown. */
+  readonly held?: ReadonlyMap<string, Seen> | undefined;
   /** The node cannot detect the loss, and responds as if there were none. */
   readonly isSilent?: boolean;
 }
@@ -104,9 +106,10 @@ export class Amnesty {
   private isBurnt(place: string, dot: string, byMs: number): boolean {
     const assignedMs = this.timeOf(dot);
     return this.options.losses.some(
-      ({ atMs, removedMs = atMs, known }) =>
+      ({ atMs, removedMs = atMs, known, held }) =>
         atMs >= assignedMs &&
         removedMs <= byMs &&
+        mayHaveHeld(held, place, dot) &&
         (!knows(known.get(place), dot) || byMs < this.broughtBackMs(place, dot, removedMs)),
     );
   }
@@ -127,16 +130,18 @@ export class Amnesty {
   }
 
   /**
-   * Marks an acknowledged write as indeterminate if as many disks were lost as had acknowledged it, and no other disk
-   * had it.
+   * Marks an acknowledged write as indeterminate if as many disks were lost as had acknowledged it, and only the last
+   * of them still had it.
    */
   forgive(history: History): number {
     let count = 0;
     for (const write of history.operations) {
       if (!isWrite(write) || write.outcome !== "ok" || write.dot === "") continue;
       const lost = this.options.losses.filter(({ atMs }) => atMs >= write.startMs);
+      const [place, { dot }] = [placeOf(write), write];
       const isGone = lost.some(
-        ({ known }, i) => i + 1 >= write.ok && !knows(known.get(placeOf(write)), write.dot),
+        ({ known, held }, i) =>
+          i + 1 >= write.ok && mayHaveHeld(held, place, dot) && !knows(known.get(place), dot),
       );
       if (!isGone) continue;
       write.outcome = "info";
@@ -176,6 +181,10 @@ export function checkQuarantine(
   if (quarantined.size === 0 || losses.length > 0) return [];
   const message = `no disk was lost, and these versions are quarantined: ${[...quarantined].join(" ")}`;
   return [{ invariant: "no quarantine", message, key: "" }];
+}
+
+function mayHaveHeld(held: DiskLoss["held"], place: string, dot: string): boolean {
+  return held === undefined || knows(held.get(place), dot);
 }
 
 function knows(seen: Seen | undefined, dot: string): boolean {

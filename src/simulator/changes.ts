@@ -3,56 +3,62 @@
  * disk is destroyed while an earlier loss is unrepaired, because no guarantee covers that.
  */
 import { Prng } from "../base/prng.ts";
-import type { LostCopies } from "../checkers/acknowledged.ts";
-import type { DiskLoss } from "../checkers/amnesty.ts";
-import { TABLE_DAMAGES, damageTable, entriesOf, tablesOf } from "./damage.ts";
-import { hasLosses, heldAt, knownWithout } from "./contents.ts";
 import type { SimCluster } from "./cluster.ts";
-import { SimOperator } from "./operator.ts";
+import { hasLosses } from "./contents.ts";
+import { DiskLosses } from "./disk-losses.ts";
+import { FOLLOW_MS_MAX, SimOperator } from "./operator.ts";
 import { Outages } from "./outages.ts";
-import type { Change, ChangeKind, Outage } from "./plan.ts";
+import { type Change, type ChangeKind, LOSING_CHANGES, type Outage } from "./plan.ts";
 import type { Troubles } from "./troubles.ts";
 
-/** The changes that lose the data of a disk. */
-const LOSSES: readonly ChangeKind[] = ["remove", "fence", "replace", "wipe", "damage", "restore"];
 /** The changes that take a node out of the layout. */
-const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe"];
-/** The replication factor. No node leaves if fewer would remain. */
+const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe", "revert"];
+/** The changes that begin a move, and then interfere with it. */
+const INTERFERING: readonly ChangeKind[] = ["revert", "pass over", "lose disk"];
+/** The default replication factor. No node leaves if fewer would remain. */
 const N = 3;
 /** No node joins a cluster of this size. A plan with outages limits its joins itself. */
 const NODES_MAX = 6;
 const LOOK_EVERY_MS = 100;
-const LIFE_MS_MIN = 1000;
-/** A change that cannot begin within the first limit is skipped. The second limits the wait for one that has begun. */
+/** A change that cannot begin within this time is skipped. */
 const BEGIN_MS_MAX = 20_000;
-const FOLLOW_MS_MAX = 60_000;
+/** A move that has not reached any node by then is left alone. */
+const MOVING_MS_MAX = 4000;
+/** A move of the few keys of a run takes some hundred milliseconds, unless it meets a fault. */
+const INTERFERE_MS_MAX = [20, 200, 1000];
 
-type Loss = DiskLoss &
-  Omit<LostCopies, "untilMs"> & { node: number; untilMs: number; removedMs?: number };
+/** The changes of buckets, which need the workloads of a run (`features/bucket-changes.ts`). */
+export interface BucketActions {
+  /** The highest replication factor that they may have set. */
+  readonly copiesMax: number;
+  changeN(prng: Prng): Promise<void>;
+  changeKind(prng: Prng): Promise<void>;
+}
 
 export class Changes {
-  readonly losses: Loss[] = [];
+  readonly losses: DiskLosses;
   readonly departures: { fromMs: number; untilMs: number }[] = [];
-  /** Indexes of nodes whose tables were damaged. */
-  readonly damaged = new Set<number>();
   /** The changes that no node ever accepted. */
   readonly refused: string[] = [];
   /** Nodes that are leaving. Clients avoid them. */
   readonly leaving = new Set<number>();
   readonly outages: Outages;
-  private readonly cluster: SimCluster;
-  private readonly troubles: Troubles;
-  private readonly operator: SimOperator;
-  private isOver = false;
-  /** The entries of the destroyed tables that nodes have not given up yet. */
-  private readonly destroyed = new Map<number, Set<string>>();
+  /** The requests that may have reverted a change. */
+  revertCount = 0;
+  /** Without it, the changes of buckets are skipped. */
+  buckets: BucketActions | undefined;
+  readonly #cluster: SimCluster;
+  readonly #troubles: Troubles;
+  readonly #operator: SimOperator;
+  #isOver = false;
   /** Changes that have begun and not ended. */
-  private readonly underWay = new Set<Change>();
+  readonly #underWay = new Set<Change>();
 
   constructor(cluster: SimCluster, troubles: Troubles) {
-    this.cluster = cluster;
-    this.troubles = troubles;
-    this.operator = new SimOperator(cluster);
+    this.#cluster = cluster;
+    this.#troubles = troubles;
+    this.#operator = new SimOperator(cluster);
+    this.losses = new DiskLosses(cluster, troubles, this.#operator);
     this.outages = new Outages(cluster, troubles);
   }
 
@@ -61,106 +67,114 @@ export class Changes {
     const begun: Promise<void>[] = [];
     for (const change of changes) {
       if (!change.isAlongside) await Promise.all(begun);
-      await this.cluster.sleep(change.pauseMs);
-      if (this.isOver) break;
-      begun.push(this.carryOut(change));
+      await this.#cluster.sleep(change.pauseMs);
+      if (this.#isOver) break;
+      begun.push(this.#carryOut(change));
     }
     await Promise.all(begun);
   }
 
   /** No further change begins. */
   end(): void {
-    this.isOver = true;
+    this.#isOver = true;
   }
 
-  private async carryOut(change: Change): Promise<void> {
-    const { kind, chance, outage } = change;
+  async #carryOut(change: Change): Promise<void> {
+    const { kind, chance } = change;
     const prng = new Prng(`change/${chance}`);
-    const index = await this.choose(change, prng);
+    const outage = change.outage ?? (kind === "pass over" ? drawOutage(prng) : undefined);
+    const index = await this.#choose(kind, outage, prng);
     if (index === undefined) return;
-    this.underWay.add(change);
+    this.#underWay.add(change);
+    const nodesMax = change.outage === undefined ? NODES_MAX : Infinity;
     const act = (): Promise<void> =>
-      kind === "join"
-        ? this.join(outage === undefined ? NODES_MAX : Infinity)
-        : this.carryOutAt(kind, index, prng);
+      kind === "join" ? this.#join(nodesMax) : this.#carryOutAt(kind, index, prng);
     if (outage === undefined) await act();
     else {
-      const others = this.cluster.present.filter((i) => i !== index);
+      const others = this.#cluster.present.filter((i) => i !== index);
       const first = prng.below(others.length);
-      const away = [...others, ...others].slice(
-        first,
-        first + Math.min(outage.nodes, others.length),
-      );
-      await this.outages.during(outage, away, prng, act);
+      const end = first + Math.min(outage.nodes, others.length);
+      await this.outages.during(outage, [...others, ...others].slice(first, end), prng, act);
     }
-    this.underWay.delete(change);
+    this.#underWay.delete(change);
   }
 
-  private async carryOutAt(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
-    this.troubles.begins(kind, `of ${this.cluster.names[index]}`);
-    const departure = { fromMs: this.cluster.nowMs, untilMs: Infinity };
+  async #carryOutAt(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
+    const cluster = this.#cluster;
+    if (kind === "change n") return this.buckets?.changeN(prng);
+    if (kind === "change kind") return this.buckets?.changeKind(prng);
+    const departure = { fromMs: cluster.nowMs, untilMs: Infinity };
     if (DEPARTURES.includes(kind)) this.departures.push(departure);
-    await this.doTo(kind, index, prng);
-    departure.untilMs = this.cluster.nowMs;
-    this.troubles.tell(`${kind} of ${this.cluster.names[index]} has ended`);
-  }
-
-  private async doTo(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
-    switch (kind) {
-      case "leave":
-        return this.leave(index);
-      case "reweigh":
-        return this.asked(kind, index, await this.operator.reweigh(index, prng.between(1, 3)));
-      case "damage":
-        return this.damage(index, prng);
-      default:
-        return this.lose(kind, index, prng);
+    if (INTERFERING.includes(kind)) await this.#interfere(kind, index, prng);
+    else {
+      const what = `${kind} of ${cluster.names[index]}`;
+      this.#troubles.begins(kind, `of ${cluster.names[index]}`);
+      if (!(await this.#doTo(kind, index, prng))) {
+        this.refused.push(what);
+        this.#troubles.tell(`${what} is refused`);
+      }
+      this.#troubles.tell(`${what} has ended`);
     }
+    departure.untilMs = cluster.nowMs;
   }
 
-  private asked(what: string, index: number, isTaken: boolean): void {
-    if (isTaken) return;
-    this.refused.push(`${what} of ${this.cluster.names[index]}`);
-    this.troubles.tell(`${what} of ${this.cluster.names[index]} is refused`);
+  /** Returns false if no node has accepted the request. */
+  #doTo(kind: ChangeKind, index: number, prng: Prng): Promise<boolean> {
+    if (kind === "leave") return this.#leave(index);
+    if (kind === "reweigh") return this.#operator.reweigh(index, prng.between(1, 3));
+    return this.losses.cause(kind, index, prng);
   }
 
   /** Waits until the change is allowed and picks its node. Returns `undefined` if it is never allowed. */
-  private async choose({ kind, outage }: Change, prng: Prng): Promise<number | undefined> {
-    const { cluster, troubles } = this;
+  async #choose(
+    kind: ChangeKind,
+    outage: Outage | undefined,
+    prng: Prng,
+  ): Promise<number | undefined> {
+    const cluster = this.#cluster;
     const endMs = cluster.nowMs + BEGIN_MS_MAX;
-    while (cluster.nowMs < endMs && !this.isOver) {
-      const free = cluster.present.filter(
-        (i) => cluster.isStarted(i) && !troubles.held.has(i) && !this.leaving.has(i),
-      );
-      const isReady = outage === undefined || this.mayBeginOutage(outage);
-      if (free.length > 0 && isReady && this.mayBegin(kind)) return prng.pick(free);
+    while (cluster.nowMs < endMs && !this.#isOver) {
+      const free = this.#free;
+      const isReady = outage === undefined || this.#mayBeginOutage(outage);
+      if (free.length > 0 && isReady && this.#mayBegin(kind)) return prng.pick(free);
       await cluster.sleep(LOOK_EVERY_MS);
     }
     return undefined;
   }
 
-  private mayBegin(kind: ChangeKind): boolean {
-    const { cluster, troubles } = this;
-    const staying = cluster.present.length - this.leaving.size - troubles.held.size;
-    // A forced change overrides any concurrent decision.
-    const others = [...this.underWay];
-    if (others.some((other) => other.kind === "fence")) return false;
-    if (kind === "fence" && others.length > 0) return false;
-    if (["leave", "remove", "fence"].includes(kind) && staying <= N) return false;
-    if (!LOSSES.includes(kind)) return true;
-    return troubles.held.size === 0 && this.leaving.size === 0 && this.isCalm();
+  /** The running nodes that no change and no fault is acting on. */
+  get #free(): readonly number[] {
+    const cluster = this.#cluster;
+    return cluster.present.filter(
+      (i) => cluster.isStarted(i) && !this.#troubles.held.has(i) && !this.leaving.has(i),
+    );
   }
 
-  private mayBeginOutage({ mustComplete }: Outage): boolean {
-    const { cluster } = this;
-    if (this.troubles.held.size > 0 || !this.isCalm()) return false;
+  get #hasSpareNode(): boolean {
+    const staying = this.#cluster.present.length - this.leaving.size - this.#troubles.held.size;
+    return staying > Math.max(N, this.buckets?.copiesMax ?? 0);
+  }
+
+  #mayBegin(kind: ChangeKind): boolean {
+    // A forced change overrides any concurrent decision.
+    const others = [...this.#underWay];
+    if (others.some((other) => other.kind === "fence")) return false;
+    if (kind === "fence" && others.length > 0) return false;
+    if (["leave", "remove", "fence"].includes(kind) && !this.#hasSpareNode) return false;
+    if (!LOSING_CHANGES.includes(kind)) return true;
+    return this.#troubles.held.size === 0 && this.leaving.size === 0 && this.#isCalm();
+  }
+
+  #mayBeginOutage({ mustComplete }: Outage): boolean {
+    const cluster = this.#cluster;
+    if (this.#troubles.held.size > 0 || !this.#isCalm()) return false;
     // A member that is still catching up is a second missing replica, for which the change has to wait.
     const hasAbsences = (i: number): boolean => cluster.clusterOf(i).view.state.absences.size > 0;
     return !mustComplete || !cluster.present.some(hasAbsences);
   }
 
-  private isCalm(): boolean {
-    const { cluster } = this;
+  #isCalm(): boolean {
+    const cluster = this.#cluster;
     return (
       cluster.present.every((i) => cluster.isStarted(i)) &&
       cluster.isOneLayout() &&
@@ -169,175 +183,76 @@ export class Changes {
     );
   }
 
-  private async join(nodesMax: number): Promise<void> {
-    const { cluster } = this;
+  /** A node whose join is reverted exits. */
+  async #join(nodesMax: number): Promise<void> {
+    const cluster = this.#cluster;
     if (cluster.present.length >= nodesMax) return;
-    const index = this.cluster.add();
-    this.troubles.begins("join", `of ${cluster.names[index]}`);
-    await this.until(() => this.isMember(index));
-    this.troubles.tell(`join of ${cluster.names[index]} has ended`);
+    const index = cluster.add();
+    this.#troubles.begins("join", `of ${cluster.names[index]}`);
+    await cluster.until(() => cluster.isMember(index) || cluster.gone.has(index), FOLLOW_MS_MAX);
+    this.#troubles.tell(`join of ${cluster.names[index]} has ended`);
   }
 
-  private isMember(index: number): boolean {
-    const { cluster } = this;
-    if (!cluster.isStarted(index)) return false;
-    const { view } = cluster.clusterOf(index);
-    return view.readLayout.members.some(({ id }) => id === view.self);
-  }
-
-  private async leave(index: number): Promise<void> {
+  async #leave(index: number): Promise<boolean> {
+    const cluster = this.#cluster;
+    const { revertCount } = this;
     this.leaving.add(index);
-    this.asked("leave", index, await this.operator.leave(index));
-    await this.until(() => this.cluster.gone.has(index));
+    const isAccepted = await this.#operator.leave(index);
+    const stays = (): boolean => this.revertCount > revertCount && this.#isCalm();
+    await cluster.until(() => cluster.gone.has(index) || stays(), FOLLOW_MS_MAX);
     this.leaving.delete(index);
+    return isAccepted;
   }
 
-  /** Found by a read or by the scrub; or at the next start, which comes at once in half of the cases. */
-  private async damage(index: number, prng: Prng): Promise<void> {
-    const { cluster, troubles } = this;
-    const hit = tablesOf(cluster, index).filter(() => prng.chance(0.7));
-    if (hit.length === 0) return;
-    void this.followDamage(this.noteLoss(index), index, hit);
-    this.damaged.add(index);
-    for (const path of hit) damageTable(cluster, index, path, prng.pick(TABLE_DAMAGES), prng);
-    if (prng.chance(0.5)) {
-      cluster.crash(index);
-      troubles.disturbed(index, 0);
-      cluster.restart(index);
+  /** Begins any move that the size of the cluster allows. */
+  async #interfere(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
+    const cluster = this.#cluster;
+    const moves: ChangeKind[] = ["reweigh"];
+    if (cluster.present.length < NODES_MAX) moves.push("join", "join");
+    if (this.#hasSpareNode) moves.push("leave", "leave");
+    const move = prng.pick(moves);
+    const subject = move === "join" ? cluster.names.length : index;
+    const lossCount = this.losses.all.length;
+    const moved = move === "join" ? this.#join(NODES_MAX) : this.#carryOutAt(move, index, prng);
+    if (await cluster.until(() => this.#isMoving, MOVING_MS_MAX)) {
+      await cluster.sleep(prng.between(0, prng.pick(INTERFERE_MS_MAX)));
+      if (kind === "pass over") this.#troubles.begins(kind, `during the ${move}`);
+      else if (kind === "revert") await this.#revert(move);
+      else if (this.losses.all.length === lossCount) await this.#loseDuring(move, subject, prng);
     }
-    await cluster.sleep(prng.between(0, 4000));
+    await moved;
   }
 
-  /** The loss lasts until the node has given up the corrupt tables. It still reads a missing one that is mapped. */
-  private async followDamage(loss: Loss, index: number, hit: readonly string[]): Promise<void> {
-    const { cluster } = this;
-    loss.untilMs = Infinity;
-    const entries = entriesOf(cluster, index, hit).union(
-      this.destroyed.get(index) ?? new Set<string>(),
+  get #isMoving(): boolean {
+    const cluster = this.#cluster;
+    return cluster.present.some(
+      (i) => cluster.isStarted(i) && cluster.clusterOf(i).view.layouts.length > 1,
     );
-    this.destroyed.set(index, entries);
-    const inUse = (): readonly string[] =>
-      cluster.isStarted(index) ? cluster.node(index).inside.store.tableFiles : [];
-    const isHit = (path: string): boolean => hit.includes(path);
-    await this.until(() => ![...tablesOf(cluster, index), ...inUse()].some(isHit));
-    loss.untilMs = cluster.nowMs;
-    if (this.destroyed.get(index) === entries) this.destroyed.delete(index);
   }
 
-  private noteLoss(index: number, isSilent = false, atMs = this.cluster.nowMs): Loss {
-    const { cluster } = this;
-    const held = heldAt(cluster, index);
-    const known = knownWithout(cluster, index, this.destroyed, held);
-    const loss = { node: index, atMs, untilMs: cluster.nowMs, known, held, isSilent };
-    this.losses.push(loss);
-    return loss;
+  async #revert(move: ChangeKind): Promise<void> {
+    this.#troubles.begins("revert", `of the ${move}`);
+    if (await this.#operator.revert()) this.revertCount++;
+    else this.#troubles.tell("the revert is refused");
   }
 
-  /** Destroys a disk or its contents. The node is held until it, or its replacement, has recovered the data. */
-  private async lose(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
-    const { troubles } = this;
-    troubles.held.add(index);
-    const disturbance = troubles.disturbed(index, Infinity);
-    await this.loseOne(kind, index, prng);
-    disturbance.untilMs = this.cluster.nowMs;
-    troubles.held.delete(index);
+  /** The operator removes a node that was joining or leaving, and replaces any other. */
+  async #loseDuring(move: ChangeKind, subject: number, prng: Prng): Promise<void> {
+    const cluster = this.#cluster;
+    const areWhole = cluster.present.every((i) => cluster.isStarted(i)) && !hasLosses(cluster);
+    if (this.#isOver || !areWhole || this.#troubles.held.size > 0) return;
+    const isSubject = prng.chance(0.5) && cluster.present.includes(subject);
+    const others = this.#free.filter((i) => i !== subject);
+    if (!isSubject && others.length === 0) return;
+    const victim = isSubject ? subject : prng.pick(others);
+    const isMoving = isSubject && move !== "reweigh";
+    const remedy = isMoving ? "remove" : prng.pick(["replace", "wipe"] as const);
+    this.#troubles.begins("lose disk", `of ${cluster.names[victim]} during the ${move}`);
+    await this.#carryOutAt(remedy, victim, prng);
   }
+}
 
-  private async loseOne(kind: ChangeKind, index: number, prng: Prng): Promise<void> {
-    const { cluster, operator } = this;
-    const name = cluster.names[index]!;
-    const pauseMs = prng.between(0, 3000);
-    switch (kind) {
-      case "remove":
-        this.noteLoss(index);
-        cluster.destroy(index);
-        await cluster.sleep(pauseMs);
-        this.asked(kind, index, await operator.remove(index));
-        return this.until(() => this.isOut(index));
-      case "fence":
-        return this.fence(index, prng);
-      case "replace": {
-        this.noteLoss(index);
-        cluster.destroy(index);
-        await cluster.sleep(pauseMs);
-        const heir = cluster.add({ replace: name });
-        return this.operator.follow(() => this.isMember(heir), FOLLOW_MS_MAX);
-      }
-      case "wipe":
-        this.noteLoss(index);
-        cluster.powerLoss(index);
-        cluster.machines[index]!.replaceDisk();
-        await cluster.sleep(pauseMs);
-        cluster.restart(index, { replace: name });
-        return this.operator.follow(() => this.isMember(index), FOLLOW_MS_MAX);
-      default:
-        return this.restore(index, prng);
-    }
-  }
-
-  /**
-   * Removes a node that is not dead: it is only down, or even running. It must not rejoin. Until it exits, it may
-   * acknowledge writes that only it has.
-   */
-  private async fence(index: number, prng: Prng): Promise<void> {
-    const { cluster, operator } = this;
-    const isAway = prng.chance(0.5);
-    if (isAway) cluster.crash(index);
-    cluster.mayEnd.add(index);
-    await cluster.sleep(prng.between(0, 2000));
-    const askedMs = cluster.nowMs;
-    this.asked("fence", index, await operator.remove(index, { force: !isAway }));
-    await this.until(() => this.isOut(index));
-    if (isAway) cluster.restart(index);
-    await this.until(() => !cluster.isUp(index));
-    cluster.goes(index);
-    // The node may have exited long before all others have adopted the layout (seeds 70496 and 70805).
-    const loss = this.noteLoss(index, false, cluster.goneMs.get(index));
-    loss.removedMs = Math.min(askedMs, loss.atMs);
-  }
-
-  /**
-   * Rolls the disk back to an earlier state. Either the node has restarted since then, and its peers know that, or it
-   * has not, and nothing tells it that it has lost writes.
-   */
-  private async restore(index: number, prng: Prng): Promise<void> {
-    const { cluster } = this;
-    const image = cluster.machines[index]!.disk.image.copy();
-    await cluster.sleep(prng.between(100, 1500));
-    const isNoticed = prng.chance(0.5);
-    const noticedMs = isNoticed ? cluster.nowMs : -Infinity;
-    if (isNoticed) {
-      cluster.crash(index);
-      cluster.restart(index);
-      await cluster.sleep(prng.between(100, 2500));
-    }
-    if (!cluster.isUp(index)) return;
-    this.noteLoss(index, !isNoticed);
-    cluster.powerLoss(index);
-    cluster.machines[index]!.replaceDisk(image);
-    await cluster.sleep(prng.between(0, 500));
-    // Generations are distinguished by their start second, and no real disk is rolled back faster than that.
-    const tooSoonMs = noticedMs + LIFE_MS_MIN - cluster.nowMs;
-    if (tooSoonMs > 0) await cluster.sleep(tooSoonMs);
-    cluster.restart(index);
-    await this.until(() => this.isMember(index));
-  }
-
-  /** No active layout includes the node, so no other node waits for it. */
-  private isOut(index: number): boolean {
-    const { cluster } = this;
-    const name = cluster.names[index]!;
-    return cluster.present
-      .filter((i) => i !== index && cluster.isStarted(i))
-      .every((i) =>
-        cluster
-          .clusterOf(i)
-          .view.layouts.every(({ members }) => members.every((member) => member.name !== name)),
-      );
-  }
-
-  private async until(isSo: () => boolean): Promise<void> {
-    const endMs = this.cluster.nowMs + FOLLOW_MS_MAX;
-    while (!isSo() && this.cluster.nowMs < endMs) await this.cluster.sleep(LOOK_EVERY_MS);
-  }
+function drawOutage(prng: Prng): Outage {
+  const how = prng.pick(["dead", "cut off"] as const);
+  return { how, nodes: 1, mustComplete: false, afterMs: prng.pick([0, 500, 2000]) };
 }

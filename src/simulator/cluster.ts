@@ -57,6 +57,7 @@ const QUIESCE_MS_MAX = 180_000;
 /** Within this time gossip detects every crash and restart, and connections to dead processes are dropped. */
 const NOTICE_MS = 2000;
 const LOOK_EVERY_MS = 250;
+const POLL_EVERY_MS = 100;
 const JOINING_NAMES = Array.from({ length: 32 }, (_, i) => `n${i + 1}`);
 
 export class SimCluster {
@@ -79,6 +80,8 @@ export class SimCluster {
   readonly mayFail = new Set<number>();
   /** Indexes of nodes that have found corruption on their disk. */
   readonly foundDamaged = new Set<number>();
+  /** The times at which processes have ended. */
+  readonly endsMs: number[] = [];
   /** Processes that were started again. */
   readonly recoveries = { kills: 0, powerLosses: 0 };
   private readonly triggers = new TriggerSource();
@@ -189,7 +192,13 @@ export class SimCluster {
     );
   }
 
-  private failed(index: number, life: Life, thrown: unknown): void {
+  /** @param needsFiles the node was opening or closing its files, which may fail on a starved disk */
+  private failed(
+    index: number,
+    life: Life,
+    thrown: unknown,
+    needsFiles = life.node === undefined,
+  ): void {
     if (this.lives[index] !== life || !this.machines[index]!.isUp) return;
     // The node crashed right after its final acknowledgement, and finds at its start that it has left.
     const isGone = messageOf(thrown).includes("this node left the cluster");
@@ -197,7 +206,7 @@ export class SimCluster {
     const isExcused =
       this.mayEnd.has(index) ||
       this.mayFail.has(index) ||
-      (life.node === undefined && isStarved(this.machines[index]!.disk.faults));
+      (needsFiles && isStarved(this.machines[index]!.disk.faults));
     if (!isGone && !isExcused) this.failures.push(`${this.names[index]}: ${messageOf(thrown)}`);
     this.endings.set(index, thrown);
     this.crash(index);
@@ -211,7 +220,7 @@ export class SimCluster {
       await node.close();
     } catch (thrown) {
       // A kill is recorded by its machine. A disk error ends the process, and needs an injected fault as its excuse.
-      if (thrown instanceof DiskError) this.failed(index, life, thrown);
+      if (thrown instanceof DiskError) this.failed(index, life, thrown, true);
       else if (!(thrown instanceof SimCrash)) throw thrown;
     }
     if (this.lives[index] === life) this.crash(index);
@@ -259,6 +268,7 @@ export class SimCluster {
   private end(index: number, kill: () => void): void {
     const life = this.lives[index];
     this.lives[index] = undefined;
+    this.endsMs.push(this.nowMs);
     kill();
     life?.ended.resolve("lost");
   }
@@ -347,6 +357,16 @@ export class SimCluster {
     scheduler.at(scheduler.nowUs() + Math.ceil(delayMs * 1000), this.outside, "outside", run);
   }
 
+  /** `waitFor` for a client. Resolves to false if `isSo` has not held within `limitMs`. */
+  async until(isSo: () => boolean, limitMs: number): Promise<boolean> {
+    const endMs = this.nowMs + limitMs;
+    while (!isSo()) {
+      if (this.nowMs >= endMs) return false;
+      await this.sleep(POLL_EVERY_MS);
+    }
+    return true;
+  }
+
   get nowMs(): number {
     return this.world.scheduler.nowMs();
   }
@@ -404,7 +424,14 @@ export class SimCluster {
   /** Is the node in the read layout and, in its own view, caught up? */
   isServing(index: number): boolean {
     const { view } = this.clusterOf(index);
-    return view.isServing(view.self) && view.readLayout.members.some(({ id }) => id === view.self);
+    return view.isServing(view.self) && this.isMember(index);
+  }
+
+  /** Does the node run, and find itself in the read layout? */
+  isMember(index: number): boolean {
+    if (!this.isStarted(index)) return false;
+    const { view } = this.clusterOf(index);
+    return view.readLayout.members.some(({ id }) => id === view.self);
   }
 
   /** A node's part in the cluster, from inside. */

@@ -10,9 +10,10 @@ import {
   type FaultKind,
   FIREWALL_RULES,
   LONG_KINDS,
+  SICK_KINDS,
   SYNC_KINDS,
 } from "./plan.ts";
-import { drawTrigger, TRIGGERS } from "./triggers.ts";
+import { drawTrigger, type TriggerName, TRIGGERS } from "./triggers.ts";
 
 export interface FaultDraws {
   readonly nodes: number;
@@ -29,6 +30,8 @@ export interface FaultDraws {
   readonly timedChance: number;
   /** The maximum number of faults that an event triggers. */
   readonly triggeredMax: number;
+  /** The events that may do so; all if omitted. */
+  readonly triggers?: readonly TriggerName[];
 }
 
 const ALL_CRASH_CHANCE = 0.15;
@@ -43,6 +46,9 @@ const LASTING_CHANCES: Partial<Record<FaultKind, number>> = {
   "cut link": 0.3,
   flood: 0.1,
   firewall: 0.4,
+  "lossy node": 0.1,
+  "far node": 0.1,
+  "wrong mtu": 0.1,
 };
 /** The duration, in percent of the run. */
 const STUTTER_PERCENT = [40, 80] as const;
@@ -64,6 +70,14 @@ const EVERY_CHANCE = 0.05;
 /** The chance of each long fault besides the one that a long run always has. */
 const SECOND_LONG_CHANCE = 0.3;
 const HOUR_MS = 3_600_000;
+const SOUND_PATHS = {
+  lossChance: 0,
+  duplicateChance: 0,
+  reorderChance: 0,
+  corruptChance: 0,
+  delayMs: 0,
+  jitterMs: 0,
+};
 
 export function drawFaults(prng: Prng, draws: FaultDraws): Fault[] {
   const timed = FAULT_KINDS.flatMap((kind) =>
@@ -109,9 +123,9 @@ function drawLasting(kind: FaultKind, chance: number, prng: Prng, draws: FaultDr
   const { durationMs, forMsMax, timedChance } = draws;
   const isDrawn = prng.chance(draws.areAll ? 1 : Math.min(chance, timedChance));
   if (!draws.kinds.includes(kind) || !isDrawn) return [];
-  // A node that stutters is never absent, so `forMsMax` does not bind it.
+  // Such a node is never absent, so `forMsMax` does not bind it.
   const forMs =
-    kind === "stutter"
+    kind === "stutter" || SICK_KINDS.includes(kind)
       ? prng.between(...STUTTER_PERCENT) * (durationMs / 100)
       : prng.between(forMsMax >> 1, forMsMax);
   const when = { atMs: prng.between(0, Math.max(0, Math.floor(durationMs - forMs))) };
@@ -146,7 +160,7 @@ function drawTriggered(prng: Prng, draws: FaultDraws): Fault[] {
     const own = prng.fork(`${i}`);
     const isDeadly = deadly.length > 0 && own.chance(DEADLY_CHANCE);
     const kind = own.pick(isDeadly ? deadly : kinds);
-    return { kind, when: drawTrigger(own), ...detailsOf(kind, own, draws) };
+    return { kind, when: drawTrigger(own, draws.triggers), ...detailsOf(kind, own, draws) };
   });
 }
 
@@ -170,6 +184,12 @@ function detailsOf(kind: FaultKind, prng: Prng, draws: FaultDraws): Omit<Fault, 
       return { ...common, ...drawFirewall(prng, order) };
     case "link":
       return { ...common, nodes: [], paths: drawPaths(prng) };
+    case "lossy node":
+      return { ...common, paths: { ...SOUND_PATHS, lossChance: prng.pick([0.05, 0.25]) } };
+    case "far node":
+      return { ...common, paths: { ...SOUND_PATHS, delayMs: 35 } };
+    case "wrong mtu":
+      return { ...common, paths: { ...SOUND_PATHS, packetBytesMax: 1450 } };
     case "clock step":
       return { ...common, offsetMs: prng.between(-clockOffsetMsMax, clockOffsetMsMax) };
     case "clock drift":

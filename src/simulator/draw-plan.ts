@@ -8,14 +8,15 @@
  */
 import { Prng } from "../base/prng.ts";
 import type { Flags } from "./cluster-config.ts";
-import { drawCounter } from "./counting.ts";
+import { drawCounter } from "./features/counting.ts";
 import { type FaultDraws, drawFaults, drawLongFaults } from "./draw-faults.ts";
 import {
-  CHANGE_KINDS,
+  BASIC_CHANGES,
+  BASIC_FAULTS,
   type Change,
   type ChangeKind,
-  FAULT_KINDS,
   type FaultKind,
+  type FeatureName,
   GRAY_KINDS,
   LONG_KINDS,
   PLAN_FORMAT,
@@ -32,6 +33,8 @@ export interface DrawOptions {
   readonly racks?: number;
   /** Only for `drawStrainedPlan`, which draws the same plan with and without it. */
   readonly distanceMs?: number;
+  /** Only for `drawComposedPlan`. If omitted, the seed decides. */
+  readonly features?: readonly FeatureName[];
   readonly clients?: number;
   readonly durationMs?: number;
   /** Clients that increment shared counters, only in a run that loses no disk. If omitted, the seed decides. */
@@ -59,7 +62,7 @@ const GC_DELAY_MS = 7000;
 /** The longest outage, and some time before and after it. */
 const LONG_RUN_MS = 4 * GC_DELAY_MS;
 /** The changes that lose no disk. The bounds of a counter allow for no lost increment. */
-const ORDERLY_CHANGES: readonly ChangeKind[] = ["join", "leave", "reweigh"];
+export const ORDERLY_CHANGES: readonly ChangeKind[] = ["join", "leave", "reweigh"];
 /** The longest brief fault, as a share of the run. */
 const LONG_SHARE = 0.3;
 /** The least that the relations of the settings allow. */
@@ -73,9 +76,9 @@ const CHANGING_SETTINGS: Flags = {
 };
 const FIXED_SETTINGS: Flags = { hintBytesMax: "64KiB" };
 /** Where tombstones are collected, only the long faults outlast gc-delay. */
-const BRIEF_FAULTS = { diskForMsMax: 2000, forMsMax: 3500 };
+export const BRIEF_FAULTS = { diskForMsMax: 2000, forMsMax: 3500 };
 /** Two clocks are never further apart than `drift-max`: beyond it merges are refused, by design. */
-const CLOCK_OFFSET_MS_MAX = { fixed: 4800, changing: 400 };
+export const CLOCK_OFFSET_MS_MAX = { fixed: 4800, changing: 400 };
 
 export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan {
   const prng = new Prng(`plan/${seed}`);
@@ -98,7 +101,7 @@ function isLongRun(prng: Prng, options: DrawOptions): boolean {
 function drawLongPlan(seed: number | string, prng: Prng, options: DrawOptions): Plan {
   const own = prng.fork("long");
   const size = own.pick([3, 4, 5, 5]);
-  const drawnChanges = own.pick([[], [], ORDERLY_CHANGES, ORDERLY_CHANGES, CHANGE_KINDS]);
+  const drawnChanges = own.pick([[], [], ORDERLY_CHANGES, ORDERLY_CHANGES, BASIC_CHANGES]);
   const { nodes = size, changes = drawnChanges, durationMs = LONG_RUN_MS } = options;
   const keepsDisks = changes.every((kind) => ORDERLY_CHANGES.includes(kind));
   const counters = keepsDisks ? (options.counters ?? own.fork("counters").pick([0, 2])) : 0;
@@ -123,7 +126,7 @@ function drawLongPlan(seed: number | string, prng: Prng, options: DrawOptions): 
     durationMs,
     ...BRIEF_FAULTS,
     clockOffsetMsMax: CLOCK_OFFSET_MS_MAX.changing,
-    kinds: options.faults ?? FAULT_KINDS,
+    kinds: options.faults ?? BASIC_FAULTS,
     areAll: options.faults !== undefined,
     timedChance: 0.1,
     triggeredMax: 4,
@@ -186,13 +189,13 @@ function drawBriefPlan(seed: number | string, prng: Prng, options: DrawOptions):
       drawClient(prng.fork(`client/${i}`), `c${i + 1}`, workload, durationMs),
     ),
     ...(counters > 0 && { counters: drawCounters(counting, counters, durationMs) }),
-    changes: isChanging ? drawChanges(prng.fork("changes"), options.changes ?? CHANGE_KINDS) : [],
+    changes: isChanging ? drawChanges(prng.fork("changes"), options.changes ?? BASIC_CHANGES) : [],
     faults: drawFaults(prng.fork("faults"), {
       nodes,
       durationMs,
       ...(isChanging ? BRIEF_FAULTS : { diskForMsMax: longMs, forMsMax: longMs }),
       clockOffsetMsMax: CLOCK_OFFSET_MS_MAX[isChanging ? "changing" : "fixed"],
-      kinds: options.faults ?? (isGray ? GRAY_KINDS : FAULT_KINDS),
+      kinds: options.faults ?? (isGray ? GRAY_KINDS : BASIC_FAULTS),
       areAll: options.faults !== undefined || isGray,
       timedChance: isChanging ? 0.1 : 0.5,
       triggeredMax: 8,
@@ -234,7 +237,7 @@ export function drawOutagePlan(seed: number, hasScans = true): Plan {
 }
 
 /** A change that the size of the cluster rules out would only wait, and use up the run. */
-function possibleKind(kind: ChangeKind, size: number, sizeMax: number): ChangeKind {
+export function possibleKind(kind: ChangeKind, size: number, sizeMax: number): ChangeKind {
   if (kind === "leave" && size <= 3) return "join";
   return kind === "join" && size >= sizeMax ? "leave" : kind;
 }

@@ -1,5 +1,5 @@
 /**
- * Draws the plans of `hutch sim`: one of `draw-shape.ts`, with larger values, and in some runs with another last part.
+ * Draws a plan of `draw-shape.ts`, with larger values, and in some runs with another last part.
  *
  * All of this comes from a random stream of its own, so a seed of `drawShapedPlan` keeps its meaning. The options of
  * the caller always hold.

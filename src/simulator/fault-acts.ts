@@ -2,6 +2,7 @@
 import { Prng } from "../base/prng.ts";
 import { WALL_START_MS } from "../simulated-world/clock.ts";
 import type { Heal } from "../simulated-world/network.ts";
+import type { PathFaults } from "../simulated-world/network-path.ts";
 import type { SimCluster } from "./cluster.ts";
 import { ROOMY_BYTES, SYNC_DELAY_MS } from "./disks.ts";
 import { raiseFirewall } from "./firewall.ts";
@@ -297,10 +298,23 @@ export class FaultActs {
           names.slice((names.length >> 1) + 1),
         );
       case "link":
-        network.disturb({ ...paths, bytesPerSecond: paths?.bytesPerSecond ?? 0 });
+        network.disturb(pathFaultsOf(paths));
         return () => network.disturb({});
+      case "lossy node":
+      case "far node":
+      case "wrong mtu":
+        this.disturbPathsOf(names[0]!, pathFaultsOf(paths));
+        return () => this.disturbPathsOf(names[0]!, {});
       default:
         return network.partition(names, others);
+    }
+  }
+
+  private disturbPathsOf(name: string, faults: PathFaults): void {
+    const { names, world } = this.cluster;
+    for (const other of names.filter((one) => one !== name)) {
+      world.network.path(name, other).faults = faults;
+      world.network.path(other, name).faults = faults;
     }
   }
 
@@ -312,4 +326,9 @@ export class FaultActs {
     cluster.after(FLAP_MS / 2, heal);
     cluster.after(FLAP_MS, () => this.flap(victims, untilMs));
   }
+}
+
+function pathFaultsOf(paths: Fault["paths"]): PathFaults {
+  const { bytesPerSecond = 0, packetBytesMax, ...rest } = paths ?? {};
+  return { ...rest, bytesPerSecond, ...(packetBytesMax !== undefined && { packetBytesMax }) };
 }

@@ -11,7 +11,7 @@
  */
 import { FaultActs } from "./fault-acts.ts";
 import type { Happening } from "./happenings.ts";
-import { type Fault, LONG_KINDS, type Plan } from "./plan.ts";
+import { type Fault, LONG_KINDS, type Plan, SICK_KINDS } from "./plan.ts";
 import type { SimCluster } from "./cluster.ts";
 import { Troubles } from "./troubles.ts";
 
@@ -33,6 +33,7 @@ const CUTS: ReadonlySet<Fault["kind"]> = new Set([
   "cut link",
   "firewall",
   "long partition",
+  ...SICK_KINDS,
 ]);
 const CUTS_AT_ONCE_MAX = 2;
 const WAIT_MS = 100;

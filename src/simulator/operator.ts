@@ -6,6 +6,8 @@ import { Prng } from "../base/prng.ts";
 import type { Answer } from "./clients.ts";
 import type { SimCluster } from "./cluster.ts";
 
+/** The longest wait for a change that has begun. */
+export const FOLLOW_MS_MAX = 60_000;
 const RETRY_MS = 500;
 const LOOK_EVERY_MS = 100;
 const TRIES_MAX = 60;
@@ -27,14 +29,11 @@ export class SimOperator {
 
   /** Resolves when a node has accepted the request, while the job continues. Returns false if no node ever does. */
   leave(index: number): Promise<boolean> {
-    // The node may have durably left, and be killed before its process exits.
-    this.cluster.mayEnd.add(index);
     return this.change(index, "leave", {});
   }
 
   /** Removes a node that is dead, or is declared dead with `force`. */
-  async remove(index: number, options: { readonly force?: boolean } = {}): Promise<boolean> {
-    this.cluster.mayEnd.add(index);
+  remove(index: number, options: { readonly force?: boolean } = {}): Promise<boolean> {
     return this.change(index, "remove", options);
   }
 
@@ -54,6 +53,12 @@ export class SimOperator {
       await this.cluster.sleep(RETRY_MS);
     }
     return false;
+  }
+
+  /** Asks once. Returns false only if the request has certainly reverted nothing. */
+  async revert(): Promise<boolean> {
+    const answer = await this.post("/v1/cluster/layout/revert", {}, -1);
+    return answer === undefined || answer.status !== 409;
   }
 
   /** Forces the staged changes, regardless of the vote. */

@@ -58,9 +58,11 @@ export class Outages {
     const disturbances = away.map((index) => troubles.disturbed(index, Infinity));
     for (const index of away) troubles.held.add(index);
     const heal = how === "cut off" ? cluster.cutOff(away) : undefined;
+    const cut = heal && troubles.cut(Infinity, false);
     if (how === "dead") for (const index of away) cluster.crash(index);
     return () => {
       heal?.();
+      if (cut !== undefined) cut.untilMs = cluster.nowMs;
       for (const disturbance of disturbances) disturbance.untilMs = cluster.nowMs;
       for (const index of away) troubles.held.delete(index);
       for (const index of away) troubles.bringBack(index);

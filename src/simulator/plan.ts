@@ -7,6 +7,7 @@
  * and node from a stream of its own below `chance`.
  *
  *   cluster    nodes, racks, knobs              clients   steps, one after the other, each with its pause
+ *   features   workloads beside those clients, each with a random stream of its own (`features/`)
  *   changes    joins, leaves, lost disks ...    faults    at an instant, again and again, or at the n-th time that
  *                                                         something happens (`triggers.ts`)
  *
@@ -49,6 +50,9 @@ export const FAULT_WORDS = {
   "long outage": "a node is down for two to three times gc-delay",
   "long partition": "a minority of the nodes is cut off for two to three times gc-delay",
   "wrong clock": "a machine boots with its clock hours off, which is corrected later",
+  "lossy node": "one node loses 5 or 25 % of its packets",
+  "far node": "one node is 70 ms away from the others",
+  "wrong mtu": "one node loses every packet above 1,450 bytes",
 } as const;
 export type FaultKind = keyof typeof FAULT_WORDS;
 export const FAULT_KINDS = Object.keys(FAULT_WORDS) as FaultKind[];
@@ -64,6 +68,10 @@ export const GRAY_KINDS: readonly FaultKind[] = [
 /** These need a run that is several times as long as gc-delay (`draw-plan.ts`). */
 export const LONG_KINDS: readonly FaultKind[] = ["long outage", "long partition", "wrong clock"];
 
+/** Only the plans of `hutch sim` draw these unasked (`draw-features.ts`). */
+export const SICK_KINDS: readonly FaultKind[] = ["lossy node", "far node", "wrong mtu"];
+export const BASIC_FAULTS = FAULT_KINDS.filter((kind) => !SICK_KINDS.includes(kind));
+
 /** What a firewall in front of one node can drop. A call is a link that one side opens. */
 export const FIREWALL_RULES = ["datagrams in", "datagrams out", "calls in", "calls out"] as const;
 export type FirewallRule = (typeof FIREWALL_RULES)[number];
@@ -71,8 +79,7 @@ export type FirewallRule = (typeof FIREWALL_RULES)[number];
 /** The sync of a file from the event loop, of a file from a worker or at start, and of a directory. */
 export const SYNC_KINDS = ["sync", "syncNow", "syncDirectory"] as const;
 
-/** Operator actions on the layout and on disks. */
-export const CHANGE_WORDS = {
+const BASIC_CHANGE_WORDS = {
   join: "a node joins",
   leave: "a node hands over what it has and leaves",
   reweigh: "a node gets another weight",
@@ -83,8 +90,45 @@ export const CHANGE_WORDS = {
   damage: "bytes of a disk change, or parts of it are gone",
   restore: "a disk is rolled back to an earlier state",
 } as const;
+/** Operator actions on the layout, on disks and on buckets. A *move* is a join, a leave or another weight. */
+export const CHANGE_WORDS = {
+  ...BASIC_CHANGE_WORDS,
+  revert: "a move is reverted while it runs",
+  "pass over": "a move runs while another member is dead or cut off",
+  "lose disk": "a disk is lost during a move, also that of the node that joins or leaves",
+  "change n": "a bucket gets another replication factor",
+  "change kind": "a bucket becomes strong, or stops being so, while clients write to it",
+} as const;
 export type ChangeKind = keyof typeof CHANGE_WORDS;
 export const CHANGE_KINDS = Object.keys(CHANGE_WORDS) as ChangeKind[];
+/** Only the plans of `hutch sim` draw the others unasked. */
+export const BASIC_CHANGES = Object.keys(BASIC_CHANGE_WORDS) as ChangeKind[];
+/** The changes that lose the data of a disk. */
+export const LOSING_CHANGES: readonly ChangeKind[] = [
+  "remove",
+  "fence",
+  "replace",
+  "wipe",
+  "damage",
+  "restore",
+  "lose disk",
+];
+
+/** The workloads that a run can combine, each with a description. */
+export const FEATURE_WORDS = {
+  keys: "puts, gets, deletes and scans of ordinary keys, also in grouped buckets",
+  crdts: "counters, sets and maps, by PATCH and by Redis commands",
+  strong: "linearizable keys, by REST and by Redis commands",
+  large: "values in chunks, whose uploads are slow or break off",
+  expiry: "values with a TTL, their touches, and the events of their expiry",
+  watches: "watchers that stall, and resume at other nodes",
+  deletions: "deletions by prefix, dropped buckets and quotas",
+  caches: "a cache, and reads with a staleness bound",
+  backups: "full backups, recovery points, restores and rollbacks",
+  links: "a bucket that is linked with a second cluster",
+} as const;
+export type FeatureName = keyof typeof FEATURE_WORDS;
+export const FEATURE_NAMES = Object.keys(FEATURE_WORDS) as FeatureName[];
 
 const ms = z.number().min(0).max(86_400_000);
 const count = z.int().min(0).max(1_000_000);
@@ -135,7 +179,7 @@ const clientSchema = z.strictObject({
   steps: z.array(stepSchema),
 });
 
-/** A client that increments shared counters (`counting.ts`). */
+/** A client that increments shared counters (`features/counting.ts`). */
 const counterSchema = z.strictObject({
   name: z.string().min(1),
   steps: z.array(
@@ -153,6 +197,14 @@ const counterSchema = z.strictObject({
       isRepeated: z.boolean(),
     }),
   ),
+});
+
+const featureSchema = z.strictObject({
+  name: z.enum(FEATURE_NAMES),
+  /** Each client of the workload stops after so many rounds, or with the run. */
+  roundsMax: count,
+  /** The stream that its requests are drawn from. */
+  chance: z.string(),
 });
 
 export const SCAN_KINDS = ["listing", "export", "backup"] as const;
@@ -188,7 +240,7 @@ const faultSchema = z.strictObject({
   forMs: ms,
   /** The nodes that the fault hits. For a triggered fault, the first is the node of the event. */
   nodes: z.array(count),
-  /** For a bad link: the faults of each datagram and message. */
+  /** For a bad link or a sick node: the faults of each datagram and message. */
   paths: z
     .strictObject({
       lossChance: chance,
@@ -199,6 +251,8 @@ const faultSchema = z.strictObject({
       jitterMs: ms,
       /** The bandwidth of a path. The default, 0, is unlimited. */
       bytesPerSecond: count.optional(),
+      /** Longer packets are lost. */
+      packetBytesMax: count.optional(),
     })
     .optional(),
   /** For a firewall: what it drops between the first node and the other ones. The default is `calls in`. */
@@ -263,6 +317,14 @@ const fullDisksSchema = z.strictObject({
   after: z.enum(AFTER_FULL_DISKS),
 });
 
+export const BOUND_NAMES = [
+  "deletionPageKeys",
+  "pointPageKeys",
+  "watchQueueKeys",
+  "expiryPageKeys",
+  "handoffPageHints",
+] as const;
+
 export const planSchema = z.strictObject({
   format: z.literal(PLAN_FORMAT),
   /** What this plan is for, in one line. */
@@ -278,10 +340,15 @@ export const planSchema = z.strictObject({
   nodesPerHost: count.min(1).optional(),
   /** The nodes have a cluster key. */
   hasKey: z.boolean().optional(),
+  /** The founding nodes that announce the peer protocol of the last release. */
+  olderNodes: z.array(count).optional(),
   /** Nodes that are killed, or whose disk is lost, at the same time. */
   downAtOnceMax: count,
   /** In the form of flags. */
   knobs: z.partialRecord(z.enum(SETTING_KEYS), z.string()),
+  /** Small pages and queues (`node-parameters.ts`). */
+  parameters: z.partialRecord(z.enum(BOUND_NAMES), count.min(1)).optional(),
+  features: z.array(featureSchema).optional(),
   buckets: z.array(bucketSchema).min(1),
   clients: z.array(clientSchema),
   counters: z.array(counterSchema).optional(),
@@ -298,6 +365,7 @@ export type Plan = Readonly<z.infer<typeof planSchema>>;
 export type PlannedBucket = Plan["buckets"][number];
 export type PlannedClient = Plan["clients"][number];
 export type PlannedCounter = z.infer<typeof counterSchema>;
+export type PlannedFeature = z.infer<typeof featureSchema>;
 export type PlannedScan = z.infer<typeof scanSchema>;
 export type Step = PlannedClient["steps"][number];
 export type Fault = Plan["faults"][number];

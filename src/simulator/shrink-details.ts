@@ -44,8 +44,11 @@ export function plainPlaces(plan: Plan): readonly PlainPlace[] {
     "hasKey",
     "distanceMs",
     "nodesPerHost",
+    "olderNodes",
   ])
     places.push({ path: [name], value: undefined });
+  for (const name of Object.keys(plan.parameters ?? {}))
+    places.push({ path: ["parameters", name], value: undefined });
   for (const [at, { properties }] of plan.buckets.entries()) {
     const bucket = ["buckets", at];
     places.push({ path: [...bucket, "strict"], value: false });
@@ -88,7 +91,8 @@ export function simplifiable(plan: Plan): readonly Path[] {
       ["retries", "ttlMs", "bytes", "node"].map((name) => ["clients", at, "steps", step, name]),
     ),
   );
-  return [["racks"], ["downAtOnceMax"], ...faults, ...changes, ...steps];
+  const rounds = (plan.features ?? []).map((_, at) => ["features", at, "roundsMax"]);
+  return [["racks"], ["downAtOnceMax"], ...rounds, ...faults, ...changes, ...steps];
 }
 
 /** Below these minimums a number changes its meaning. */

@@ -2,8 +2,8 @@
  * Shrinks a plan that violates an invariant to a minimal one.
  *
  *   1  the end of the run, so that all that follows is quicker
- *   2  faults, changes, clients, steps: lists, by delta debugging (`minimize.ts`); the pause of a step that goes is
- *      given to the next one, which stays in time
+ *   2  features, faults, changes, clients, steps: lists, by delta debugging (`minimize.ts`); the pause of a step
+ *      that goes is given to the next one, which stays in time
  *   3  nodes (5 to 3), buckets and keys that become one, settings back to their defaults
  *   4  details back to what is plain; numbers halved; the time in which nothing happens (`shrink-details.ts`,
  *      `shrink-time.ts`)
@@ -114,6 +114,7 @@ class Search {
   private lists(): void {
     this.simplify("the end", ["durationMs"]);
     this.attempt("the end", lists.withoutTheRest(this.plan));
+    this.workloads();
     this.list("faults", this.plan.faults, (plan, own) => ({ ...plan, faults: [...own] }));
     this.list("changes", lists.indexesOf(this.plan.changes), lists.withChanges);
     if (this.plan.scans !== undefined)
@@ -128,6 +129,17 @@ class Search {
       knobs: Object.fromEntries(own),
     }));
     this.plain();
+  }
+
+  /** A run without a whole workload is much quicker, so these come before the faults. */
+  private workloads(): void {
+    const { features, counters } = this.plan;
+    if (features !== undefined) {
+      this.list("features", features, (plan, own) => ({ ...plan, features: [...own] }));
+      this.attempt("features", { ...this.plan, clients: [], scans: [] });
+    }
+    if (counters !== undefined)
+      this.list("counters", counters, (plan, own) => ({ ...plan, counters: [...own] }));
   }
 
   private get hasRuns(): boolean {

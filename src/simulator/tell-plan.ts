@@ -40,6 +40,7 @@ export function tellPlan(plan: Plan): readonly string[] {
   return [
     ...(plan.title === "" ? [] : [plan.title]),
     ...clusterLines(plan),
+    ...featureLines(plan),
     ...shapeLines(plan),
     ...section("faults", plan.faults.toSorted(byTime).map(faultCells)),
     ...section("changes, one after the other", plan.changes.map(changeCells)),
@@ -57,6 +58,15 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
     `${counted(nodes, "node")}${where}, ${length}, at most ${downAtOnceMax} down at once`,
     `buckets ${buckets.map(({ name }) => name).join(", ")}`,
     ...(flags.length === 0 ? [] : [`knobs ${flags.join(" ")}`]),
+  ];
+}
+
+function featureLines({ features = [], parameters = {}, olderNodes = [] }: Plan): string[] {
+  const bounds = Object.entries(parameters).map(([name, value]) => `${name}=${value}`);
+  return [
+    ...(features.length === 0 ? [] : [`features ${features.map(({ name }) => name).join(", ")}`]),
+    ...(bounds.length === 0 ? [] : [`bounds ${bounds.join(" ")}`]),
+    ...olderNodes.map((index) => `node ${index + 1} announces the protocol of the last release`),
   ];
 }
 

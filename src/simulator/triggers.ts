@@ -121,8 +121,18 @@ const RAW =
 /** Is this the name of a trigger or of a happening? */
 export const isTrigger = (name: string): boolean => name in TRIGGERS || RAW.test(name);
 
-export function drawTrigger(prng: Prng): { on: TriggerName; nth: number } {
-  const on = prng.pick(TRIGGER_NAMES);
+/** The phases of a layout change. */
+export const CHANGE_TRIGGERS: readonly TriggerName[] = [
+  ...TRIGGER_NAMES.slice(TRIGGER_NAMES.indexOf("vote")),
+  "stream-chunk",
+  "stream-sent",
+];
+
+export function drawTrigger(
+  prng: Prng,
+  names: readonly TriggerName[] = TRIGGER_NAMES,
+): { on: TriggerName; nth: number } {
+  const on = prng.pick(names);
   return { on, nth: prng.between(1, TRIGGERS[on].nthMax) };
 }
 

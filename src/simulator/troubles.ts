@@ -24,6 +24,12 @@ export interface Disturbance {
   untilMs: number;
 }
 
+interface Cut extends Omit<Disturbance, "index"> {
+  readonly isFault: boolean;
+}
+
+/** The longest fault of a disk or a clock, and the time to notice its end. */
+const AFTERMATH_MS = 7000;
 const UP_AGAIN_MS_MAX = 60_000;
 const STANDSTILL_MS_MAX = 5000;
 
@@ -40,8 +46,10 @@ export class Troubles {
   wrongClockCount = 0;
   private readonly cluster: SimCluster;
   private readonly disturbances: Disturbance[] = [];
+  /** The times of `told`. */
+  private readonly eventsMs: number[] = [];
   /** Cut and bad links. */
-  private readonly cuts: Omit<Disturbance, "index">[] = [];
+  private readonly cuts: Cut[] = [];
 
   constructor(cluster: SimCluster) {
     this.cluster = cluster;
@@ -68,6 +76,7 @@ export class Troubles {
   }
 
   tell(what: string): void {
+    this.eventsMs.push(this.cluster.nowMs);
     this.told.push(`${this.cluster.nowMs.toFixed(1)} ms: ${what}`);
   }
 
@@ -79,14 +88,18 @@ export class Troubles {
     return disturbance;
   }
 
-  cut(forMs: number): void {
+  /** @param isFault it counts for the nemesis's limit on concurrent cuts */
+  cut(forMs: number, isFault = true): Cut {
     const { nowMs } = this.cluster;
-    this.cuts.push({ fromMs: nowMs, untilMs: nowMs + forMs });
+    const cut = { fromMs: nowMs, untilMs: nowMs + forMs, isFault };
+    this.cuts.push(cut);
+    return cut;
   }
 
   cutsNow(): number {
     const { nowMs } = this.cluster;
-    return this.cuts.filter(({ fromMs, untilMs }) => fromMs <= nowMs && nowMs < untilMs).length;
+    return this.cuts.filter((cut) => cut.isFault && cut.fromMs <= nowMs && nowMs < cut.untilMs)
+      .length;
   }
 
   /** Are all nodes running, unimpaired and connected? */
@@ -110,6 +123,20 @@ export class Troubles {
     return [...this.disturbances, ...this.cuts].some(
       (own) => own.fromMs <= untilMs && own.untilMs + NOTICE_MS >= fromMs,
     );
+  }
+
+  /** `wasTrouble`, but any fault or change counts, also one that impairs no node for certain. */
+  wasAnything(fromMs: number, untilMs: number): boolean {
+    const isNear = (atMs: number): boolean => atMs <= untilMs && atMs + AFTERMATH_MS >= fromMs;
+    return this.wasTrouble(fromMs, untilMs) || this.eventsMs.some(isNear);
+  }
+
+  /** Was the network cut in that period, and did a process end from then until the nodes had noticed its healing? */
+  hasEndedWhileCut(fromMs: number, untilMs: number): boolean {
+    const overlaps = (own: Cut): boolean =>
+      own.fromMs <= untilMs && own.untilMs + NOTICE_MS >= fromMs;
+    const lastMs = Math.max(...this.cuts.filter(overlaps).map((cut) => cut.untilMs + NOTICE_MS));
+    return this.cluster.endsMs.some((atMs) => atMs >= fromMs && atMs <= lastMs);
   }
 
   /** Restarts the node, unless it is already up, is held, or has left. */

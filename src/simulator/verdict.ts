@@ -24,6 +24,8 @@ export interface Verdict {
   /** Empty: everything held. */
   readonly violations: readonly Violation[];
   readonly figures: Figures;
+  /** The features that ran, each with the number of results that its checkers have judged. */
+  readonly features: Readonly<Record<string, number>>;
   /** How often each kind of fault and of change struck. */
   readonly faults: Readonly<Record<string, number>>;
   /** The same by what state the cluster was in: `crash x a node catches up`. */

@@ -10,8 +10,8 @@ import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";
 import { FrameReader, VERSIONS } from "../cluster/peers/peer-protocol.ts";
 import type { Link, LinkEvents, PeerAddress, PeerPorts } from "../ports/transport.ts";
 
-/** Receives each record that arrives at any node. */
-export type Tap = (record: Record, kind: string) => void;
+/** Receives each record that arrives at any node. A reply does not name its key. */
+export type Tap = (record: Record, kind: string, internalKey?: Uint8Array) => void;
 
 /** Receives each inbound message and its sender, before it is handled. */
 export type OnMessage = (
@@ -65,6 +65,7 @@ function tell(message: Uint8Array, tap: Tap, onMessage: OnBody): void {
     const decode = (): Record => decodeRecord(body.record);
     // A read may also return the record of an `Idempotency-Key`, which has another format.
     const record = body.kind === "record" ? attempt(DecodeError, decode) : decode();
-    if (record !== undefined) tap(record, body.kind);
+    if (record === undefined) continue;
+    tap(record, body.kind, "internalKey" in body ? body.internalKey : undefined);
   }
 }

@@ -7,6 +7,7 @@
  * hutch guards against it twice, and one, because runs are small.
  */
 
+import type { FeatureName } from "../../src/simulator/plan.ts";
 import { ABSENCES } from "./absence-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
 import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
@@ -53,6 +54,7 @@ import { SICK_ROUTE_BUGS } from "./sick-route-bugs.ts";
 import { EARLY_RESPONSE_BUGS } from "./early-response-bugs.ts";
 import { RELAY_BUGS } from "./relay-bugs.ts";
 import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
+import { CROSSING_BUGS } from "./crossing-bugs.ts";
 import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
@@ -99,7 +101,6 @@ export const OWN_RUN_NAMES = [
   "caches",
   "strong",
   "strong scenarios",
-  "strong commands",
   "strong retries",
   "went back",
   "flood",
@@ -117,6 +118,7 @@ export const OWN_RUN_NAMES = [
   "stalls",
   "idle faults",
   "handover gaps",
+  "crossings",
   "failover rules",
   "slow node",
   "damaged replica",
@@ -151,7 +153,6 @@ export const OWN_RUN_NAMES = [
   "full manifest",
   "short lives",
   "absent",
-  "absent strong",
   "absent scenarios",
   "old values",
   "restored replicas",
@@ -172,13 +173,16 @@ export const OWN_RUN_NAMES = [
 
 export type OwnRun = (typeof OWN_RUN_NAMES)[number];
 
+/** A scene, or the plans of `hutch sim --features NAME`. */
+export type RunName = OwnRun | `feature ${FeatureName}`;
+
 export interface PlantedBug {
   readonly name: string;
   /** What the programmer did, in one sentence. */
   readonly what: string;
   readonly edits: readonly Edit[];
   /** Left out: the runs of `hutch sim`. */
-  readonly foundBy?: OwnRun;
+  readonly foundBy?: RunName;
   /** Where the search begins, for a run whose seed selects the scenario. The default is 1. */
   readonly firstSeed?: number;
 }
@@ -854,6 +858,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SECOND_TROUBLE_BUGS,
   ...IDLE_FAULT_BUGS,
   ...HANDOVER_GAP_BUGS,
+  ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,

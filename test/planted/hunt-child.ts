@@ -5,14 +5,16 @@
  *   --seed 1        the first seed       --step 2    from one seed to the next
  *   --seeds 100     how many at most     --all       does not end at the first broken run
  *   --words 40      tells the story of a broken run on standard error, with so many lines of the logs
- *   --run NAME      runs of another kind than those of `hutch sim`
+ *   --run NAME      a scene of `own-runs.ts`, or "feature NAME" for the plans of `hutch sim --features NAME`
  *   --for-ms 5000   starts no further seed after this much CPU time; the first one always runs
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
 import "../../src/bun/native-kernels.ts";
 import { SimCrash } from "../../src/simulated-world/crash.ts";
+import { drawComposedPlan } from "../../src/simulator/draw-features.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
+import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
 import type { OwnRun } from "./bugs.ts";
@@ -41,6 +43,9 @@ process.on("unhandledRejection", (reason) => {
 async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told" | "story">> {
   const { run } = values;
   if (run === "") return runPlan(drawPlan(seed), { words });
+  const feature = FEATURE_NAMES.find((name) => run === `feature ${name}`);
+  if (feature !== undefined)
+    return runPlan(drawComposedPlan(seed, { features: [feature] }), { words });
   const own = OWN_RUNS[run as OwnRun];
   if (own === undefined)
     throw new Error(`Cannot run "${run}": want ${Object.keys(OWN_RUNS).join(", ")}`);

@@ -6,7 +6,7 @@
  */
 import { messageOf } from "../../src/base/errors.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
-import { BUGS, type OwnRun } from "./bugs.ts";
+import { BUGS, type RunName } from "./bugs.ts";
 
 /** One run, as `hunt-child.ts` tells it. */
 export interface HuntedRun {
@@ -21,8 +21,8 @@ export interface HuntedRun {
 export interface Hunt {
   /** "" for none: then nothing may be found. */
   readonly bug: string;
-  /** Without a bug, which would say so itself: what is run. Left out: the runs of `hutch sim`. */
-  readonly run?: OwnRun | undefined;
+  /** If omitted, the run that the bug names, or the plans of `drawPlan`. */
+  readonly run?: RunName | undefined;
   readonly firstSeed: number;
   /** How many at most. */
   readonly seeds: number;
@@ -50,7 +50,7 @@ const ERROR_CHARACTERS_MAX = 2000;
 
 function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const { bug, words = 0 } = hunted;
-  const run = BUGS.find(({ name }) => name === bug)?.foundBy ?? hunted.run ?? "";
+  const run = hunted.run ?? BUGS.find(({ name }) => name === bug)?.foundBy ?? "";
   const preload = bug === "" ? [] : ["--preload", `${FOLDER}/plant.ts`];
   const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);

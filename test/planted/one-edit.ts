@@ -1,8 +1,8 @@
 /** The short form of a mistake that changes one text in one file. */
-import type { OwnRun, PlantedBug } from "./bugs.ts";
+import type { RunName, PlantedBug } from "./bugs.ts";
 
 /** @param folder below `src`; each mistake names its file from there, without the extension */
-export function bugsFoundBy(foundBy: OwnRun, folder = "") {
+export function bugsFoundBy(foundBy: RunName, folder = "") {
   return (name: string, what: string, file: string, find: string, replace: string): PlantedBug => ({
     name,
     what,

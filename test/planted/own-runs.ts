@@ -4,6 +4,7 @@ import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { drawShapedPlan } from "../../src/simulator/draw-shape.ts";
 import { drawStrainedPlan } from "../../src/simulator/draw-strain.ts";
 import { runPlan } from "../../src/simulator/run.ts";
+import { runCrossings } from "../simulator/crossings.scenes.ts";
 import { runRecovery } from "../support/recovery/matrix.ts";
 import { runOwnClusters } from "../support/recovery/own-clusters.ts";
 import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
@@ -82,11 +83,7 @@ import { runSlowNode } from "../support/scenarios/slow-node-run.ts";
 import { runSpread } from "../support/scenarios/spread-run.ts";
 import { runStaleness } from "../support/scenarios/staleness-run.ts";
 import { runStrongRetries } from "../support/scenarios/strong-retries-run.ts";
-import {
-  runStrong,
-  runStrongBesideAbsent,
-  runStrongCommands,
-} from "../support/scenarios/strong-run.ts";
+import { runStrong } from "../support/scenarios/strong-run.ts";
 import { runStrongScenarios } from "../support/scenarios/strong-scenarios.ts";
 import { runSummaries } from "../support/scenarios/summary-run.ts";
 import { runTimeouts } from "../support/scenarios/timeouts-run.ts";
@@ -172,7 +169,6 @@ export const OWN_RUNS = {
   caches: (seed) => runCacheScenarios(seed) || runCaches(seed),
   strong: (seed) => runStrong(seed),
   "strong scenarios": () => runStrongScenarios(),
-  "strong commands": (seed) => runStrongCommands(seed),
   "strong retries": (seed) => runStrongRetries(seed),
   "went back": () => runWentBackScenarios(),
   flood: (seed) => runFlood(seed),
@@ -189,6 +185,7 @@ export const OWN_RUNS = {
   "second troubles": () => runSecondTroubles(),
   stalls: (seed) => runStalls(seed),
   "idle faults": () => runIdleFaults(),
+  crossings: () => runCrossings(),
   "handover gaps": () => runHandoverGaps(),
   "failover rules": () => runFailoverRules(),
   "slow node": (seed) => runSlowNode(seed),
@@ -225,7 +222,6 @@ export const OWN_RUNS = {
   "full disks": (seed) => runFullDisks(seed),
   "short lives": (seed) => runShortLives(seed),
   absent: (seed, words) => runAbsent(seed, words),
-  "absent strong": (seed) => runStrongBesideAbsent(seed),
   "absent scenarios": (seed) => runAbsentScenarios(seed),
   "old values": (seed) => runOldValues(seed),
   "restored replicas": (seed) => runFetchFromRestored(seed) || runRestoredMajority(seed),

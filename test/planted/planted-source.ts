@@ -3,8 +3,8 @@ import { BUGS, type Edit, type PlantedBug } from "./bugs.ts";
 
 const SOURCE = new URL("../../src/", import.meta.url).pathname;
 
-export function bugOf(name: string): PlantedBug {
-  const bug = BUGS.find((own) => own.name === name);
+export function bugOf(name: string, bugs = BUGS): PlantedBug {
+  const bug = bugs.find((own) => own.name === name);
   if (bug !== undefined) return bug;
   throw new Error(`no bug has the name "${name}", want one of those in test/planted/*bugs.ts`);
 }

@@ -4,7 +4,7 @@ import type { Flags } from "../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimWorld } from "../../src/simulated-world/world.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
-import { FarCalls, originOf } from "./far-calls.ts";
+import { FarCalls, originOf } from "../../src/simulator/far-calls.ts";
 
 export const SHOP = "shop";
 /** One way, between any two machines of different clusters. */

@@ -73,6 +73,7 @@ export const TRIAL_COMMANDS: Commands = {
       .option("--racks <NUMBER>", "spread the nodes over this many racks (default: 1)")
       .option("--distance <TIME>", "round-trip time between the nodes, up to 20ms")
       .option("--clients <NUMBER>", "concurrent clients (default: 5)")
+      .option("--features <NAMES>", "workloads: all, or some of --list-faults (default: a few)")
       .option("--faults <KINDS>", "all, none, or some of --list-faults, with commas")
       .option("--changes <KINDS>", "layout changes: all, none, or some")
       .option("--set <SETTING=VALUE>", "a setting of the nodes; may be repeated", oneMore)
@@ -82,7 +83,7 @@ export const TRIAL_COMMANDS: Commands = {
       .option("--save <DIR>", "save every plan here; failed ones go to .hutch/sim otherwise")
       .option("--trace", "print every fault and change of each run")
       .option("--words <NUMBER>", "log lines to print for a failed run (default: 40)")
-      .option("--list-faults", "list the kinds of fault and exit")
+      .option("--list-faults", "list the kinds of fault, change and feature, and exit")
       .addOption(jsonOption())
       .optionsGroup("Options:")
       .examples(
@@ -90,12 +91,13 @@ export const TRIAL_COMMANDS: Commands = {
         "hutch sim --seed 42",
         "hutch sim --for 10m --shrink",
         "hutch sim --seeds 100 --nodes 3 --faults crash,power-loss --changes none",
+        "hutch sim --seeds 20 --features watches,deletions",
         "hutch sim --workload shop.json --set hint-window=2s",
         "hutch sim --plan .hutch/sim/seed-42.json",
       )
       .does(async () => (await import("../sim/sim.ts")).sim);
     briefHelp(sim, {
-      only: "seed seeds for plan nodes faults list-faults shrink",
+      only: "seed seeds for plan nodes features faults list-faults shrink",
       more: EXIT_CODES,
     });
   },
@@ -115,7 +117,9 @@ which it was sent. This avoids coordinated omission when the server stalls.
 
 /** The options whose values a plan already contains. */
 const DRAWN =
-  "seed seeds for nodes racks distance clients length faults changes set workload jobs".split(" ");
+  "seed seeds for nodes racks distance clients length features faults changes set workload jobs".split(
+    " ",
+  );
 
 const EXIT_CODES = `
 Exit codes:

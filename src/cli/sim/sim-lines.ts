@@ -3,6 +3,7 @@
  * for `--json`.
  */
 
+import { FEATURE_NAMES } from "../../simulator/plan.ts";
 import { STATES } from "../../simulator/troubles.ts";
 import type { PlanSizes } from "../../simulator/tell-plan.ts";
 import type { SimRequest } from "./sim-options.ts";
@@ -55,16 +56,17 @@ export const EXIT_BY_OUTCOME = {
 
 /** One run in one line. */
 export function reportLine({ name, verdict }: SimReport): string {
-  const { figures, violations, trace } = verdict;
+  const { figures, features, violations, trace } = verdict;
   const share = figures.operations === 0 ? 0 : (figures.ok / figures.operations) * 100;
   const how =
     violations.length === 0
       ? "held"
       : `BROKEN ${[...new Set(violations.map(({ invariant }) => invariant))].join(", ")}`;
+  const names = Object.keys(features).length === 0 ? "" : `${Object.keys(features).join(" ")}, `;
   const struck = Object.values(verdict.faults).reduce((sum, count) => sum + count, 0);
   return (
     `${name}: ${how}, ${countText(figures.operations)} operations, ${share.toFixed(1)} % ok, ` +
-    `${struck} faults and changes, ${spanText(figures.virtualMs)}, trace ${trace}`
+    `${struck} faults and changes, ${names}${spanText(figures.virtualMs)}, trace ${trace}`
   );
 }
 
@@ -95,6 +97,7 @@ export function endingLines(ending: Moment, width: number): string[] {
   return [
     ...coverageLines(totals, request.kinds, width),
     "",
+    ...featureLines(totals, width),
     ...factLines(factsOf(ending), width),
     "",
     ...totals.broken.slice(0, STORIES_MAX).flatMap((report) => brokenLines(report, request)),
@@ -102,6 +105,15 @@ export function endingLines(ending: Moment, width: number): string[] {
     ...(totals.outcome === "held" ? [...checkedLines(width), ""] : []),
     verdictLine(ending),
   ];
+}
+
+/** A feature without a judged result has run, but is untested. */
+function featureLines({ features }: SimTotals, width: number): string[] {
+  const [first, ...others] = FEATURE_NAMES.filter((name) => features.has(name)).map(
+    (name) => `${name} ${countText(features.get(name)!)}`,
+  );
+  if (first === undefined) return [];
+  return [...wrapped([`judged results: ${first}`, ...others], " · ", width), ""];
 }
 
 function factsOf({ request: { source }, totals, elapsedMs }: Moment): Fact[] {
@@ -142,7 +154,7 @@ function checkedLines(width: number): string[] {
       (line, index) => `${(index === 0 ? `  ${name}` : "").padEnd(places)}${line}`,
     ),
   );
-  return ["checked in each run:", ...lines];
+  return ["checked in each run with the feature:", ...lines];
 }
 
 function brokenLines(report: SimReport, { isTraced }: SimRequest): string[] {
@@ -226,7 +238,7 @@ export function reportJson(report: SimReport, isTraced: boolean): object {
 
 /** The last line of `--json`. */
 export function endingJson({ totals, request, elapsedMs, isStopped }: Moment): object {
-  const { faults, coverage, broken, ...sums } = totals;
+  const { features, faults, coverage, broken, ...sums } = totals;
   const kinds = Object.fromEntries(request.kinds.map((kind) => [kind, faults.get(kind) ?? 0]));
   const states = request.kinds.flatMap((kind) =>
     STATES.map((state) => `${kind} x ${state}`).map((place) => [place, coverage.get(place) ?? 0]),
@@ -239,6 +251,7 @@ export function endingJson({ totals, request, elapsedMs, isStopped }: Moment): o
     okShare: totals.shareOf(totals.ok),
     elapsedMs: Math.round(elapsedMs),
     isStopped,
+    features: Object.fromEntries(features),
     faults: kinds,
     coverage: Object.fromEntries(states) as Record<string, number>,
     broken: broken.map((report) => ({

@@ -8,6 +8,7 @@ import { type DrawOptions, drawPlan } from "../../simulator/draw-plan.ts";
 import {
   CHANGE_KINDS,
   FAULT_KINDS,
+  FEATURE_NAMES,
   type Plan,
   readPlan,
   type PlannedBucket,
@@ -111,6 +112,7 @@ function drawOf(options: Options, machine: SimMachine): DrawOptions {
     durationMs: durationIfGiven(options, "length", LENGTH_MS_MIN, LENGTH_MS_MAX),
     faults: kindsOf(options, "faults", FAULT_KINDS),
     changes: kindsOf(options, "changes", CHANGE_KINDS),
+    features: featuresOf(options),
     knobs: settingsOf(options["set"]),
     workload: workloadOf(options["workload"], machine),
   };
@@ -119,6 +121,20 @@ function drawOf(options: Options, machine: SimMachine): DrawOptions {
   const draw = Object.fromEntries(given) as DrawOptions;
   checkSettings(draw);
   return draw;
+}
+
+/** Unlike with faults, `all` is more than a seed draws. */
+function featuresOf(options: Options): DrawOptions["features"] {
+  if (options["features"] === "all") return FEATURE_NAMES;
+  const names = kindsOf(options, "features", FEATURE_NAMES);
+  if (names?.length === 0)
+    throw new HutchError("usage", `--features: want all, or some of ${FEATURE_NAMES.join(",")}`);
+  if (names?.includes("keys") === false && (options["workload"] ?? options["clients"]))
+    throw new HutchError(
+      "usage",
+      '--features: add "keys", which --workload and --clients describe',
+    );
+  return names && [...new Set(names)];
 }
 
 function kindsOf<Kind extends string>(

@@ -69,6 +69,7 @@ export function failedReport(name: string, message: string, path = ""): SimRepor
       virtualMs: 0,
       events: 0,
     },
+    features: {},
     faults: {},
     coverage: {},
     told: [],

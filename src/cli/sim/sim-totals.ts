@@ -22,6 +22,8 @@ export class SimTotals {
   powerLosses = 0;
   virtualMs = 0;
   events = 0;
+  /** The features that ran, each with the number of judged results. */
+  readonly features = new Map<string, number>();
   /** How often each kind of fault and of change struck. */
   readonly faults = new Map<string, number>();
   /** The same by `kind x state`. */
@@ -29,7 +31,7 @@ export class SimTotals {
   readonly broken: SimReport[] = [];
 
   add(report: SimReport): void {
-    const { figures, faults, coverage, violations } = report.verdict;
+    const { figures, features, faults, coverage, violations } = report.verdict;
     this.runs++;
     this.operations += figures.operations;
     this.ok += figures.ok;
@@ -41,6 +43,7 @@ export class SimTotals {
     this.powerLosses += figures.recoveries.powerLosses;
     this.virtualMs += figures.virtualMs;
     this.events += figures.events;
+    addAll(this.features, features);
     addAll(this.faults, faults);
     addAll(this.coverage, coverage);
     if (violations.length === 0) return;

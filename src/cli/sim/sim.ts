@@ -25,7 +25,7 @@ import {
 import { type SimRequest, readSimRequest } from "./sim-options.ts";
 import type { SimReport, SimJob } from "./sim-protocol.ts";
 import { kindOption } from "./sim-words.ts";
-import { CHANGE_WORDS, FAULT_WORDS } from "../../simulator/plan.ts";
+import { CHANGE_WORDS, FAULT_WORDS, FEATURE_WORDS } from "../../simulator/plan.ts";
 import { note, print, styled } from "../console/terminal.ts";
 import { SimLane } from "./sim-lane.ts";
 import { SimTotals } from "./sim-totals.ts";
@@ -75,11 +75,13 @@ async function listKinds(isJson: boolean): Promise<void> {
   const tables = {
     faults: named(FAULT_WORDS),
     changes: named(CHANGE_WORDS),
+    features: FEATURE_WORDS,
     triggers: Object.fromEntries(triggers),
   };
   const titles = {
     faults: "--faults",
     changes: "--changes",
+    features: "--features",
     triggers: "what a fault of a plan may wait for, for the n-th time",
   };
   if (isJson) return print(JSON.stringify(tables, null, 2));

@@ -202,17 +202,15 @@ describe("options", () => {
 describe("words", () => {
   test("every invariant that a checker names is explained", () => {
     const root = new URL("../../../src", import.meta.url).pathname;
-    const files = [...new Bun.Glob("{checkers,simulator}/*.ts").scanSync(root)];
+    const files = [...new Bun.Glob("{checkers,simulator}/**/*.ts").scanSync(root)];
     const named = files.flatMap((file) => {
       const text = readFileSync(`${root}/${file}`, "utf8");
-      return [...text.matchAll(/(?:invariant: |report\(|blame\()\s*"([^"]+)"/g)].map(
-        ([, name]) => name!,
-      );
+      return [
+        ...text.matchAll(/(?:invariant: |report\(|blame\(|violation\(|\.of\(.*, )\s*"([^"]+)"/g),
+      ].map(([, name]) => name!);
     });
     expect(named.length).toBeGreaterThan(20);
-    // For a level that there is not yet.
-    expect(named).toContain("linearizable");
-    expect([...new Set(named)].filter((name) => !(name in INVARIANTS))).toEqual(["linearizable"]);
+    expect([...new Set(named)].filter((name) => !(name in INVARIANTS))).toEqual([]);
   });
 });
 

@@ -4,7 +4,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { RealWorld } from "../../harness/nemesis/real-world.ts";
 import { nameOf, untilAllUp, untilNoHints } from "../../harness/cluster-eyes.ts";
 import { until } from "../../harness/until.ts";
-import { MergingClients } from "../../support/merging-clients.ts";
+import { MergingClients } from "../../../src/simulator/features/merging-clients.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { type ClusterProcess, withCluster } from "../../harness/node-process.ts";
 

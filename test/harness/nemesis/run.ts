@@ -12,7 +12,7 @@ import { History, type Violation } from "../../../src/checkers/history.ts";
 import { checkProgress } from "../../../src/checkers/progress.ts";
 import { ClientRun } from "../../../src/simulator/clients.ts";
 import type { Abilities, Place } from "./abilities.ts";
-import { StrongClients } from "../drills/strong-clients.ts";
+import { StrongClients } from "../../../src/simulator/features/strong-clients.ts";
 import { SmallDisk } from "./disks.ts";
 import { saveHistory, saveRegisters } from "./history-file.ts";
 import { judge } from "./judge.ts";

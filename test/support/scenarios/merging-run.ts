@@ -5,7 +5,7 @@
 import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { MergingClients } from "../merging-clients.ts";
+import { MergingClients } from "../../../src/simulator/features/merging-clients.ts";
 
 const NODES = 4;
 const CLIENTS = 5;

@@ -2,10 +2,10 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { Changes } from "../../../src/simulator/changes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { type DrawOptions, drawOutagePlan, drawPlan } from "../../../src/simulator/draw-plan.ts";
+import { type DrawOptions, drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import type { Fault, Plan } from "../../../src/simulator/plan.ts";
-import { StrongClients } from "../../harness/drills/strong-clients.ts";
+import { StrongClients } from "../../../src/simulator/features/strong-clients.ts";
 
 const CLIENTS_END_MS_MAX = 30_000;
 const SETTLED_MS_MAX = 120_000;
@@ -23,13 +23,6 @@ export function runStrong(
   commandShare = 0,
 ): string {
   return runStrongPlan(seed, planOf(seed), commandShare, (figures) => tell(figures));
-}
-
-/** The layout changes run while nodes are dead or cut off. */
-export function runStrongBesideAbsent(seed: number): string {
-  const plan = drawOutagePlan(seed, false);
-  const knobs = { ...plan.knobs, gcDelayMs: "12s" };
-  return runStrongPlan(seed, { ...plan, knobs }, 0, () => undefined);
 }
 
 function planOf(seed: number | string): Plan {

@@ -5,13 +5,13 @@
  *
  * The world is simulated or real (`ClientWorld`).
  */
-import { Prng } from "../../../src/base/prng.ts";
-import { checkRegister } from "../../../src/checkers/linearizable.ts";
-import type { RegisterCall } from "../../../src/checkers/register.ts";
-import type { ClientWorld, Heard } from "../../../src/simulator/clients.ts";
+import { Prng } from "../../base/prng.ts";
+import type { Violation } from "../../checkers/history.ts";
+import { checkRegister } from "../../checkers/linearizable.ts";
+import type { RegisterCall } from "../../checkers/register.ts";
+import type { ClientWorld, Heard } from "../clients.ts";
 
 export const STRONG_BUCKET = "strong";
-const CLIENTS = 5;
 const KEYS = ["a", "b", "c", "d"];
 /** Then the next key takes its place: many short histories are judged sooner than a long one. */
 const CALLS_MAX = 30;
@@ -54,9 +54,16 @@ export class StrongClients {
   readonly #hasFields: boolean;
   /** The share of the calls that are Redis commands. */
   commandShare = 0;
+  /** The share of the creations that send the context of a read that has found the key absent. */
+  contextShare = 0;
+  clientCount = 5;
+  /** Of each client. */
+  callsMax = Infinity;
   /** What somebody was told to be the value under an ETag. */
   readonly #values = new Map<string, string | undefined>();
-  readonly #numbers: number[] = [];
+  /** By key. */
+  readonly #absentContexts = new Map<string, string>();
+  readonly #numbers: { readonly value: number; readonly endMs: number }[] = [];
   #asked = 0;
 
   /** @param leaving nodes that nobody should ask any more */
@@ -77,7 +84,7 @@ export class StrongClients {
   }
 
   async run(untilMs: number): Promise<void> {
-    const clients = Array.from({ length: CLIENTS }, (_, index) =>
+    const clients = Array.from({ length: this.clientCount }, (_, index) =>
       this.#client(this.#prng.fork(`${index}`), `c${index}`, untilMs),
     );
     await Promise.all(clients);
@@ -99,10 +106,26 @@ export class StrongClients {
     return "";
   }
 
+  /** What is wrong, "" for nothing. */
   judge(): string {
-    const violations = [...this.calls].flatMap(([key, calls]) => checkRegister(calls, key));
-    const wrong = violations.map(({ key, message }) => `${key}: ${message}`);
-    return [...wrong, this.#judgeNumbers()].filter((line) => line !== "").join("\n");
+    return this.violations()
+      .map(({ key, message }) => `${key}: ${message}`)
+      .join("\n");
+  }
+
+  /** @param untilMs a call that ends later counts as one of unknown outcome */
+  violations(untilMs = Infinity): Violation[] {
+    const registers = [...this.calls].flatMap(([key, calls]) => {
+      const judged = calls
+        .filter(({ startMs }) => startMs < untilMs)
+        .map((call): RegisterCall => (call.endMs < untilMs ? call : unanswered(call)));
+      return checkRegister(judged, `${STRONG_BUCKET}/${key}`);
+    });
+    const message = this.#judgeNumbers(untilMs);
+    const key = `${STRONG_BUCKET}/${NUMBERS}`;
+    return message === ""
+      ? registers
+      : [...registers, { invariant: "unique counts", message, key }];
   }
 
   #keyNow(place: string): string {
@@ -113,7 +136,7 @@ export class StrongClients {
   }
 
   async #client(prng: Prng, name: string, untilMs: number): Promise<void> {
-    for (let number = 0; ; number++) {
+    for (let number = 0; number < this.callsMax; number++) {
       await this.#world.sleep(prng.between(1, this.#pauseMsMax));
       if (this.#world.nowMs >= untilMs) return;
       if (this.commandShare > 0 && prng.chance(this.commandShare)) {
@@ -127,7 +150,10 @@ export class StrongClients {
       const kind = prng.pick(["read", "read", "read", "write", "swap", "swap", "create", "delete"]);
       const timeoutMs = prng.pick([2000, 1000, 300]);
       const key = this.#keyNow(prng.pick(this.#places));
-      await this.#call(prng, { key, kind, timeoutMs }, `${name}.${number}`);
+      const hasContext = kind === "create" && this.#absentContexts.has(key);
+      if (hasContext && this.contextShare > 0 && prng.chance(this.contextShare))
+        await this.#createByContext(prng, key, `${name}.${number}`);
+      else await this.#call(prng, { key, kind, timeoutMs }, `${name}.${number}`);
     }
   }
 
@@ -157,7 +183,7 @@ export class StrongClients {
     if (method === "GET") {
       const result = status === 200 ? textOf(heard) : undefined;
       calls.push({ ...call, kind: "read", result });
-      if (result !== undefined) this.#learn(key, heard, result);
+      this.#learn(key, heard, result);
     } else if (method === "DELETE") calls.push({ ...call, kind: "delete" });
     else if ("If-Match" in headers || "If-None-Match" in headers)
       calls.push({ ...call, kind: "swap", expected, arg, hasSwapped: status !== 412 });
@@ -168,6 +194,20 @@ export class StrongClients {
     }
     if (status === 204 && method === "PUT") this.#learn(key, heard, arg);
     return heard;
+  }
+
+  /** A refusal proves nothing, because the key may have been written and deleted since the read. */
+  async #createByContext(prng: Prng, key: string, arg: string): Promise<void> {
+    const headers = { "X-Causal-Context": this.#absentContexts.get(key)! };
+    const startMs = this.#world.nowMs;
+    const sent = { method: "PUT", headers, body: arg };
+    const { heard } = await this.#send(prng, pathOf(key), sent, COMMAND_MS);
+    const outcome = statusOf(heard) === 204 ? "ok" : isLost(heard) ? "info" : "fail";
+    this.#count(outcome, statusOf(heard));
+    const call = { id: this.figures.calls, startMs, endMs: this.#world.nowMs, outcome } as const;
+    this.calls
+      .get(key)!
+      .push({ ...call, kind: "swap", expected: undefined, arg, hasSwapped: true });
   }
 
   /** A Redis command on the same keys, in one attempt. */
@@ -187,7 +227,7 @@ export class StrongClients {
     const result = outcome === "ok" ? (JSON.parse(textOf(heard)).result ?? undefined) : undefined;
     this.#count(outcome, statusOf(heard));
     if (words[0] === "INCR") {
-      if (outcome === "ok") this.#numbers.push(result);
+      if (outcome === "ok") this.#numbers.push({ value: result, endMs: this.#world.nowMs });
       return;
     }
     const call = { id: this.figures.calls, startMs, endMs: this.#world.nowMs, outcome } as const;
@@ -240,21 +280,28 @@ export class StrongClients {
     const { heard } = await this.#send(prng, pathOf(NUMBERS), sent, 1000);
     if (statusOf(heard) !== 200) return;
     const value = JSON.parse(textOf(heard));
-    this.#numbers.push(this.#hasFields ? value.next : value);
+    this.#numbers.push({ value: this.#hasFields ? value.next : value, endMs: this.#world.nowMs });
   }
 
-  #judgeNumbers(): string {
-    const told = this.#numbers.toSorted((a, b) => a - b);
+  #judgeNumbers(untilMs: number): string {
+    const judged = this.#numbers.filter(({ endMs }) => endMs < untilMs);
+    const told = judged.map(({ value }) => value).sort((a, b) => a - b);
     const twice = told.find((number, index) => number === told[index + 1]);
-    if (twice !== undefined) return `${NUMBERS}: two have got ${twice}`;
+    if (twice !== undefined) return `two increments have got ${twice}`;
     const last = told.at(-1) ?? 0;
-    return last <= this.#asked ? "" : `${NUMBERS}: ${last} after ${this.#asked} increments`;
+    return last <= this.#asked ? "" : `the count is ${last} after ${this.#asked} increments`;
   }
 
-  #learn(key: string, heard: Heard, value: string): void {
+  #learn(key: string, heard: Heard, value: string | undefined): void {
     if (typeof heard === "string") return;
-    this.#values.set(`${key} ${heard.headers.get("etag")}`, value);
+    const context = heard.headers.get("X-Causal-Context");
+    if (value !== undefined) this.#values.set(`${key} ${heard.headers.get("etag")}`, value);
+    else if (heard.status === 404 && context !== null) this.#absentContexts.set(key, context);
   }
+}
+
+function unanswered(call: RegisterCall): RegisterCall {
+  return { ...call, outcome: "info", ...(call.kind === "swap" && { hasSwapped: true }) };
 }
 
 const pathOf = (key: string): string => `/v1/kv/${STRONG_BUCKET}/${key}`;

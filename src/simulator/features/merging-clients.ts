@@ -1,19 +1,21 @@
 /**
- * Clients that fill carts together with PATCH, through any node of a cluster, simulated or real, and a judge who knows of every single change whether it may be
- * there at the end.
+ * Clients that fill carts together with PATCH, through any node of a simulated or real cluster. The check knows for
+ * each single change whether it may be there at the end.
  *
- *   counts     the n-th increment of a count adds 4^n: the digits of the sum, to base 4, tell how often each was counted
+ *   counts     the n-th increment of a count adds 4^n, so the digits of the sum in base 4 tell how often each counted
  *   members    every add brings a member of its own
  *
- * What had no answer is sent again under its `Idempotency-Key`, and now and then what had one. The bucket is strict, so that two quorums meet. When all is at rest
+ * A request without a response is retried under its `Idempotency-Key`, and so is an occasional one that had a response.
+ * The bucket is strict, so any two quorums intersect. At rest:
  *
- *   what was acknowledged, and no removal may have seen, is there;
- *   what an acknowledged removal has seen is not;
- *   nothing is counted twice, but for attempts whose end nobody knows;
- *   all nodes give the same text, in the order of its bytes.
+ *   - an acknowledged change is there, unless a removal may have seen it
+ *   - a change that an acknowledged removal has seen is gone
+ *   - nothing counts twice, except for attempts of unknown outcome
+ *   - all nodes return the same text, with the members in the order of their bytes
  */
-import type { Prng } from "../../src/base/prng.ts";
-import type { Answer, ClientWorld, Heard } from "../../src/simulator/clients.ts";
+import { compareBytes, utf8 } from "../../base/bytes.ts";
+import type { Prng } from "../../base/prng.ts";
+import type { Answer, ClientWorld, Heard } from "../clients.ts";
 
 const BUCKET = "carts";
 const OPEN_CARTS = 3;
@@ -33,9 +35,19 @@ interface Done {
   readonly startMs: number;
   /** When it was first acknowledged; Infinity for never. */
   knownMs: number;
-  /** Attempts of which nobody knows whether they did anything. */
+  /** The attempts of unknown outcome. */
   doubts: number;
+  /** The attempts after the acknowledgement. */
+  repeats: number;
 }
+
+/** What lost disks excuse for a change that was sent at some time. */
+export interface Excuses {
+  mayRepeat(sinceMs: number): boolean;
+  mayBeLost(sinceMs: number): boolean;
+}
+
+const NO_EXCUSES: Excuses = { mayRepeat: () => false, mayBeLost: () => false };
 
 interface Item extends Done {
   readonly field: string;
@@ -91,21 +103,29 @@ export class MergingClients {
     this.#isOver = true;
   }
 
-  /** One of them, until `stop`. */
+  /** One client, until `stop`. */
   async run(pauseMsMax: number): Promise<void> {
-    const shown = new Map<Cart, Shown>();
+    const round = this.newClient();
     while (!this.#isOver) {
       await this.#world.sleep(this.#prng.between(1, pauseMsMax));
+      await round();
+    }
+  }
+
+  /** Returns the function that makes the next change of a new client. */
+  newClient(): () => Promise<void> {
+    const shown = new Map<Cart, Shown>();
+    return async () => {
       const cart = this.#cart();
       const answer = await this.#change(cart, shown.get(cart));
       if (answer !== undefined)
         shown.set(cart, { text: answer.text, context: answer.headers.get("X-Causal-Context")! });
-    }
+    };
   }
 
   /**
-   * While node `alone` is cut off: there all counts go on, from the sums that it has; the others take them away. What was removed must not come back with the
-   * newer sums.
+   * Increments all counts at a node that is cut off, while the other nodes remove them. The removed amounts must not
+   * return with the newer sums.
    */
   async meet(alone: number): Promise<void> {
     const others = this.#world.present.filter((node) => node !== alone);
@@ -155,7 +175,7 @@ export class MergingClients {
   }
 
   #begun(): Done {
-    return { startMs: this.#world.nowMs, knownMs: Infinity, doubts: 0 };
+    return { startMs: this.#world.nowMs, knownMs: Infinity, doubts: 0, repeats: 0 };
   }
 
   #delete(cart: Cart, field: string, nodes = this.#world.present): Promise<Answer | undefined> {
@@ -173,7 +193,7 @@ export class MergingClients {
     const increment = { [field]: 4 ** digit };
     if (!this.#prng.chance(0.05)) return this.#send(cart, item, { increment }, "", nodes);
     // It begins anew, with what it brings itself.
-    const isAbout = (other: Item): boolean => other !== item && other.field === field;
+    const isAbout = (other: Item): boolean => other.digit !== digit && other.field === field;
     const both = Object.assign(item, { isAbout, shown: undefined });
     cart.removals.push(both);
     return this.#send(cart, both, { delete: [field], increment }, "", nodes);
@@ -188,7 +208,7 @@ export class MergingClients {
     nodes = this.#world.present,
   ): Promise<Answer | undefined> {
     const world = this.#world;
-    // With a key a node that is alone takes no change: nobody tells it that it is the first.
+    // A node that is cut off refuses a change with an `Idempotency-Key`, because it cannot rule out an earlier attempt.
     const isOnce = nodes.length === 1 || this.#prng.chance(0.2);
     const headers = {
       ...(isOnce ? {} : { "Idempotency-Key": `${this.#requests++}` }),
@@ -198,6 +218,7 @@ export class MergingClients {
     let answer: Answer | undefined;
     for (let attempt = 0; attempt < (isOnce ? 1 : ATTEMPTS_MAX); attempt++) {
       if (done.knownMs < Infinity && !isRepeated) break;
+      if (done.knownMs < Infinity) done.repeats++;
       const timeoutMs = this.#prng.pick(TIMEOUTS_MS);
       const heard = await this.#attempt(this.#prng.pick(nodes), path, timeoutMs, {
         method: "PATCH",
@@ -222,13 +243,13 @@ export class MergingClients {
   }
 
   /** What is wrong when all is at rest, "" for nothing. */
-  async check(): Promise<string> {
+  async check(excuses = NO_EXCUSES): Promise<string> {
     for (const cart of this.#carts) {
       const texts = new Set<string>();
       for (const node of this.#world.present) texts.add(await this.#read(node, cart));
       const [text = ""] = texts;
       if (texts.size > 1) return `${cart.path} is ${[...texts].join(" and ")}`;
-      const wrong = wrongIn(cart, JSON.parse(text) as Value);
+      const wrong = wrongIn(cart, JSON.parse(text) as Value, excuses);
       if (wrong !== "") return `${cart.path}: ${wrong}`;
     }
     return "";
@@ -242,7 +263,7 @@ export class MergingClients {
       if (typeof heard !== "string" && heard.status === 200) return heard.text;
       await this.#world.sleep(READ_AGAIN_MS);
     }
-    throw new Error(`nobody tells ${path}: ${JSON.stringify(heard)}`);
+    throw new Error(`no read of ${path} succeeds: ${JSON.stringify(heard)}`);
   }
 }
 
@@ -250,16 +271,19 @@ interface Value {
   readonly [field: string]: number | readonly string[];
 }
 
-function wrongIn({ items, removals }: Cart, value: Value): string {
+function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): string {
   const tags = (value["tags"] ?? []) as readonly string[];
-  const inOrder = tags.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+  const inOrder = tags.toSorted((a, b) => compareBytes(utf8(a), utf8(b)));
   if (tags.join() !== inOrder.join()) return `${tags.join()} are not in order`;
+  const doubted = <Change extends Done>(done: Change): Change =>
+    excuses.mayRepeat(done.startMs) ? { ...done, doubts: done.doubts + done.repeats } : done;
   for (const item of items) {
+    if (excuses.mayBeLost(item.startMs)) continue;
     const times = timesIn(value, item);
-    const [least, most] = boundsOf(item, removals);
+    const [least, most] = boundsOf(doubted(item), removals.map(doubted));
     if (times >= least && times <= most) continue;
     const name = item.member === "" ? `increment ${item.digit} of ${item.field}` : item.member;
-    return `${name} is there ${times} times, want ${least} to ${most}`;
+    return `${name} of ${item.startMs.toFixed(0)} is there ${times} times, want ${least} to ${most}`;
   }
   return "";
 }

@@ -1,28 +1,22 @@
-/** Checks a finished run against every invariant that its history and the disks can show. */
-import { wallMsOfHlc } from "../causality/hlc.ts";
-import { type Holdings, checkAcknowledged } from "../checkers/acknowledged.ts";
-import { Amnesty, checkQuarantine } from "../checkers/amnesty.ts";
-import { checkAtMostOnce } from "../checkers/at-most-once.ts";
-import {
-  checkAnswered,
-  checkDamage,
-  checkNoHints,
-  checkOneRing,
-  type Waited,
-} from "../checkers/calm.ts";
-import { checkCausality } from "../checkers/causality.ts";
-import { type DotBook, checkClocks, checkDots, nameDots } from "../checkers/dots.ts";
-import type { History, Operation, Violation } from "../checkers/history.ts";
-import { checkQuorumReads, checkSessions, checkSessionWrites } from "../checkers/order.ts";
-import { checkProgress } from "../checkers/progress.ts";
-import { checkVersions } from "../checkers/versions.ts";
-import { WALL_START_MS } from "../simulated-world/clock.ts";
-import type { Changes } from "./changes.ts";
-import type { SimCluster } from "./cluster.ts";
-import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "./plan.ts";
-import { quarantinedDots, ringsOf } from "./run-parts.ts";
-import type { Troubles } from "./troubles.ts";
-import { type AskedPage, type WholeScan, checkPages, checkScans } from "../checkers/scans.ts";
+/** Checks the ordinary keys of a finished run against every invariant that their history and the disks can show. */
+import { wallMsOfHlc } from "../../causality/hlc.ts";
+import { type Holdings, checkAcknowledged } from "../../checkers/acknowledged.ts";
+import { Amnesty } from "../../checkers/amnesty.ts";
+import { checkAtMostOnce } from "../../checkers/at-most-once.ts";
+import { checkAnswered, checkDamage, type Waited } from "../../checkers/calm.ts";
+import { checkCausality } from "../../checkers/causality.ts";
+import { type DotBook, checkClocks, checkDots, nameDots } from "../../checkers/dots.ts";
+import type { History, Operation, Violation } from "../../checkers/history.ts";
+import { checkQuorumReads, checkSessions, checkSessionWrites } from "../../checkers/order.ts";
+import { checkProgress } from "../../checkers/progress.ts";
+import { checkVersions } from "../../checkers/versions.ts";
+import { WALL_START_MS } from "../../simulated-world/clock.ts";
+import type { Changes } from "../changes.ts";
+import type { SimCluster } from "../cluster.ts";
+import { type Fault, type FaultKind, GRAY_KINDS, type Plan } from "../plan.ts";
+import { quarantinedDots } from "../run-parts.ts";
+import type { Troubles } from "../troubles.ts";
+import { type AskedPage, type WholeScan, checkPages, checkScans } from "../../checkers/scans.ts";
 
 export interface Evidence {
   readonly plan: Plan;
@@ -42,7 +36,7 @@ export interface Evidence {
   readonly isScripted: boolean;
 }
 
-export function judge(evidence: Evidence): { violations: Violation[]; burnt: number } {
+export function judgeHistory(evidence: Evidence): { violations: Violation[]; burnt: number } {
   const { cluster, history, book, changes, troubles, waits, looks, finals } = evidence;
   nameDots(history, book);
   const quarantined = quarantinedDots(cluster);
@@ -50,7 +44,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     gcDelayMs: cluster.config.gcDelayMs,
     clockErrorMs: cluster.config.driftMaxMs,
     timeOfCounter: (counter) => wallMsOfHlc(counter) - WALL_START_MS,
-    losses: changes.losses,
+    losses: changes.losses.all,
     quarantined,
   });
   const burnt = amnesty.forgive(history);
@@ -60,10 +54,9 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkAcknowledged(history, {
       looks,
       amnesty,
-      losses: changes.losses,
+      losses: changes.losses.all,
       departures: changes.departures,
     }),
-    ...checkQuarantine(quarantined, changes.losses),
     ...checkAtMostOnce(history, book),
     ...checkDots(history, book),
     ...checkClocks(history),
@@ -75,11 +68,6 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
     ...checkCausality(history, amnesty),
     ...checkAnswered(waits),
     ...checkDamage(history, (fromMs, untilMs) => troubles.wasTrouble(fromMs, untilMs)),
-    ...checkOneRing(ringsOf(cluster)),
-    ...checkNoHints(cluster.hintsAt(cluster.present[0]!)),
-    ...checkWhole(cluster, changes),
-    ...checkGone(cluster),
-    ...changes.outages.violations,
     ...checkAvailable(evidence),
     ...(isGray(evidence.plan) && !evidence.isScripted ? checkProgress(history) : []),
   ];
@@ -91,7 +79,7 @@ export function judge(evidence: Evidence): { violations: Violation[]; burnt: num
  * deny it a quorum, so those responses are judged as they are.
  */
 function discountRemoved({ cluster, history, changes }: Evidence): void {
-  for (const { node, removedMs = Infinity } of changes.losses)
+  for (const { node, removedMs = Infinity } of changes.losses.all)
     for (const operation of history.operations) {
       const isItsOwn = operation.attempts.at(-1)?.node === cluster.names[node];
       if (isItsOwn && operation.bucket.n === 1 && operation.endMs >= removedMs)
@@ -102,7 +90,7 @@ function discountRemoved({ cluster, history, changes }: Evidence): void {
 /** As in `discountRemoved`, a node that was removed by force still takes itself for the only replica. */
 function scansOfMembers({ scans, plan, changes }: Evidence): readonly WholeScan[] {
   const hasAskedRemoved = ({ nodes, endMs }: WholeScan): boolean =>
-    changes.losses.some(
+    changes.losses.all.some(
       ({ node, removedMs = Infinity }) => endMs >= removedMs && nodes.includes(node),
     );
   const single = plan.buckets.filter(({ n }) => n === 1).map(({ name }) => name);
@@ -128,31 +116,6 @@ function isGray({ faults, changes }: Plan): boolean {
 }
 
 /**
- * A disk that was not corrupted on purpose is intact after every crash: no start finds a missing SSTable or holes in
- * the write-ahead log (S9).
- */
-function checkWhole(cluster: SimCluster, { damaged }: Changes): Violation[] {
-  return [...cluster.foundDamaged]
-    .filter((i) => !damaged.has(i))
-    .map((i) => ({
-      invariant: "S9",
-      message: `${cluster.names[i]} found damage that no fault caused`,
-      key: "",
-    }));
-}
-
-/** A node that has left the cluster does not run. */
-function checkGone(cluster: SimCluster): Violation[] {
-  return [...cluster.gone]
-    .filter((i) => cluster.isUp(i))
-    .map((i) => ({
-      invariant: "no ghosts",
-      message: `${cluster.names[i]} is gone and runs`,
-      key: "",
-    }));
-}
-
-/**
  * Such a write gets HTTP 504 if one old replica drops its partition before the coordinator learns of that
  * (docs/consistency.md).
  */
@@ -162,7 +125,7 @@ const needsAllReplicas = (level: string): boolean => level === "ALL" || level.in
  * Without faults no request is refused. A layout change alone fails no request either, unless disks are lost with it.
  */
 function checkAvailable({ plan, history, changes, isScripted }: Evidence): Violation[] {
-  if (plan.faults.length > 0 || isScripted || changes.losses.length > 0) return [];
+  if (plan.faults.length > 0 || isScripted || changes.losses.all.length > 0) return [];
   if (changes.outages.count > 0) return [];
   const refused = changes.refused.map((message) => ({
     invariant: "availability",

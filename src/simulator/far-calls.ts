@@ -2,10 +2,10 @@
  * Client ports of several clusters in one world, as the nodes of the others reach them: a real request to the real
  * application of a node, over the simulated way between the two machines.
  */
-import { formatAddress } from "../../src/config/setting-kinds.ts";
-import type { Outbound, OutboundAnswer } from "../../src/ports/outbound.ts";
-import type { SimNode } from "../../src/simulated-world/world.ts";
-import type { SimCluster } from "../../src/simulator/cluster.ts";
+import { formatAddress } from "../config/setting-kinds.ts";
+import type { Outbound, OutboundAnswer } from "../ports/outbound.ts";
+import type { SimNode } from "../simulated-world/world.ts";
+import type { SimCluster } from "./cluster.ts";
 
 /** Where clients, and linked clusters, reach a node. */
 export const originOf = (cluster: SimCluster, index: number): string =>

@@ -7,13 +7,14 @@
  * In the strict bucket any two quorums intersect, so a retry finds an acknowledged increment. In the other bucket, both
  * sides of a network partition may apply it.
  */
-import type { Violation } from "../checkers/history.ts";
-import type { Prng } from "../base/prng.ts";
-import { ask, type ClientWorld, FINAL_RETRY_MS, FINAL_TRIES, type Heard } from "./clients.ts";
-import type { PlannedBucket, PlannedCounter } from "./plan.ts";
+import type { Prng } from "../../base/prng.ts";
+import { ask, type ClientWorld, FINAL_RETRY_MS, FINAL_TRIES, type Heard } from "../clients.ts";
+import type { PlannedBucket, PlannedCounter } from "../plan.ts";
+import type { Stage } from "./stage.ts";
+import { Findings, type WorkloadRun } from "./workload-run.ts";
 
 const COMMON = { conflicts: "siblings", blindPut: "supersede" } as const;
-export const COUNT_BUCKETS: readonly PlannedBucket[] = [
+const COUNT_BUCKETS: readonly PlannedBucket[] = [
   { name: "counts", ...COMMON, strict: false },
   { name: "strict-counts", ...COMMON, strict: true },
 ];
@@ -48,16 +49,35 @@ interface Bounds {
   most: number;
 }
 
-export class Counting {
+export class Counting implements WorkloadRun {
+  readonly buckets = COUNT_BUCKETS;
+  readonly findings = new Findings("crdts");
+  readonly #stage: Stage;
   readonly #world: ClientWorld;
   /** By the path of the key. */
   readonly #bounds = new Map<string, Bounds>();
 
-  constructor(world: ClientWorld) {
-    this.#world = world;
+  constructor(stage: Stage) {
+    this.#stage = stage;
+    this.#world = stage.cluster;
   }
 
-  async run({ name, steps }: PlannedCounter, untilMs: number): Promise<void> {
+  run(): Promise<unknown> {
+    const { counters = [], durationMs } = this.#stage.plan;
+    const untilMs = this.#world.nowMs + durationMs;
+    return Promise.all(counters.map((counter) => this.#runClient(counter, untilMs)));
+  }
+
+  check(): void {
+    for (const [path, { least, most }] of this.#bounds) {
+      const count = this.#stage.cluster.world.runUntil(this.#read(path));
+      if (count >= least && count <= most) continue;
+      const message = `the count is ${count}, want ${least} to ${most}`;
+      this.findings.blame("counts", path.slice("/v1/kv/".length), message);
+    }
+  }
+
+  async #runClient({ name, steps }: PlannedCounter, untilMs: number): Promise<void> {
     const world = this.#world;
     for (const [index, step] of steps.entries()) {
       await world.sleep(step.afterMs);
@@ -84,6 +104,7 @@ export class Counting {
     const bounds = this.#bounds.get(path) ?? { least: 0, most: 0 };
     this.#bounds.set(path, bounds);
     if (isKnown) bounds.least += amount;
+    if (isKnown) this.findings.judgedCount++;
     bounds.most += amount * (doubts + (isKnown ? 1 : 0));
   }
 
@@ -94,18 +115,6 @@ export class Counting {
     const headers = { "Idempotency-Key": idempotencyKey, "X-Attempt": "first" };
     const body = JSON.stringify({ increment: step.amount });
     return ask(world, node, path, { method: "PATCH", headers, body }, step.timeoutMs);
-  }
-
-  /** Call this when the cluster is quiescent. */
-  async check(): Promise<Violation[]> {
-    const violations: Violation[] = [];
-    for (const [path, { least, most }] of this.#bounds) {
-      const count = await this.#read(path);
-      if (count >= least && count <= most) continue;
-      const message = `the count is ${count}, want ${least} to ${most}`;
-      violations.push({ invariant: "counts", message, key: path.slice("/v1/kv/".length) });
-    }
-    return violations;
   }
 
   /** Returns NaN if no read succeeds. */

@@ -1,0 +1,88 @@
+/**
+ * Counters, sets and maps: carts that several clients fill with PATCH (`merging-clients.ts`), and Redis sets and hashes
+ * that get new members through all nodes at once.
+ *
+ * Invariant: every acknowledged member is there at the end, and none that was refused.
+ */
+import type { Outcome } from "../../checkers/history.ts";
+import type { PlannedFeature } from "../plan.ts";
+import { LedgerClient } from "./ledger-client.ts";
+import { MergingClients } from "./merging-clients.ts";
+import type { Stage } from "./stage.ts";
+import { Findings, strictBucket, type WorkloadRun } from "./workload-run.ts";
+
+const CART_CLIENTS = 3;
+const COLLECTIONS = "collections";
+/** A collection gets the members of so many rounds. */
+const ROUNDS_PER_KEY = 8;
+
+interface Member {
+  readonly name: string;
+  readonly sentMs: number;
+  readonly outcome: Outcome;
+}
+
+export class Crdts implements WorkloadRun {
+  readonly buckets = [strictBucket("carts"), strictBucket(COLLECTIONS)];
+  readonly findings: Findings;
+  readonly #client: LedgerClient;
+  readonly #part: PlannedFeature;
+  readonly #carts: MergingClients;
+  /** By the command that lists them, as JSON. */
+  readonly #members = new Map<string, Member[]>();
+
+  constructor(stage: Stage, part: PlannedFeature) {
+    this.#client = LedgerClient.of(stage, part, "merged values");
+    this.#part = part;
+    this.findings = this.#client.findings;
+    this.#carts = new MergingClients(this.#client.caller, this.#client.prng.fork("carts"));
+  }
+
+  run(): Promise<unknown> {
+    const { stage, prng } = this.#client;
+    const carts = Array.from({ length: CART_CLIENTS }, () =>
+      stage.repeat(this.#part, prng, 400, this.#carts.newClient()),
+    );
+    const addSome = (round: number): Promise<unknown> =>
+      Promise.all(["a", "b"].map((client) => this.#add(round, `${client}${round}`)));
+    return Promise.all([...carts, stage.repeat(this.#part, prng, 600, addSome)]);
+  }
+
+  check(): void {
+    const { stage, caller } = this.#client;
+    const { losses } = stage.changes;
+    const wrong = stage.cluster.world.runUntil(
+      this.#carts.check({
+        // The lost disk may have had the entry of an `Idempotency-Key`.
+        mayRepeat: (sinceMs) => losses.all.some(({ atMs }) => atMs >= sinceMs),
+        mayBeLost: (sinceMs) => losses.mayHideQuorum(sinceMs),
+      }),
+    );
+    if (wrong !== "") this.findings.blame("merged values", "", wrong);
+    this.findings.judgedCount += this.#carts.known;
+    for (const [body, members] of this.#members) {
+      const { text } = caller.insist("POST", `/redis/${COLLECTIONS}`, { body });
+      const { result } = JSON.parse(text) as { result: readonly string[] };
+      for (const { name, sentMs, outcome } of members) {
+        if (outcome === "info" || losses.mayHideQuorum(sentMs)) continue;
+        this.findings.judgedCount++;
+        if (result.includes(name) === (outcome === "ok")) continue;
+        const how = outcome === "ok" ? "lacks the acknowledged" : "has the refused";
+        this.findings.blame("merged values", "", `${body} ${how} ${name} of ${sentMs.toFixed(0)}`);
+      }
+    }
+  }
+
+  async #add(round: number, name: string): Promise<void> {
+    const { caller, prng } = this.#client;
+    const number = Math.floor(round / ROUNDS_PER_KEY);
+    const [command, listing] = prng.pick([
+      [["SADD", `set${number}`, name], "SMEMBERS"],
+      [["HSET", `hash${number}`, name, "1"], "HKEYS"],
+    ] as const);
+    const body = JSON.stringify(command);
+    const { outcome, startMs } = await caller.call("POST", `/redis/${COLLECTIONS}`, { body });
+    const members = this.#members.getOrInsert(JSON.stringify([listing, command[1]]), []);
+    members.push({ name, sentMs: startMs, outcome });
+  }
+}

@@ -1,0 +1,218 @@
+/** Writes, deletes and reads the keys of a ledger for one workload, and judges what it reads. */
+import { Prng } from "../../base/prng.ts";
+import type { PlannedFeature } from "../plan.ts";
+import { type Call, Caller, hasQuorum, type Reply } from "./caller.ts";
+import { Entry, type Ledger, type Shown } from "./ledger.ts";
+import type { Stage } from "./stage.ts";
+import { Findings } from "./workload-run.ts";
+
+/** A node waits longer than this for a coordinator before it tries another one. */
+const ONE_COORDINATOR_MS = 50;
+/** An expired value may remain visible for this long. */
+const EXPIRY_LAG_MS = 1000;
+/** After a touch, a key lives for this share of its TTL. */
+const TOUCHED_SHARE = 0.9;
+const VALUE_BYTES = [0, 0, 0, 200, 1200, 5000];
+const ALL = { "X-Consistency": "ALL" };
+
+export interface Put extends Pick<Call, "node" | "headers"> {
+  readonly ttlMs?: number;
+  readonly bytes?: number;
+}
+
+/** A read of one or more keys. */
+export interface Observation {
+  /** Such as "the recovery point". */
+  readonly what: string;
+  readonly fromMs: number;
+  readonly untilMs: number;
+  /** Every replica was asked. */
+  readonly isOfAll?: boolean;
+}
+
+export class LedgerClient {
+  readonly stage: Stage;
+  readonly caller: Caller;
+  readonly findings: Findings;
+  readonly prng: Prng;
+  /** The keys that this client has written. */
+  readonly entries: Entry[] = [];
+  /** The name of its violations. */
+  readonly #invariant: string;
+  readonly #ledger: Ledger;
+
+  constructor(stage: Stage, caller: Caller, prng: Prng, invariant: string, ledger = stage.ledger) {
+    this.stage = stage;
+    this.caller = caller;
+    this.findings = caller.findings;
+    this.prng = prng;
+    this.#invariant = invariant;
+    this.#ledger = ledger;
+  }
+
+  /** A client of the run's cluster. */
+  static of(
+    stage: Stage,
+    { name, chance }: Partial<Pick<PlannedFeature, "name">> & Pick<PlannedFeature, "chance">,
+    invariant: string,
+    ledger?: Ledger,
+  ): LedgerClient {
+    const prng = new Prng(`feature/${name}/${chance}`);
+    const { cluster, changes } = stage;
+    const caller = new Caller(cluster, new Findings(name), prng.fork("nodes"), changes.leaving);
+    return new LedgerClient(stage, caller, prng, invariant, ledger);
+  }
+
+  /** Enters a key whose write begins now. */
+  begin(bucket: string, key: string, bytes = this.prng.pick(VALUE_BYTES)): Entry {
+    const value = `${key};`.padEnd(bytes, `${key};`);
+    const entry = new Entry(bucket, key, value, this.caller.nowMs);
+    this.#ledger.set(entry.place, entry);
+    this.entries.push(entry);
+    return entry;
+  }
+
+  async put(bucket: string, key: string, put: Put = {}): Promise<Entry> {
+    const entry = this.begin(bucket, key, put.bytes);
+    await this.store(entry, put);
+    return entry;
+  }
+
+  async store(entry: Entry, { ttlMs, headers, ...call }: Put = {}): Promise<Reply> {
+    const { skewMs } = this.stage;
+    if (ttlMs !== undefined) entry.mayEnd(entry.sentMs + ttlMs - skewMs);
+    const all = { ...headers, ...(ttlMs !== undefined && { "X-TTL": `${ttlMs}ms` }) };
+    const reply = await this.#call("PUT", entry, { ...call, headers: all, body: entry.value });
+    const isSloppy = reply.outcome === "ok" && !hasQuorum(reply);
+    entry.written(isSloppy ? "info" : reply.outcome, reply.endMs);
+    if (entry.storedMs === Infinity) return reply;
+    entry.isSingle = this.hadOneCoordinator(reply.startMs);
+    if (ttlMs !== undefined) this.#expires(entry, reply.endMs + ttlMs);
+    return reply;
+  }
+
+  /** For a write that was sent at that time, and has just been acknowledged. */
+  hadOneCoordinator(startMs: number): boolean {
+    const { nowMs } = this.caller;
+    return nowMs - startMs < ONE_COORDINATOR_MS || !this.stage.wasTrouble(startMs, nowMs);
+  }
+
+  /** For a key that nothing else is deleting. */
+  async touch(entry: Entry, ttlMs: number): Promise<void> {
+    const { endedMs } = entry;
+    // A touch that has failed may still arrive, and extend the life by any time.
+    entry.endedMs = Infinity;
+    const { status, startMs, endMs } = await this.sendTouch(entry, ttlMs);
+    if (status === 404) this.judge(entry, [], { what: "a touch", fromMs: startMs, untilMs: endMs });
+    if (status !== 204) return;
+    // After the earlier expiry, a reader may have found the key expired.
+    if (endMs < entry.mayEndMs)
+      entry.mayEndMs = Math.max(
+        entry.mayEndMs,
+        startMs + TOUCHED_SHARE * ttlMs - this.stage.skewMs,
+      );
+    if (!this.hadOneCoordinator(startMs)) return;
+    this.#expires(entry, endMs + ttlMs);
+    entry.endedMs = Math.max(entry.endedMs, endedMs);
+  }
+
+  async sendTouch(entry: Entry, ttlMs: number): Promise<Reply> {
+    const headers = { "X-TTL": `${ttlMs}ms` };
+    const reply = await this.caller.call("POST", `/v1/touch/${entry.place}`, { headers });
+    entry.story.push(`${reply.told}, a touch of ${ttlMs} ms`);
+    return reply;
+  }
+
+  /** A second version could have been given out later, and live longer. */
+  #expires(entry: Entry, byMs: number): void {
+    if (entry.isSingle) entry.endedMs = byMs + this.stage.skewMs + EXPIRY_LAG_MS;
+  }
+
+  /** Deletes the versions that a read shows. Returns `undefined` if it shows none. */
+  async delete(entry: Entry, call: Pick<Call, "node"> = {}): Promise<Reply | undefined> {
+    const read = await this.#call("GET", entry, call);
+    if (read.status !== 200) return undefined;
+    entry.mayEnd(this.caller.nowMs);
+    const headers = { "X-Causal-Context": read.headers.get("X-Causal-Context")! };
+    const reply = await this.#call("DELETE", entry, { ...call, headers });
+    if (reply.status === 204 && hasQuorum(reply)) entry.deleted(reply.endMs);
+    return reply;
+  }
+
+  /** Writes a key, and deletes some of them again. */
+  async live(bucket: string, key: string): Promise<void> {
+    const entry = await this.put(bucket, key);
+    if (!this.prng.chance(0.35)) return;
+    await this.caller.sleep(this.prng.between(0, 300));
+    await this.delete(entry);
+  }
+
+  /** @param stalenessMs the read may show the key as it was that long ago */
+  async read(entry: Entry, call: Call = {}, stalenessMs = 0): Promise<Reply> {
+    const reply = await this.#call("GET", entry, call);
+    if (reply.outcome !== "ok" || !hasQuorum(reply)) return reply;
+    const period = { fromMs: reply.startMs - stalenessMs, untilMs: reply.endMs };
+    this.judge(entry, shownIn(reply), { what: `the read ${reply.told}`, ...period });
+    return reply;
+  }
+
+  judge(entry: Entry, shown: Shown, observation: Observation): void {
+    const fault = this.faultOf(entry, shown, observation);
+    if (fault !== undefined) this.findings.judgedCount++;
+    if (fault) this.findings.blame(this.#invariant, entry.place, fault);
+  }
+
+  /** Returns "" for a right result, and `undefined` if nothing is promised. */
+  faultOf(entry: Entry, shown: Shown, observation: Observation): string | undefined {
+    const { what, fromMs, untilMs, isOfAll = false } = observation;
+    const fault = entry.faultOf(shown, fromMs, untilMs);
+    if (!fault) return fault;
+    if (entry.isExcused(this.stage.changes.losses, isOfAll)) return undefined;
+    return [`${what} ${fault}`, ...entry.story].join("\n  ");
+  }
+
+  /** Reads its keys from all replicas. Call this when the cluster is quiescent. */
+  checkAll(headers: Call["headers"] = ALL, entries: readonly Entry[] = this.entries): void {
+    for (const entry of entries) {
+      const reply = this.caller.insist("GET", entry.path, { headers });
+      const period = { fromMs: reply.startMs, untilMs: reply.endMs, isOfAll: true };
+      this.judge(entry, shownIn(reply), { what: "the last read", ...period });
+    }
+  }
+
+  async #call(method: string, entry: Entry, call: Call): Promise<Reply> {
+    const reply = await this.caller.call(method, entry.path, call);
+    entry.story.push(reply.told);
+    return reply;
+  }
+}
+
+interface Envelope {
+  readonly siblings: readonly { readonly value?: string; readonly deleted?: boolean }[];
+}
+
+export function shownIn({ status, text }: Reply): Shown {
+  if (status !== 300) return status === 404 ? [] : [text];
+  const { siblings } = JSON.parse(text) as Envelope; // by the OpenAPI document
+  return siblings.filter(({ deleted }) => deleted !== true).map(({ value }) => value);
+}
+
+/** The ETags of a bucket's keys. Call this when the cluster is quiescent. */
+export function listAll(caller: Caller, bucket: string, prefix = ""): Map<string, string> {
+  const listed = new Map<string, string>();
+  let cursor = "";
+  do {
+    const query = `prefix=${prefix}&limit=1000&cursor=${cursor}`;
+    const page = JSON.parse(caller.insist("GET", `/v1/kv/${bucket}?${query}`).text) as Page;
+    if (page.partial) throw caller.cluster.broken("a listing is complete at rest", bucket);
+    for (const { key, etag } of page.keys) listed.set(key, etag);
+    ({ cursor } = page);
+  } while (cursor !== "");
+  return listed;
+}
+
+interface Page {
+  readonly keys: readonly { readonly key: string; readonly etag: string }[];
+  readonly cursor: string;
+  readonly partial: boolean;
+}

@@ -1,0 +1,51 @@
+/** Mistakes between two features, and two that an excuse of the simulator must not hide. */
+import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
+
+const bug = bugsFoundBy("crossings");
+const COMMON = "cluster/local/clocks/common-timestamp";
+
+export const CROSSING_BUGS: readonly PlantedBug[] = [
+  bug(
+    "deletion-ahead-of-unreachable",
+    "A deletion by prefix takes its time at once, although a clock could not be read.",
+    COMMON,
+    "if (!(await exchange(node, node.tick()))) await node.clock.sleep(DRIFT_WARN_MS + 1);",
+    "await exchange(node, node.tick());",
+  ),
+  bug(
+    "deletion-forgets-down-members",
+    "A deletion by prefix takes a member that it believes down for one without clients.",
+    COMMON,
+    "up.length === view.others.length",
+    "true",
+  ),
+  bug(
+    "new-node-serves-defaults",
+    "A new node serves requests before it has the bucket table.",
+    "cluster/local/node/local-buckets",
+    "readLayout.members.every(({ id }) => id !== self)",
+    "false",
+  ),
+  bug(
+    "restart-assumes-horizon",
+    "A restarted node without a horizon hides old writes from watchers, as a new node does.",
+    "cluster/local/node/horizon",
+    "store.isNew ?",
+    "true ?",
+  ),
+  bug(
+    "leaver-removes-missing-file",
+    "A node that has left removes a file that it does not have.",
+    "node",
+    "      await closeNode(parts, local);\n",
+    '      if (cluster?.layouts.isGone) ports.disk.unlink("LAYOUT");\n      await closeNode(parts, local);\n',
+  ),
+  bug(
+    "loss-behind-lost-disk",
+    "The log responds before its sync, and another node loses its disk later.",
+    "storage/log/write-ahead-log",
+    "      await this.settleSegments(isSynced);\n      this.durableSequence = group.lastSequence;\n",
+    "      this.durableSequence = group.lastSequence;\n      group.durable.resolve();\n      await this.settleSegments(isSynced);\n",
+  ),
+];

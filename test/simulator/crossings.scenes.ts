@@ -1,0 +1,131 @@
+/** Situations between two features that the workloads of `hutch sim` have met, and two that its excuses once hid. */
+import { deepStrictEqual as same, ok } from "node:assert";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { SimOperator } from "../../src/simulator/operator.ts";
+import { runPlan } from "../../src/simulator/run.ts";
+import { listen } from "../support/listen.ts";
+import { changeOf, clientOf, faultOf, planOf, stepOf } from "../support/models/arbitrary-plan.ts";
+
+const SHORT_GC_DELAY = {
+  requestTimeoutMaxMs: "2s",
+  hintTtlMs: "3s",
+  hintWindowMs: "3s",
+  driftMaxMs: "1s",
+  gcDelayMs: "7s",
+  repairIntervalMs: "1s",
+};
+
+/** The job's node is cut off, and the other nodes take a write just before the job, or just after it. */
+function deleteBesideUnreachable(cutOffMs: number, offsetMs: number): void {
+  const clocks = [{ offsetMs: 0 }, { offsetMs }, { offsetMs }];
+  const cluster = new SimCluster("crossings/deletion", { nodes: 3, clocks }).form();
+  const keys = Array.from({ length: 12 }, (_, at) => `a${at}`);
+  const [earlier, later] = keys.filter((key) => cluster.ownersOf("b", key)[0] !== 0);
+  const put = (key: string): void =>
+    same(cluster.request(1, `/v1/kv/b/${key}`, { method: "PUT", body: "v" }).status, 204);
+  const heal = cluster.cutOff([0]);
+  cluster.world.run(cutOffMs);
+  put(earlier);
+  const { headers } = cluster.request(0, "/v1/deletions/b?prefix=a", { method: "POST" });
+  put(later);
+  heal();
+  const isDone = (): boolean => cluster.request(0, headers.get("Location")).text.includes('"done"');
+  cluster.waitFor("the job is done", isDone, 60_000);
+  const statuses = [earlier, later].map((key) => cluster.request(1, `/v1/kv/b/${key}`).status);
+  same(statuses, [404, 200]);
+}
+
+export const CROSSING_SCENES = {
+  "a deletion takes the earlier write of an unreachable clock that is ahead"() {
+    for (const cutOffMs of [100, 8000]) deleteBesideUnreachable(cutOffMs, 300);
+  },
+
+  "a deletion keeps the later write of an unreachable clock that is behind"() {
+    for (const cutOffMs of [100, 8000]) deleteBesideUnreachable(cutOffMs, -300);
+  },
+
+  "a new node serves no bucket before it knows its kind"() {
+    const cluster = new SimCluster("crossings/new node", { nodes: 3 }).form();
+    const kinds = { strong: { strong: true }, cache: { cache: {} }, ttl: { ttl: 3600 } };
+    for (const [bucket, properties] of Object.entries(kinds))
+      cluster.request(0, `/v1/buckets/${bucket}`, {
+        method: "PUT",
+        body: JSON.stringify(properties),
+      });
+    cluster.world.network.disturb({ delayMs: 20 });
+    // Without gossip, nothing tells the node that its table differs.
+    for (const name of cluster.names) cluster.world.network.filter(name, "n4", "datagrams");
+    const late = cluster.add();
+    const isPlanned = (): boolean =>
+      cluster.isStarted(late) && cluster.clusterOf(late).view.isMember;
+    for (let ms = 0; ms < 30_000 && !isPlanned(); ms++) cluster.world.run(1);
+    const writes = [];
+    for (let step = 0; step < 30; step++, cluster.world.run(10))
+      for (const bucket of Object.keys(kinds))
+        writes.push(cluster.send(late, `/v1/kv/${bucket}/k${step}`, { method: "PUT", body: "v" }));
+    const statuses = cluster.world.runUntil(Promise.all(writes)).map(({ status }) => status);
+    same(new Set([503, ...statuses]), new Set([503, 204]));
+    cluster.heal();
+    cluster.quiesce();
+    const { keys } = cluster.json(0, "/v1/kv/ttl");
+    ok(keys.length > 0 && keys.every(({ expiresAt }) => expiresAt !== null));
+  },
+
+  "replicas that restart before the first horizon report a write that is older than gc-delay"() {
+    const cluster = new SimCluster("crossings/watch", { nodes: 3, flags: SHORT_GC_DELAY }).form();
+    const heal = cluster.cutOff([2]);
+    cluster.world.run(5000);
+    const init = { method: "PUT", body: "v", headers: { "X-Consistency": "ONE" } };
+    same(cluster.request(2, "/v1/kv/b/late", init).status, 204);
+    const writtenMs = cluster.machines[2].clock.wallMs();
+    cluster.world.run(12_000);
+    for (const index of [0, 1]) {
+      same(cluster.clusterOf(index).local.time.horizon.reachedMs, 0);
+      cluster.crash(index);
+      cluster.restart(index);
+      cluster.world.run(4000);
+      // The feed leaves out the writes before this time.
+      ok(cluster.clusterOf(index).local.time.horizon.reachedMsAt(0) < writtenMs);
+    }
+    let told = "";
+    void (async () => {
+      for await (const text of listen(cluster, 0, "/v1/watch/b")) told += text;
+    })();
+    cluster.world.run(5000);
+    heal();
+    cluster.waitFor("the watcher gets the write", () => told.includes('"late"'), 30_000);
+  },
+
+  "a node that leaves shuts down without a disk error"() {
+    const cluster = new SimCluster("crossings/leave", { nodes: 4 }).form();
+    ok(cluster.world.runUntil(new SimOperator(cluster).leave(3)));
+    cluster.waitFor("the node exits", () => !cluster.isUp(3), 30_000);
+    same(cluster.failures, []);
+  },
+
+  "a lost disk does not excuse a write that it never had"() {
+    const fault = (kind, atMs, more = {}) =>
+      faultOf({ kind, when: { atMs }, forMs: 1000, ...more });
+    const steps = Array.from({ length: 8 }, (_, at) =>
+      stepOf({ key: `k${at}`, level: "ONE", afterMs: at === 0 ? 3000 : 1 }),
+    );
+    const plan = planOf({
+      nodes: 3,
+      durationMs: 9000,
+      clients: [clientOf("c1", steps)],
+      faults: [
+        fault("isolate", 0, { forMs: 3500 }),
+        fault("slow disk", 2900, { delayMs: 400 }),
+        fault("power loss", 3100),
+      ],
+      changes: [changeOf({ kind: "wipe", pauseMs: 7000 })],
+    });
+    const { story, faults } = runPlan(plan, { words: 0 });
+    same([story, faults["wipe"]], ["", 1]);
+  },
+};
+
+export function runCrossings(): string {
+  for (const scene of Object.values(CROSSING_SCENES)) scene();
+  return "";
+}
