@@ -3,9 +3,9 @@
  * was skipped, what failed, and the line `N passed, N failed, N skipped`.
  *
  * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes
- * take the batches that compute, the longest first. One more lane takes those that mostly wait, and then
- * gives the idle time of the cores to simulations, at the lowest priority. A batch that runs alone follows the
- * lanes and the checks. Every step runs even if another has failed, so that one run shows all errors.
+ * take the batches that compute, the longest first. One more lane takes those that mostly wait. Another one
+ * gives the idle time of the cores to simulations, at the lowest priority, and needs no ports. A batch that runs
+ * alone follows the lanes and the checks. Every step runs even if another has failed, so that one run shows all errors.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -101,17 +101,16 @@ async function runBatches(
       progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
   };
+  // The last one stays for a computing lane, because it could starve until all others have ended.
   const shortestSimulation = (): Batch | undefined => {
-    const index = computing.findLastIndex(({ files }) => isSimulated(files));
-    return index < 0 ? undefined : computing.splice(index, 1)[0];
+    const simulations = computing.filter(({ files }) => isSimulated(files));
+    if (simulations.length < 2) return undefined;
+    return computing.splice(computing.indexOf(simulations.at(-1)!), 1)[0];
   };
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
-    runLane(
-      lane,
-      () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift() ?? shortestSimulation(),
-    ),
+    runLane(lane, () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift()),
   );
-  await Promise.all([checks, ...sideBySide]);
+  await Promise.all([checks, ...sideBySide, runLane(0, shortestSimulation)]);
   const alone = batches.filter(({ isAlone }) => isAlone);
   await runLane(0, () => alone.shift());
 }
