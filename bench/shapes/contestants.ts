@@ -89,7 +89,9 @@ async function insist(step: () => Promise<unknown>): Promise<void> {
     step().then(
       () => true,
       (error) =>
-        /overloaded|indeterminate|read-timeout/.test(messageOf(error)) ? false : Promise.reject(error),
+        /overloaded|indeterminate|read-timeout/.test(messageOf(error))
+          ? false
+          : Promise.reject(error),
     );
   await until("the cluster accepts the data", isDone, Boolean, WAIT_MS_MAX);
 }
