@@ -87,11 +87,9 @@ export const TRIAL_COMMANDS: Commands = {
       .addOption(jsonOption())
       .optionsGroup("Options:")
       .examples(
-        "hutch sim",
         "hutch sim --seed 42",
         "hutch sim --for 10m --shrink",
-        "hutch sim --seeds 100 --nodes 3 --faults crash,power-loss --changes none",
-        "hutch sim --seeds 20 --features watches,deletions",
+        "hutch sim --seeds 100 --features watches --faults crash,power-loss",
         "hutch sim --workload shop.json --set hint-window=2s",
         "hutch sim --plan .hutch/sim/seed-42.json",
       )

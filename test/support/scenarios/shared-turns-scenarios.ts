@@ -11,6 +11,7 @@ import type { LocalNode } from "../../../src/cluster/local/node/local-node.ts";
 import { takeState } from "../../../src/cluster/local/node/take-state.ts";
 import type { MergeMessage, PeerReply } from "../../../src/cluster/peers/peer-messages.ts";
 import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
+import { NODE_PARAMETERS } from "../../../src/cluster/local/node/node-parameters.ts";
 import { VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import { ClockCeiling } from "../../../src/cluster/local/replica/clock-ceiling.ts";
 import { idempotencyKeyOf } from "../../../src/cluster/local/replica/idempotency.ts";
@@ -413,9 +414,15 @@ function shortReplyInLinkedBucket(seed: number): void {
   expect(linked.get(far, "k").text === LONG_VALUE, "the linked cluster has the value").toBe(true);
 }
 
+/** Sets the latest protocol version of every node, in the handshake and in gossip. */
+function speakUpTo(max: number): void {
+  Object.assign(VERSIONS, { max });
+  NODE_PARAMETERS.announcedVersion = max;
+}
+
 function fullReplyToOlderProtocol(seed: number): void {
   const { max } = VERSIONS;
-  Object.assign(VERSIONS, { max: CAPABILITIES.shortReplies.version - 1 });
+  speakUpTo(CAPABILITIES.shortReplies.version - 1);
   try {
     const cluster = new HeldTurns(`older protocol/${seed}`);
     const omitted = watchReplies(cluster.local(1));
@@ -423,7 +430,7 @@ function fullReplyToOlderProtocol(seed: number): void {
     expect(cluster.call(1, call).text).toContain(LONG_VALUE);
     expect(omitted).toEqual([false]);
   } finally {
-    Object.assign(VERSIONS, { max });
+    speakUpTo(max);
   }
 }
 
