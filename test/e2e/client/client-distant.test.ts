@@ -2,7 +2,8 @@
 import { afterAll } from "bun:test";
 import { testScenes } from "./client-runner.ts";
 
-const ROUND_TRIP_MS = 300;
+/** The timeout is 6.7 round trips. The calls need six on Bun, and eight if they all keep to the default limit. */
+const ROUND_TRIP_MS = 900;
 const distant = Bun.serve({
   hostname: "127.0.0.1",
   port: 0,
