@@ -12,6 +12,8 @@ const BATCH_SECONDS_MAX = 40;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
+/** The CPU time of a browser is not measured, so these files only seem to wait. */
+const BROWSER_TESTS = "test/e2e/browser/";
 /** These files keep the cores busy on purpose, or need them for themselves. */
 export const RUN_ALONE: readonly string[] = [
   "test/bench/soak.test.ts",
@@ -39,7 +41,9 @@ export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
     const isMostlyIdle =
-      seconds >= WAITING_SECONDS_MIN && cpuSeconds <= seconds * WAITING_SHARE_MAX;
+      seconds >= WAITING_SECONDS_MIN &&
+      cpuSeconds <= seconds * WAITING_SHARE_MAX &&
+      !file.startsWith(BROWSER_TESTS);
     return {
       files: [file],
       // A simulation may have been measured at a low priority.

@@ -82,7 +82,7 @@ export function shown(value: string | Uint8Array): string {
 /** The arguments of a node that collects tombstones after the shortest delay that strong buckets allow. */
 export const COLLECTING: readonly string[] = [
   ...["--request-timeout-max", "8s", "--hint-ttl", "1s", "--drift-max", "500ms"],
-  ...["--gc-delay", "10s"],
+  ...["--gc-delay", "10s", "--replica-timeout", "4s"],
 ];
 
 /** Fails with the output of the command where its exit code is another one. */

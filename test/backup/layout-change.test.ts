@@ -9,9 +9,7 @@ import { Gate, midway } from "./gate.ts";
 import { KEPT_SCAN_MS_MAX } from "../../src/cluster/whole-buckets/listing/kept-scans.ts";
 
 const KEY_COUNT = 2000;
-/** Fifty writes of 20 kB at once can take longer than the default timeouts beside other tests. */
-const TIMEOUTS = ["--request-timeout", "8s", "--replica-timeout", "8s"];
-const ARGS = ["--partitions", "16", ...TIMEOUTS];
+const ARGS = ["--partitions", "16"];
 
 test(
   "a backup and an export have every key, and a rollback to that backup deletes none",

@@ -91,7 +91,11 @@ describe("every page", () => {
     expect(commands.length).toBeGreaterThan(5);
     const names = [...new Set(commands.map(({ command }) => command))];
     const helps = new Map<string, string>();
-    for (const name of names) helps.set(name, (await hutch(["help", name])).stdout);
+    for (const name of names) {
+      const { stdout } = await hutch(["help", name]);
+      const isBrief = stdout.includes("--help-all");
+      helps.set(name, isBrief ? (await hutch([name, "--help-all"])).stdout : stdout);
+    }
     for (const { line, command } of commands)
       for (const [, option] of line.matchAll(/ (--[a-z-]+)/g))
         expect(`${option} of ${command}: ${helps.get(command)!.includes(`${option}`)}`).toBe(

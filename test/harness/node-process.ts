@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import { hutchProgram } from "./program.ts";
 import { freePort } from "./free-port.ts";
+import { timeoutsFor } from "./timeouts.ts";
 import { until } from "./until.ts";
 
 /** Nothing of this machine's own configuration reaches a test. */
@@ -89,10 +90,10 @@ export function startCommand(
   };
 }
 
-/** Runs `hutch ARGS` on a terminal of its own, to its end or, where `untilText` is given, to Ctrl-C once that is shown. */
 /** A terminal that says nothing for so long has said all. */
 const TERMINAL_QUIET_MS = 50;
 
+/** Runs `hutch ARGS` on a terminal of its own, to its end or, where `untilText` is given, to Ctrl-C once that is shown. */
 export async function runInTerminal(
   args: readonly string[],
   columns: number,
@@ -202,7 +203,7 @@ export class NodeProcess {
       words.unshift("sh", "-c", `ulimit -n ${options.openFilesMax} && exec "$@"`, "sh");
     const child = Bun.spawn(words, {
       cwd: directory,
-      env: cleanEnvironment(environment, checkout, preloads),
+      env: cleanEnvironment({ ...timeoutsFor(args), ...environment }, checkout, preloads),
       stdin: "ignore",
       stdout: "pipe",
       stderr: "pipe",

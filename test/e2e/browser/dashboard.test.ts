@@ -67,7 +67,7 @@ describeUnless(noBrowser)("the dashboard in a browser", () => {
     directory = mkdtempSync(join(tmpdir(), "hutch-dashboard-"));
     [cluster, browser] = await Promise.all([
       ClusterProcess.start(3, directory, {
-        args: ["--partitions", PARTITIONS, "--request-timeout", "8s"],
+        args: ["--partitions", PARTITIONS],
       }),
       startBrowser(),
     ]);

@@ -19,6 +19,7 @@ import { sliced } from "../../support/long-run.ts";
 import { networkFault } from "../../harness/drills/network-faults.ts";
 import { PeerRelay } from "../../harness/drills/peer-relay.ts";
 import { ClusterProcess, withCluster } from "../../harness/node-process.ts";
+import { DEFAULT_TIMEOUTS } from "../../harness/timeouts.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
@@ -45,7 +46,9 @@ describe("on one cluster, which each test leaves whole", () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), "hutch-e2e-"));
-    cluster = await ClusterProcess.start(ALL.length, directory, { args: ARGS });
+    cluster = await ClusterProcess.start(ALL.length, directory, {
+      args: [...ARGS, ...DEFAULT_TIMEOUTS],
+    });
     await untilAllUp(cluster);
   });
 

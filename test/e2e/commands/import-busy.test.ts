@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { expectExit, Site } from "../../backup/fixture.ts";
 import { ClusterProcess } from "../../harness/node-process.ts";
+import { DEFAULT_TIMEOUTS } from "../../harness/timeouts.ts";
 
 const KEY_COUNT = 3000;
 const TEST_MS_MAX = 300_000;
@@ -27,7 +28,7 @@ test(
     const file = site.path("keys.ndjson");
     writeFileSync(file, records.map((record) => `${JSON.stringify(record)}\n`).join(""));
     // `site.cluster` would have fewer partitions than the cluster of a new user.
-    const cluster = await ClusterProcess.start(3, site.path());
+    const cluster = await ClusterProcess.start(3, site.path(), { args: DEFAULT_TIMEOUTS });
     site.defer(() => cluster.stop());
     {
       await using first = busyProcess();

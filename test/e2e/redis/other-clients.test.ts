@@ -15,7 +15,7 @@ let cluster: ClusterProcess;
 let clients: Redis[];
 beforeAll(async () => {
   cluster = await ClusterProcess.start(3, directory, {
-    args: ["--partitions", "16", "--request-timeout", "8s", "--replica-timeout", "8s"],
+    args: ["--partitions", "16"],
   });
   await untilAllUp(cluster);
   clients = cluster.urls.map((url) => new Redis({ url: `${url}/redis/app`, token: "local" }));

@@ -18,6 +18,7 @@ import { BunDatagrams } from "../../../src/bun/transport/datagrams.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { freePort } from "../free-port.ts";
 import { type LinkShape, ShapedLink } from "./link-shape.ts";
+import { DEFAULT_TIMEOUTS } from "../timeouts.ts";
 
 /** More than a test sends into a cut; what comes after it is refused by ending the connection. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
@@ -167,7 +168,7 @@ export class PeerRelay {
     const { host, peerPort } = this.places[index]!;
     const peer = ["--peer", `${host}:${peerPort}`, "--advertise", this.frontOf(index)];
     const seeds = this.places.map((_, each) => this.frontOf(each)).join(",");
-    return [...peer, "--seeds", seeds];
+    return [...peer, "--seeds", seeds, ...DEFAULT_TIMEOUTS];
   }
 
   /** Where node `index` listens, behind the relay. */

@@ -9,6 +9,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeProcess } from "../node-process.ts";
+import { DEFAULT_TIMEOUTS } from "../timeouts.ts";
 import { PowerLossDisk } from "../nemesis/power-loss-disk.ts";
 import { SyncFaults } from "../nemesis/sync-faults.ts";
 import { SMALL_SIZES } from "./kill-run.ts";
@@ -137,7 +138,7 @@ class SyncFaultRun {
 
   private start(environment: Readonly<Record<string, string>> = {}): Promise<NodeProcess> {
     return NodeProcess.start(join(this.directory, "data"), {
-      args: SMALL_SIZES,
+      args: [...SMALL_SIZES, ...DEFAULT_TIMEOUTS],
       environment,
       onSpawn: (node) => (this.node = node),
     });
