@@ -1,14 +1,14 @@
 /**
- * `bun run sim:long`: fresh seeds for an hour, in two processes. Half of the time is divided among all runs of
- * `test/planted/own-runs.ts`, each of which finishes at least one seed. The other half goes to `hutch sim`, which gets
+ * `bun run sim:long`: fresh seeds for an hour, in two processes. Half of the time is divided among all scenes
+ * (`test/planted/scenes.ts`), each of which finishes at least one seed. The other half goes to `hutch sim`, which gets
  * all further options.
  *
  *   bun run sim:long --for 8h --keep-going --shrink
  */
 import { parseArgs } from "node:util";
 import { parseDurationMs } from "../../src/base/text/spellings.ts";
-import { OWN_RUN_NAMES } from "../../test/planted/bugs.ts";
 import { hunt } from "../../test/planted/hunt.ts";
+import { loadScenes } from "../../test/planted/scenes.ts";
 import { inParallel } from "../in-parallel.ts";
 
 const SEEDS_END = 2 ** 30;
@@ -26,11 +26,12 @@ if (totalMs === undefined || !Number.isInteger(jobs) || jobs < 1) {
   process.exit(64);
 }
 
-const limitMs = (totalMs / 2) * Math.min(1, jobs / OWN_RUN_NAMES.length);
+const sceneNames = [...(await loadScenes()).keys()];
+const limitMs = (totalMs / 2) * Math.min(1, jobs / sceneNames.length);
 let isBroken = false;
 const isOver = (): boolean => isBroken && values["keep-going"] !== true;
 
-await inParallel(OWN_RUN_NAMES, jobs, async (run) => {
+await inParallel(sceneNames, jobs, async (run) => {
   if (isOver()) return;
   const firstSeed = Math.floor(Math.random() * SEEDS_END);
   const { found, runs } = await hunt({

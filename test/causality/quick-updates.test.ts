@@ -6,7 +6,7 @@ import type { Change } from "../../src/causality/change.ts";
 import { PARTS_MAX, changeParts } from "../../src/causality/change-parts.ts";
 import { valueCount } from "../../src/causality/siblings.ts";
 import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
-import { runQuickUpdates } from "../support/scenarios/quick-updates-run.ts";
+import { runQuickUpdates } from "./quick-updates.scenes.ts";
 
 test.each([1, 2, 3, 4, 5, 6])("quick updates equal ordinary ones, seed %d", (seed) => {
   for (const count of Object.values(runQuickUpdates(seed))) expect(count).toBeGreaterThan(30);

@@ -1,4 +1,4 @@
 import { test } from "bun:test";
-import { CONNECTION_SCENES } from "../support/scenarios/connection-scenes.ts";
+import { CONNECTION_SCENES } from "./connection.scenes.ts";
 
 for (const [title, scene] of Object.entries(CONNECTION_SCENES)) test(title, scene);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { runClient } from "../support/scenarios/client-run.ts";
-import { runSeveralClients } from "../support/scenarios/several-clients-run.ts";
+import { runClient } from "./model.scenes.ts";
+import { runSeveralClients } from "./several-clients.scenes.ts";
 
 test.each(freshSeeds(6))(
   "the stored result is one that the order of the calls allows (seed %d)",

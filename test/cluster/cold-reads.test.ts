@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { runColdPaths, runColdRaces } from "../support/scenarios/cold-run.ts";
+import { runColdPaths, runColdRaces } from "./cold-reads.scenes.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 
 test.each([1, 4] as const)("no request to %d nodes blocks on a cold disk", (nodes) => {

@@ -13,7 +13,7 @@ import {
   missedTicket,
   onlyCopyOfKeys,
   readRequest,
-} from "../support/scenarios/large-run.ts";
+} from "./large.scenes.ts";
 
 const MIB = 1024 * 1024;
 /** No part of it looks like another one. */

@@ -1,4 +1,4 @@
-/** Mistakes with the blobs of ordinary buckets. `firstSeed` selects the scenario of `blob-run.ts`. */
+/** Mistakes with the blobs of ordinary buckets. `firstSeed` selects the scenario of `blob.scenes.ts`. */
 import type { Edit, PlantedBug } from "./bugs.ts";
 
 function bug(name: string, what: string, firstSeed: number, edit: Edit): PlantedBug {

@@ -1,7 +1,7 @@
 /** Mistakes in the bucket table and in changes of a bucket's kind. */
-import type { Edit, OwnRun, PlantedBug } from "./bugs.ts";
+import type { Edit, PlantedBug, RunName } from "./bugs.ts";
 
-const bug = (name: string, foundBy: OwnRun, what: string, ...edits: Edit[]): PlantedBug => ({
+const bug = (name: string, foundBy: RunName, what: string, ...edits: Edit[]): PlantedBug => ({
   name,
   what,
   foundBy,

@@ -7,7 +7,6 @@
  * hutch guards against it twice, and one, because runs are small.
  */
 
-import type { FeatureName } from "../../src/simulator/plan.ts";
 import { ABSENCES } from "./absence-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
 import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
@@ -68,113 +67,8 @@ export interface Edit {
   readonly replace: string;
 }
 
-/** The names of the simulations in `own-runs.ts`. */
-export const OWN_RUN_NAMES = [
-  "one store",
-  "deep store",
-  "block cache",
-  "quick updates",
-  "trees",
-  "moving ring",
-  "shapes",
-  "strains",
-  "hasty operators",
-  "uneven copies",
-  "deletions",
-  "summaries",
-  "crash maps",
-  "damaged index",
-  "mirrors",
-  "hot key",
-  "client",
-  "several clients",
-  "client scenes",
-  "staleness",
-  "touch",
-  "trimming",
-  "blobs",
-  "wrong clocks",
-  "clock scenarios",
-  "merging",
-  "told",
-  "watches",
-  "caches",
-  "strong",
-  "strong scenarios",
-  "strong retries",
-  "went back",
-  "flood",
-  "timeouts",
-  "early responses",
-  "first attempts",
-  "catch-up",
-  "channels",
-  "sick routes",
-  "sick node",
-  "sick node scenes",
-  "health rules",
-  "relays",
-  "second troubles",
-  "stalls",
-  "idle faults",
-  "handover gaps",
-  "crossings",
-  "failover rules",
-  "slow node",
-  "damaged replica",
-  "hot values",
-  "open breakers",
-  "large",
-  "linked",
-  "link group",
-  "unlink",
-  "many buckets",
-  "quotas",
-  "kind changes",
-  "large link",
-  "cold disk",
-  "connections",
-  "client paths",
-  "cut off",
-  "copies",
-  "layout spread",
-  "automatic removal",
-  "stop checks",
-  "recovery points",
-  "restores",
-  "expired exports",
-  "rollbacks",
-  "harmless rollbacks",
-  "prefix deletions",
-  "pages",
-  "scans",
-  "crowds",
-  "full disks",
-  "full manifest",
-  "short lives",
-  "absent",
-  "absent scenarios",
-  "old values",
-  "restored replicas",
-  "horizon",
-  "long outages",
-  "horizon waiters",
-  "rare situations",
-  "ingestion",
-  "shipping",
-  "moving replicas",
-  "changes that fit",
-  "faulty node",
-  "second faults",
-  "recovery",
-  "recovery apart",
-  "shared turns",
-] as const;
-
-export type OwnRun = (typeof OWN_RUN_NAMES)[number];
-
-/** A scene, or the plans of `hutch sim --features NAME`. */
-export type RunName = OwnRun | `feature ${FeatureName}`;
+/** The name of a scene (`scenes.ts`), or "feature NAME" for the plans of `hutch sim --features NAME`. */
+export type RunName = string;
 
 export interface PlantedBug {
   readonly name: string;

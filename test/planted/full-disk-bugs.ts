@@ -1,5 +1,5 @@
 /** Mistakes that keep dead data on the disks, or that free it too eagerly. */
-import type { OwnRun, PlantedBug } from "./bugs.ts";
+import type { PlantedBug, RunName } from "./bugs.ts";
 
 const RESERVE = "cluster/local/node/disk-reserve.ts";
 const SENDER = "cluster/repair/handoff/hint-sender.ts";
@@ -9,7 +9,7 @@ function bug(
   name: string,
   what: string,
   [file, find, replace]: readonly [string, string, string],
-  foundBy: OwnRun = "full disks",
+  foundBy: RunName = "full disks",
 ): PlantedBug {
   return { name, what, foundBy, edits: [{ file, find, replace }] };
 }

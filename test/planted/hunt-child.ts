@@ -5,7 +5,7 @@
  *   --seed 1        the first seed       --step 2    from one seed to the next
  *   --seeds 100     how many at most     --all       does not end at the first broken run
  *   --words 40      tells the story of a broken run on standard error, with so many lines of the logs
- *   --run NAME      a scene of `own-runs.ts`, or "feature NAME" for the plans of `hutch sim --features NAME`
+ *   --run NAME      a scene (`scenes.ts`), or "feature NAME" for the plans of `hutch sim --features NAME`
  *   --for-ms 5000   starts no further seed after this much CPU time; the first one always runs
  */
 import { parseArgs } from "node:util";
@@ -17,9 +17,8 @@ import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
-import type { OwnRun } from "./bugs.ts";
 import type { HuntedRun } from "./hunt.ts";
-import { OWN_RUNS } from "./own-runs.ts";
+import { loadScenes } from "./scenes.ts";
 
 const { values } = parseArgs({
   options: {
@@ -34,6 +33,7 @@ const { values } = parseArgs({
 });
 
 const words = Number(values.words);
+const scenes = await loadScenes();
 
 // A simulated process may die in the middle of work that nobody waits for.
 process.on("unhandledRejection", (reason) => {
@@ -46,11 +46,11 @@ async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told
   const feature = FEATURE_NAMES.find((name) => run === `feature ${name}`);
   if (feature !== undefined)
     return runPlan(drawComposedPlan(seed, { features: [feature] }), { words });
-  const own = OWN_RUNS[run as OwnRun];
-  if (own === undefined)
-    throw new Error(`Cannot run "${run}": want ${Object.keys(OWN_RUNS).join(", ")}`);
+  const scene = scenes.get(run);
+  if (scene === undefined)
+    throw new Error(`Cannot run "${run}": want ${[...scenes.keys()].join(", ")}`);
   // A broken assertion is a finding of its seed.
-  const message = await Promise.try(own, seed, words).catch(
+  const message = await Promise.try(scene, seed, words).catch(
     (thrown) => `it threw: ${messageOf(thrown)}`,
   );
   const violations = message === "" ? [] : [{ invariant: run, message, key: "" }];

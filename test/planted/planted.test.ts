@@ -3,10 +3,11 @@
  * checks that each bug still applies to the source.
  */
 import { describe, expect, test } from "bun:test";
-import { BUGS, type Edit, OWN_RUN_NAMES } from "./bugs.ts";
+import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
+import { BUGS, type Edit } from "./bugs.ts";
 import { hunt } from "./hunt.ts";
-import { OWN_RUNS } from "./own-runs.ts";
 import { bugOf, planted } from "./planted-source.ts";
+import { loadScenes } from "./scenes.ts";
 
 describe("planted bugs", () => {
   test("have names of their own", () => {
@@ -32,8 +33,10 @@ const QUICK = [
   ["no-first-phase", "id-before-event", "joins-read-under-way"],
 ] as const;
 
-test("`bun run sim:long` knows every run", () => {
-  expect(OWN_RUN_NAMES.toSorted()).toEqual(Object.keys(OWN_RUNS).toSorted());
+test("each bug names a scene or a workload that exists", async () => {
+  const scenes = await loadScenes();
+  const names = new Set([...scenes.keys(), ...FEATURE_NAMES.map((name) => `feature ${name}`)]);
+  expect(BUGS.filter(({ foundBy }) => foundBy !== undefined && !names.has(foundBy))).toEqual([]);
 });
 
 test("a search finishes its first seed, however short its time is", async () => {

@@ -1,7 +1,12 @@
 /** Mistakes in the table of losses, and in the amendments of the system tables. */
-import type { Edit, OwnRun, PlantedBug } from "./bugs.ts";
+import type { Edit, PlantedBug, RunName } from "./bugs.ts";
 
-const bug = (name: string, what: string, edit: Edit, foundBy: OwnRun = "recovery"): PlantedBug => ({
+const bug = (
+  name: string,
+  what: string,
+  edit: Edit,
+  foundBy: RunName = "recovery",
+): PlantedBug => ({
   name,
   what,
   foundBy,

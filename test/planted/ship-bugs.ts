@@ -1,5 +1,5 @@
 /** Mistakes in the work on key ranges, and in filling, dropping and catching up a replica. */
-import type { OwnRun, PlantedBug } from "./bugs.ts";
+import type { PlantedBug, RunName } from "./bugs.ts";
 
 const INGESTION = "storage/ingest/ingestion.ts";
 const UNPACK = "cluster/membership/shipping/unpack-pages.ts";
@@ -110,7 +110,11 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
 
 type Row = readonly [name: string, what: string, file: string, find: string, replace: string];
 
-function bugOf([name, what, file, find, replace]: Row, foundBy: OwnRun, firstSeed = 1): PlantedBug {
+function bugOf(
+  [name, what, file, find, replace]: Row,
+  foundBy: RunName,
+  firstSeed = 1,
+): PlantedBug {
   return { name, what, foundBy, firstSeed, edits: [{ file, find, replace }] };
 }
 

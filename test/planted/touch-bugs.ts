@@ -1,4 +1,4 @@
-/** Mistakes in touches. `firstSeed` selects the scenario of `touch-run.ts`. */
+/** Mistakes in touches. `firstSeed` selects the scenario of `touch.scenes.ts`. */
 import type { PlantedBug } from "./bugs.ts";
 
 const bug = (

@@ -1,4 +1,4 @@
-/** Mistakes in the trimming of expired values. `firstSeed` selects the scenario of `trimming-run.ts`. */
+/** Mistakes in the trimming of expired values. `firstSeed` selects the scenario of `trimming.scenes.ts`. */
 import type { PlantedBug } from "./bugs.ts";
 
 const TRIMMER = "cluster/repair/tombstones/trimmer.ts";

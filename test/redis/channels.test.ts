@@ -1,7 +1,7 @@
 /** Pub/sub on three simulated nodes. */
 import { expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
-import { CHANNEL_SCENES } from "../support/scenarios/channels-run.ts";
+import { CHANNEL_SCENES } from "./channels.scenes.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
 function three(name: string) {

@@ -6,7 +6,7 @@ import { Marker } from "../../src/cluster/whole-buckets/watching/marker.ts";
 import { emptyWrite } from "../../src/quorum/operation.ts";
 import { levelConsistency } from "../../src/quorum/parse-consistency.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
-import { cut, formed, joinWithout } from "../support/scenarios/absent-run.ts";
+import { cut, formed, joinWithout } from "./absent.scenes.ts";
 import { listen } from "../support/listen.ts";
 
 const [AWAY, NEAR] = [0, 1];

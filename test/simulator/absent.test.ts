@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { drawOutagePlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
-import { runAbsent, runAbsentScenarios } from "../support/scenarios/absent-run.ts";
+import { runAbsent, runAbsentScenarios } from "./absent.scenes.ts";
 
 test.each([1, 1003226605])(
   "a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing, seed %d",

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { REMOVAL_SCENARIOS, runRemoval } from "../support/scenarios/removal-run.ts";
+import { REMOVAL_SCENARIOS, runRemoval } from "./automatic-removal.scenes.ts";
 
 test.each(REMOVAL_SCENARIOS.map(([name], at) => [name, at + 1] as const))(
   "automatic removal: %s",

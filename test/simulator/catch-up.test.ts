@@ -1,6 +1,6 @@
 /** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
 import { expect, test } from "bun:test";
-import { CatchUpRun, runCatchUp } from "../support/scenarios/catch-up-run.ts";
+import { CatchUpRun, runCatchUp } from "./catch-up.scenes.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { messageOf } from "../../src/base/errors.ts";
 import type { SimCluster } from "../../src/simulator/cluster.ts";
 import { readIdentity } from "../../src/storage/data-directory.ts";
-import { machinesWith, runCopies, snapshotImages } from "../support/scenarios/copies-run.ts";
+import { machinesWith, runCopies, snapshotImages } from "./copies.scenes.ts";
 import { LinkedClusters, SHOP } from "../support/linked-clusters.ts";
 import { SMALL, expectAll, expectWhole, fill, formed, get, put } from "../support/sim-requests.ts";
 

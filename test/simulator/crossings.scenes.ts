@@ -5,6 +5,7 @@ import { SimOperator } from "../../src/simulator/operator.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { listen } from "../support/listen.ts";
 import { changeOf, clientOf, faultOf, planOf, stepOf } from "../support/models/arbitrary-plan.ts";
+import type { Scenes } from "../planted/scenes.ts";
 
 const SHORT_GC_DELAY = {
   requestTimeoutMaxMs: "2s",
@@ -129,3 +130,7 @@ export function runCrossings(): string {
   for (const scene of Object.values(CROSSING_SCENES)) scene();
   return "";
 }
+
+export const NAMED_SCENES: Scenes = {
+  crossings: () => runCrossings(),
+};

@@ -1,4 +1,4 @@
 import { test } from "bun:test";
-import { CROWD_SCENES } from "../support/scenarios/crowd-scenes.ts";
+import { CROWD_SCENES } from "./crowd.scenes.ts";
 
 test.each(Object.keys(CROWD_SCENES))("%s", (name) => CROWD_SCENES[name]());

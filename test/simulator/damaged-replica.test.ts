@@ -1,6 +1,6 @@
 /** Every kind of call meets a corrupt replica, in every kind of bucket that is stored on disk. */
 import { test } from "bun:test";
-import { CASES, runDamagedReplica } from "../support/scenarios/damaged-replica-run.ts";
+import { CASES, runDamagedReplica } from "./damaged-replica.scenes.ts";
 
 test.each(CASES)("one corrupt replica refuses no request: %j", (each) =>
   runDamagedReplica(1, each),

@@ -4,7 +4,7 @@ import { HutchError } from "../../src/base/errors.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { SimOperator } from "../../src/simulator/operator.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { runHasty } from "../support/scenarios/hasty-run.ts";
+import { runHasty } from "./hasty-operators.scenes.ts";
 import { sliced } from "../support/long-run.ts";
 import {
   codeOf,

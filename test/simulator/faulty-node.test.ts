@@ -4,14 +4,14 @@ import type { FindingsReport } from "../../src/administration/findings.ts";
 import type { Heard } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { FirewallRule } from "../../src/simulator/plan.ts";
-import { cut, formed, joinWithout } from "../support/scenarios/absent-run.ts";
+import { cut, formed, joinWithout } from "./absent.scenes.ts";
 import {
   FaultyNodeRun,
   runFirewall,
   runLateDns,
   runMoves,
   runRestartBeside,
-} from "../support/scenarios/faulty-node-run.ts";
+} from "./faulty-node.scenes.ts";
 import { sliced } from "../support/long-run.ts";
 
 const FIREWALLS: readonly [nodes: number, drops: readonly FirewallRule[]][] = [

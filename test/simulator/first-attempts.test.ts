@@ -1,6 +1,6 @@
 /** `X-Attempt: first` saves a round trip, and applies no write twice (docs/decisions/writes.md#first-attempts). */
 import { expect, test } from "bun:test";
-import { FIRST_ATTEMPT_SCENARIOS } from "../support/scenarios/first-attempt-run.ts";
+import { FIRST_ATTEMPT_SCENARIOS } from "./first-attempt.scenes.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 
 const seed = freshSeeds(1)[0]!;

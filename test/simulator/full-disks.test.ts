@@ -1,7 +1,7 @@
 /** Dead data gives its space back, also on full disks and in a cluster that never runs for long. */
 import { expect, test } from "bun:test";
-import { FULL_DISK_SCENARIOS, nodesAreAdded } from "../support/scenarios/full-disk-run.ts";
-import { SHORT_LIFE_SCENARIOS } from "../support/scenarios/short-lives-run.ts";
+import { FULL_DISK_SCENARIOS, nodesAreAdded } from "./full-disk.scenes.ts";
+import { SHORT_LIFE_SCENARIOS } from "./short-lives.scenes.ts";
 import { RESERVE_BYTES, SmallDisks } from "../support/small-disks.ts";
 import { DiskError } from "../../src/ports/disk.ts";
 

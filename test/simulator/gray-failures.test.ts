@@ -8,7 +8,7 @@ import { type Fault, GRAY_KINDS } from "../../src/simulator/plan.ts";
 import { checkRecovered } from "../../src/simulator/recovery.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { runStrongBesideSlowLeader } from "../support/scenarios/strong-run.ts";
+import { runStrongBesideSlowLeader } from "../strong/strong.scenes.ts";
 
 function struckBy(fault: Pick<Fault, "kind" | "forMs" | "delayMs">): SimCluster {
   const cluster = new SimCluster(fault.kind, { nodes: 3 }).form();

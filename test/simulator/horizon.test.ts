@@ -2,13 +2,8 @@
 import { expect, test } from "bun:test";
 import type { FindingsReport } from "../../src/administration/findings.ts";
 import { SimOperator } from "../../src/simulator/operator.ts";
-import {
-  GC_DELAY_MS,
-  HORIZON_SCENARIOS,
-  HorizonRun,
-  ROUNDS_MS,
-} from "../support/scenarios/horizon-run.ts";
-import { HORIZON_WAITER_SCENARIOS } from "../support/scenarios/horizon-waiters-run.ts";
+import { GC_DELAY_MS, HORIZON_SCENARIOS, HorizonRun, ROUNDS_MS } from "./horizon.scenes.ts";
+import { HORIZON_WAITER_SCENARIOS } from "./horizon-waiters.scenes.ts";
 
 const SCENARIOS = [...HORIZON_SCENARIOS, ...HORIZON_WAITER_SCENARIOS];
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Traffic } from "../harness/scale/traffic.ts";
-import { runSpread, SpreadCluster } from "../support/scenarios/spread-run.ts";
+import { runSpread, SpreadCluster } from "./layout-spread.scenes.ts";
 
 function bytesOfJoinPerNode(nodes: number): number {
   const traffic = new Traffic();

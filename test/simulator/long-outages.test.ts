@@ -16,7 +16,7 @@ import {
   removedCount,
   returnBesideDeadNode,
   updatesOnFallbacks,
-} from "../support/scenarios/long-outage-run.ts";
+} from "./long-outage.scenes.ts";
 
 const VARIANTS = {
   "in a fixed layout": { seed: 1 },

@@ -1,6 +1,6 @@
-/** Values that merge by themselves, under faults; see `merging-run.ts`. The mistakes that it finds are in `test/planted/bugs.ts`. */
+/** Values that merge by themselves, under faults; see `merging.scenes.ts`. The mistakes that it finds are in `test/planted/bugs.ts`. */
 import { expect, test } from "bun:test";
-import { MergingRun } from "../support/scenarios/merging-run.ts";
+import { MergingRun } from "./merging.scenes.ts";
 
 /** With 910002238 a count was to be deleted while no quorum could say what it was. */
 test.each([1, 910002238])(

@@ -1,9 +1,9 @@
-/** Watching under faults; see `mirror-run.ts`. The mistakes that it finds are in `test/planted/bugs.ts`. */
+/** Watching under faults; see `mirror.scenes.ts`. The mistakes that it finds are in `test/planted/bugs.ts`. */
 import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
-import { MirrorRun } from "../support/scenarios/mirror-run.ts";
-import { runRepeats } from "../support/scenarios/repeats-run.ts";
-import { runTold } from "../support/scenarios/told-run.ts";
+import { MirrorRun } from "./mirror.scenes.ts";
+import { runRepeats } from "./repeats-run.ts";
+import { runTold } from "./told.scenes.ts";
 
 test.each(sliced([1, 2], [2]))(
   "mirrors that are kept by watching are at rest what a listing shows, seed %d",

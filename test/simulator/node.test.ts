@@ -1,7 +1,7 @@
-/** A whole node under the simulator; see test/support/scenarios/node-run.ts for what is checked. */
+/** A whole node under the simulator; see test/simulator/node-run.ts for what is checked. */
 import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
-import { nodeRun } from "../support/scenarios/node-run.ts";
+import { nodeRun } from "./node-run.ts";
 
 /** Each is six lives of a node, with some thousands of requests. */
 const SEEDS = Math.ceil(Number(process.env["HUTCH_SEEDS"] ?? sliced(15, 9)) / 3);

@@ -9,7 +9,7 @@ import {
   runPassedOver,
   runRestore,
   runRestoredMajority,
-} from "../support/scenarios/old-values-run.ts";
+} from "./old-values.scenes.ts";
 
 const RESTORES = [
   ["one of two replicas", { n: 2, restored: [0], fetching: [1] }],

@@ -4,7 +4,7 @@ import { Admission } from "../../src/http/gate/admission.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { NodeSummary } from "../../src/administration/reports.ts";
 import type { Answer, Heard } from "../../src/simulator/clients.ts";
-import { FloodRun, runFlood } from "../support/scenarios/flood-run.ts";
+import { FloodRun, runFlood } from "./flood.scenes.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 

@@ -1,5 +1,5 @@
 import { test } from "bun:test";
-import { PAGE_SCENES, playPageScene, runPagesWithFaults } from "../support/scenarios/pages-run.ts";
+import { PAGE_SCENES, playPageScene, runPagesWithFaults } from "./pages.scenes.ts";
 
 test.each(Object.keys(PAGE_SCENES))("pages: %s", (name) => playPageScene(name));
 

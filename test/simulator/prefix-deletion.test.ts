@@ -4,7 +4,7 @@ import {
   type PrefixDeletion,
 } from "../../src/administration/prefix-deletion.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
-import { runPrefixDeletions } from "../support/scenarios/prefix-deletion-run.ts";
+import { runPrefixDeletions } from "./prefix-deletion.scenes.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 
 const EVEN = 2 * (freshSeed() >>> 2);

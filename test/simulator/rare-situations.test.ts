@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RARE_SCENARIOS } from "../support/scenarios/rare-run.ts";
+import { RARE_SCENARIOS } from "./rare-situations.scenes.ts";
 
 test.each(RARE_SCENARIOS.map((scenario) => [scenario.name, scenario] as const))(
   "%s",

@@ -1,8 +1,8 @@
 /** What reads may show while copies change, differ and forget; the mistakes that these runs find are in `test/planted/bugs.ts`. */
 import { expect, test } from "bun:test";
-import { runDeletions } from "../support/scenarios/deletion-run.ts";
-import { runHotKey } from "../support/scenarios/hot-run.ts";
-import { runUneven } from "../support/scenarios/uneven-run.ts";
+import { runDeletions } from "./deletion.scenes.ts";
+import { runHotKey } from "./hot-key.scenes.ts";
+import { runUneven } from "./uneven-copies.scenes.ts";
 
 test("a key that everybody reads is never shown older than what was acknowledged", () => {
   expect(runHotKey(1)).toBe("");

@@ -1,12 +1,12 @@
-/** Every cause of loss against every feature that keeps state on a node (`support/recovery/matrix.ts`). */
+/** Every cause of loss against every feature that keeps state on a node (`support/recovery/matrix.scenes.ts`). */
 import { expect, test } from "bun:test";
 import { OwnTable } from "../../src/cluster/local/keyspace/own-table.ts";
 import { LOSSES } from "../../src/cluster/local/node/replica-state.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-import { CAUSES } from "../support/recovery/causes.ts";
-import { FEATURES, nameOf, rowsOf, runRecovery, runRow } from "../support/recovery/matrix.ts";
-import { OWN_CLUSTERS } from "../support/recovery/own-clusters.ts";
+import { CAUSES } from "./recovery/causes.ts";
+import { FEATURES, nameOf, rowsOf, runRecovery, runRow } from "./recovery/matrix.scenes.ts";
+import { OWN_CLUSTERS } from "./recovery/own-clusters.scenes.ts";
 
 const SEED = freshSeed();
 const ROWS = rowsOf(SEED);

@@ -3,7 +3,7 @@ import { utf8Text } from "../../src/base/bytes.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { MemoryFiles, MemoryPlace } from "../support/fakes/memory-place.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
-import { runPoints } from "../support/scenarios/points-run.ts";
+import { runPoints } from "./recovery-points.scenes.ts";
 import { SimChain, savedAt } from "../support/sim-chain.ts";
 
 const SEED = freshSeed();

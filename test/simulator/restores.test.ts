@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { freshSeed } from "../support/fresh-seeds.ts";
-import { runRestores } from "../support/scenarios/restore-run.ts";
+import { runRestores } from "./restore.scenes.ts";
 
 const EVEN = 2 * (freshSeed() >>> 2);
 

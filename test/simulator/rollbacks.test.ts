@@ -3,8 +3,8 @@ import type { Send } from "../../src/client/client.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { LinkedClusters, SHOP } from "../support/linked-clusters.ts";
-import { runHarmlessRollbacks } from "../support/scenarios/harmless-rollback-run.ts";
-import { rollBack, runRollbacks, sendInto } from "../support/scenarios/rollback-run.ts";
+import { runHarmlessRollbacks } from "./harmless-rollback.scenes.ts";
+import { rollBack, runRollbacks, sendInto } from "./rollback.scenes.ts";
 
 test.each([freshSeed()])(
   "rollback: every kind of key returns to its backup with a node down (seed %d)",

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { drawStrainedPlan } from "../../src/simulator/draw-strain.ts";
 import { runPlan } from "../../src/simulator/run.ts";
-import { EARLY_RESPONSE_SCENES } from "../support/scenarios/early-response-scenes.ts";
-import { PAGE, tableOfRoundTrips } from "../support/scenarios/round-trips.ts";
+import { EARLY_RESPONSE_SCENES } from "./early-response.scenes.ts";
+import { PAGE, tableOfRoundTrips } from "./round-trips.ts";
 
 test("each call takes the round trips and syncs that the manual states", async () => {
   const table = tableOfRoundTrips();

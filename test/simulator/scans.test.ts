@@ -1,4 +1,4 @@
 import { test } from "bun:test";
-import { SCAN_SCENES } from "../support/scenarios/scans-run.ts";
+import { SCAN_SCENES } from "./scans.scenes.ts";
 
 test.each(Object.keys(SCAN_SCENES))("%s", (name) => SCAN_SCENES[name](1));

@@ -1,10 +1,6 @@
 /** A stall of a node or of its links refuses no write that arrives just after it. */
 import { expect, test } from "bun:test";
-import {
-  BUCKETS,
-  runOpenBreakers,
-  withOpenBreakers,
-} from "../support/scenarios/open-breakers-run.ts";
+import { BUCKETS, runOpenBreakers, withOpenBreakers } from "./open-breakers.scenes.ts";
 import { get, put } from "../support/sim-requests.ts";
 
 test.each(BUCKETS)(

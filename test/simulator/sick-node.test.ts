@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { sliced } from "../support/long-run.ts";
-import { HEALTH_RULE_SCENES } from "../support/scenarios/health-rule-scenes.ts";
-import { IDLE_FAULT_SCENES } from "../support/scenarios/idle-fault-scenes.ts";
-import { RELAY_SCENES } from "../support/scenarios/relay-scenes.ts";
-import { SECOND_TROUBLE_SCENES } from "../support/scenarios/second-trouble-scenes.ts";
-import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/scenarios/sick-cluster.ts";
+import { HEALTH_RULE_SCENES } from "./health-rule.scenes.ts";
+import { IDLE_FAULT_SCENES } from "./idle-fault.scenes.ts";
+import { RELAY_SCENES } from "./relay.scenes.ts";
+import { SECOND_TROUBLE_SCENES } from "./second-trouble.scenes.ts";
+import { GRAY_FAILURES, NETWORK_FAULTS } from "../support/sick-cluster.ts";
 import {
   PAIR_FAULTS,
   runBesideSick,
@@ -12,8 +12,8 @@ import {
   runChangingFaults,
   runPlanBesideFaults,
   runStalls,
-} from "../support/scenarios/sick-node-run.ts";
-import { SICK_NODE_SCENES } from "../support/scenarios/sick-node-scenes.ts";
+} from "./sick-node.scenes.ts";
+import { SICK_NODE_SCENES } from "./sick-node-phases.scenes.ts";
 
 test.each(sliced(GRAY_FAILURES, Object.keys(NETWORK_FAULTS)))(
   "two nodes serve as usual beside a third: %s",

@@ -3,7 +3,7 @@ import {
   runRoutesAtBrokenPair,
   runRoutesBesideSick,
   runSlowPacking,
-} from "../support/scenarios/sick-routes.ts";
+} from "./sick-routes.scenes.ts";
 
 test.each([
   ["far", 5],

@@ -6,7 +6,7 @@ import type { Answer } from "../../src/simulator/clients.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { clientBeside } from "../support/client-beside.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { TROUBLES, runSlowNode } from "../support/scenarios/slow-node-run.ts";
+import { TROUBLES, runSlowNode } from "./slow-node.scenes.ts";
 
 test.each(freshSeeds(TROUBLES.length).map((seed, at) => [TROUBLES[at]!, seed] as const))(
   "%s: the p99 through the other nodes is at most twice the calm one, and counts stay exact: seed %d",

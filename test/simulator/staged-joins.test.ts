@@ -4,7 +4,7 @@ import type { Finding } from "../../src/administration/findings.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
-import { sendJson } from "../support/scenarios/stop-run.ts";
+import { sendJson } from "./stop-checks.scenes.ts";
 
 const KIB = 1024;
 const WAIT_MS_MAX = 60_000;

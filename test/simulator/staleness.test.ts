@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-import { runStaleness } from "../support/scenarios/staleness-run.ts";
+import { runStaleness } from "./staleness.scenes.ts";
 
 test.each(freshSeeds(sliced(20, 3)))("the bound holds under faults, seed %d", (seed) => {
   expect(runStaleness(seed)).toBe("");

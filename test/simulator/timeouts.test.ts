@@ -1,7 +1,7 @@
 /** A timeout causes no more work and no longer outage (docs/decisions/failures.md#catching-up). */
 import { expect, test } from "bun:test";
 import { freshSeeds } from "../support/fresh-seeds.ts";
-import { TIMEOUT_SCENARIOS } from "../support/scenarios/timeouts-run.ts";
+import { TIMEOUT_SCENARIOS } from "./timeouts.scenes.ts";
 
 const seed = freshSeeds(1)[0]!;
 

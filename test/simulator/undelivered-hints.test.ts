@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { ROOMY_BYTES } from "../../src/simulator/disks.ts";
 import { Site, expectExit } from "../backup/fixture.ts";
-import { expectStatus } from "../support/scenarios/quota-run.ts";
+import { expectStatus } from "../cluster/whole-buckets/sizes/quota.scenes.ts";
 
 /** All replicas have `b/seen`. Two had a full disk when `b/hidden` was written, and node 0 lists from these two. */
 function withHiddenKey(hintReplayDelayMs: string): SimCluster {

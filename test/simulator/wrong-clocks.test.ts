@@ -1,8 +1,8 @@
 import { test } from "bun:test";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-import { drawWrongClocks } from "../support/scenarios/wrong-clock-run.ts";
-import { WRONG_CLOCK_SCENARIOS } from "../support/scenarios/wrong-clock-scenarios.ts";
+import { drawWrongClocks } from "./wrong-clock.scenes.ts";
+import { WRONG_CLOCK_SCENARIOS } from "./wrong-clock-scenarios.ts";
 
 test.each(Object.entries(WRONG_CLOCK_SCENARIOS))("%s", (_title, run) => run());
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { runCrashMaps } from "../support/scenarios/crash-maps-run.ts";
+import { runCrashMaps } from "./crash-maps.scenes.ts";
 
 test("after a crash a bad sector is an error, because no unverified table is mapped", () => {
   expect(runCrashMaps(1)).toBe("");

@@ -7,7 +7,7 @@ import { NOTED_KEYS_MAX } from "../../src/storage/ingest/pending-table.ts";
 import { WriteBatch } from "../../src/storage/store.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 import { RANGE_JOBS, boundsOf, pieceOf } from "../support/range-jobs.ts";
-import { runIngestion } from "../support/scenarios/ingest-run.ts";
+import { runIngestion } from "./ingestion.scenes.ts";
 import { openStore } from "../harness/parts/open-store.ts";
 
 function emptyStore() {

@@ -5,9 +5,9 @@ import { SimCluster } from "../../src/simulator/cluster.ts";
 import { announceRelease } from "../support/announce-release.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import { sliced } from "../support/long-run.ts";
-import { STRONG_SCENARIOS, strongScenario } from "../support/scenarios/strong-scenarios.ts";
-import { runStrong, runStrongCommands } from "../support/scenarios/strong-run.ts";
-import { runStrongRetries } from "../support/scenarios/strong-retries-run.ts";
+import { STRONG_SCENARIOS, strongScenario } from "./rare-situations.scenes.ts";
+import { runStrong, runStrongCommands } from "./strong.scenes.ts";
+import { runStrongRetries } from "./strong-retries.scenes.ts";
 
 interface Sent {
   readonly method?: string;

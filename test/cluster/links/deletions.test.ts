@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
 import { LinkedClusters, SHOP } from "../../support/linked-clusters.ts";
-import { runLinked } from "../../support/scenarios/linked-run.ts";
+import { runLinked } from "./linked.scenes.ts";
 
 /** The least that the relation of gc-delay allows. */
 const FLAGS = {

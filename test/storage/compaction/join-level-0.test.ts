@@ -3,7 +3,7 @@ import { mergeInto } from "../../../src/storage/compaction/compaction.ts";
 import { joinIfTiny } from "../../../src/storage/compaction/join-level-0.ts";
 import { KEY_COUNT, WriteModel } from "../../harness/scale/write-model.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
-import { runHotValues } from "../../support/scenarios/hot-values-run.ts";
+import { runHotValues } from "./hot-values.scenes.ts";
 
 const MIB = 2 ** 20;
 const TINY = { sequences: [7, 8, 9, 10], tableMib: 1, baseMib: 100 };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { BlockCache } from "../../../src/storage/table/block-cache.ts";
-import { runBlockCache } from "../../support/scenarios/block-cache-run.ts";
+import { runBlockCache } from "./block-cache.scenes.ts";
 
 describe("BlockCache", () => {
   test("values and iterators outlive their blocks in the cache", () => {

@@ -6,7 +6,7 @@ import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import { RUN_BLOCKS } from "../../../src/storage/table/run-directory.ts";
 import { TableFile } from "../../../src/storage/table/table-file.ts";
 import { TableIterator } from "../../../src/storage/table/table-iterator.ts";
-import { runDamagedIndex } from "../../support/scenarios/damaged-index-run.ts";
+import { runDamagedIndex } from "./damaged-index.scenes.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 import { backwards, forwards, openTable, randomEntries, showAll, writeTable } from "./support.ts";
 

@@ -6,8 +6,8 @@ import {
   littleMemory,
   roomAndShortage,
   smallBesideFull,
-} from "../../../support/scenarios/cache-scenarios.ts";
-import { runCaches } from "../../../support/scenarios/cache-run.ts";
+} from "./cache-scenarios.ts";
+import { runCaches } from "./cache.scenes.ts";
 import { sliced } from "../../../support/long-run.ts";
 
 describe("a cache shows nothing that an acknowledged write came after", () => {

@@ -5,12 +5,8 @@ import type { HutchError } from "../../../../src/base/errors.ts";
 import { emptyWrite } from "../../../../src/quorum/operation.ts";
 import { levelConsistency } from "../../../../src/quorum/parse-consistency.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import {
-  CHANGES,
-  KindChangeRun,
-  runKindChanges,
-} from "../../../support/scenarios/kind-change-run.ts";
-import { setBucket } from "../../../support/scenarios/many-buckets-run.ts";
+import { CHANGES, KindChangeRun, runKindChanges } from "./kind-change.scenes.ts";
+import { setBucket } from "./many-buckets.scenes.ts";
 import { codeOf, get, put } from "../../../support/sim-requests.ts";
 
 const STRONG = { strong: true };

@@ -14,7 +14,7 @@ import {
   hasOneTable,
   runManyBuckets,
   setBucket,
-} from "../../../support/scenarios/many-buckets-run.ts";
+} from "./many-buckets.scenes.ts";
 import { codeOf } from "../../../support/sim-requests.ts";
 
 const DELETE = { method: "DELETE" };

@@ -4,12 +4,7 @@ import { Table } from "../../../../src/storage/table/table.ts";
 import { CollectingCluster, GC_DELAY_MS } from "../../../support/collecting-cluster.ts";
 import { freshSeed } from "../../../support/fresh-seeds.ts";
 import { HOUR_MS, Q } from "../../../support/scripted-cluster.ts";
-import {
-  linesOf,
-  runSummaries,
-  scanChanges,
-  scanLeaves,
-} from "../../../support/scenarios/summary-run.ts";
+import { linesOf, runSummaries, scanChanges, scanLeaves } from "./summary.scenes.ts";
 
 test.each([1, freshSeed()])("scans by summaries find what whole scans find, seed %d", (seed) => {
   expect(runSummaries(seed)).toBe("");

@@ -1,4 +1,4 @@
 import { test } from "bun:test";
-import { HANDOVER_GAP_SCENES } from "../../../support/scenarios/handover-gap-scenes.ts";
+import { HANDOVER_GAP_SCENES } from "./handover-gap.scenes.ts";
 
 test.each(Object.keys(HANDOVER_GAP_SCENES))("%s", (name) => HANDOVER_GAP_SCENES[name]());

@@ -4,7 +4,7 @@ import { ShipReceiver } from "../../../../src/cluster/membership/shipping/ship-r
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { contentsOf, differencesIn } from "../../../../src/simulator/contents.ts";
 import { freshSeed } from "../../../support/fresh-seeds.ts";
-import { runShipping } from "../../../support/scenarios/ship-run.ts";
+import { runShipping } from "./shipping.scenes.ts";
 
 const KEYS = 96;
 const FLAGS = { repairIntervalMs: "1h" };

@@ -4,7 +4,7 @@ import { utf8 } from "../../../../src/base/bytes.ts";
 import { SEARCHES_MAX } from "../../../../src/cluster/repair/anti-entropy/factor-changes.ts";
 import { addressOf } from "../../../../src/ring/partition.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { MerkleCrashRun } from "../../../support/scenarios/merkle-crash-run.ts";
+import { MerkleCrashRun } from "./merkle-crash.scenes.ts";
 import { settled } from "../../../support/hint-world.ts";
 import { ALL, MerkleWorld, Q, keyIn } from "../../../support/merkle-world.ts";
 

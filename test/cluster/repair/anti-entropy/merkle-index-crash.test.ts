@@ -1,6 +1,6 @@
 /** Merkle trees are exact after any crash; `test/planted/tree-bugs.ts` has the mistakes that these runs find. */
 import { expect, test } from "bun:test";
-import { MerkleCrashRun, type MerkleTally } from "../../../support/scenarios/merkle-crash-run.ts";
+import { MerkleCrashRun, type MerkleTally } from "./merkle-crash.scenes.ts";
 
 test("no tree that a crash leaves is taken for right and is not", async () => {
   const total: MerkleTally = { loaded: 0, rebuilt: 0, crashes: 0, refused: 0 };

@@ -7,13 +7,8 @@ import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { LinkedClusters, SHOP } from "../../../support/linked-clusters.ts";
 import { listen } from "../../../support/listen.ts";
-import {
-  WAYS,
-  ask,
-  load,
-  runExpiredExports,
-} from "../../../support/scenarios/expired-export-run.ts";
-import { freshSize } from "../../../support/scenarios/quota-run.ts";
+import { WAYS, ask, load, runExpiredExports } from "./expired-export.scenes.ts";
+import { freshSize } from "../sizes/quota.scenes.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
 import { expectWhole } from "../../../support/sim-requests.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "../../../harness/parts/scan-cluster.ts";
 import { freshSeeds } from "../../../support/fresh-seeds.ts";
 import { sliced } from "../../../support/long-run.ts";
-import { compareGroupedPages } from "../../../support/scenarios/grouped-pages.ts";
+import { compareGroupedPages } from "./grouped-pages.ts";
 
 const NAME = "orders:grouped";
 

@@ -1,7 +1,7 @@
 import { test } from "bun:test";
 import { freshSeeds } from "../../../support/fresh-seeds.ts";
 import { sliced } from "../../../support/long-run.ts";
-import { comparePages } from "../../../support/scenarios/joined-pages.ts";
+import { comparePages } from "./joined-pages.ts";
 
 test.each([
   ["one node", 1, undefined],

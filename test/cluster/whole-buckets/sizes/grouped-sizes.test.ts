@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { KeyCount } from "../../../../src/cluster/local/keyspace/key-count.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { bytesOf, stateOf } from "../../../harness/parts/scan-cluster.ts";
-import { expectStatus, freshSize } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus, freshSize } from "./quota.scenes.ts";
 import { ScriptedCluster } from "../../../support/scripted-cluster.ts";
 
 const BUCKET = "rooms:grouped";

@@ -7,7 +7,7 @@ import {
 } from "../../../../src/cluster/whole-buckets/sizes/quota-account.ts";
 import { SizeSample } from "../../../../src/cluster/whole-buckets/sizes/size-sample.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { expectStatus } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus } from "./quota.scenes.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
 
 const NODES = 3;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { LinkedClusters } from "../../../support/linked-clusters.ts";
-import { expectStatus, freshSize } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus, freshSize } from "./quota.scenes.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
 
 const NODES = [0, 1, 2, 3];

@@ -1,7 +1,7 @@
 /** Every way to write meets the quota, and every way to remove passes it. */
 import { describe, expect, test } from "bun:test";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { expectStatus, freshSize } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus, freshSize } from "./quota.scenes.ts";
 
 const NODES = 4;
 const LARGE = "x".repeat(1100 * 1024);

@@ -7,7 +7,7 @@ import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
 import { SIZES_QUESTION } from "../../../../src/cluster/whole-buckets/sizes/size-messages.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
-import { expectStatus } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus } from "./quota.scenes.ts";
 
 const TENANTS = Array.from({ length: 250 }, (_, index) => `tenant-${100 + index}`);
 const PAUSE_MS = 60_000;

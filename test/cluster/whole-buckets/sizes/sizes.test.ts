@@ -9,7 +9,7 @@ import { addressOf, bucketPrefix, internalKeyOf } from "../../../../src/ring/par
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
-import { expectStatus, freshSize, runQuotas } from "../../../support/scenarios/quota-run.ts";
+import { expectStatus, freshSize, runQuotas } from "./quota.scenes.ts";
 import { SimRedis } from "../../../support/sim-redis.ts";
 import { Turns } from "../../../../src/base/concurrency/turns.ts";
 import { StillClock } from "../../../harness/fakes/still-clock.ts";

@@ -6,7 +6,7 @@ import { announceRelease } from "../../../support/announce-release.ts";
 import { SHOP } from "../../../support/linked-clusters.ts";
 import { MIB, OutageCluster } from "../../../support/outage-cluster.ts";
 import { freshSeeds } from "../../../support/fresh-seeds.ts";
-import { Reader, runWatches } from "../../../support/scenarios/watch-run.ts";
+import { Reader, runWatches } from "./watch.scenes.ts";
 import { SmallDisks } from "../../../support/small-disks.ts";
 
 test.each([0, 1, 2, 3, 4, 5, 6, 8, ...freshSeeds(2)])(

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { EMPTY_BYTES } from "../../../../src/base/bytes.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { listen } from "../../../support/listen.ts";
-import { Reader } from "../../../support/scenarios/watch-run.ts";
+import { Reader } from "./watch.scenes.ts";
 import { errorOf, OneNode } from "../../../harness/parts/one-node.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,0 +1,204 @@
+/** Compares the quick updates of collections with those that decode every member. Throws at the first difference. */
+import { deepStrictEqual as expectEqual, ok } from "node:assert";
+import { equalBytes, utf8, utf8Text } from "../../src/base/bytes.ts";
+import { DecodeError } from "../../src/base/encoding/byte-reader.ts";
+import { HutchError, attempt } from "../../src/base/errors.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { absorbs, decodeAbridged, isAbridged } from "../../src/causality/abridged-record.ts";
+import { joinActor } from "../../src/causality/actor.ts";
+import { type Change, readChange } from "../../src/causality/change.ts";
+import { changeParts } from "../../src/causality/change-parts.ts";
+import { shownValues } from "../../src/causality/fold.ts";
+import { maxHlc } from "../../src/causality/lww.ts";
+import { partBytes } from "../../src/causality/pieces.ts";
+import { type Record, decodeRecord } from "../../src/causality/record.ts";
+import { contextOf, merge } from "../../src/causality/siblings.ts";
+import { etagOf } from "../../src/causality/state-hash.ts";
+import { encodeState } from "../../src/cluster/local/replica/join-states.ts";
+import { decodeOutcome, runCall } from "../../src/redis/minted-call.ts";
+import { excerptFor } from "../../src/redis/values/excerpt.ts";
+import type { StoredEntry } from "../../src/redis/values/stored-entry.ts";
+import { decodeValue, encodeValue } from "../../src/redis/values/typed-value.ts";
+import type { Scenes } from "../planted/scenes.ts";
+
+const STEPS = 150;
+const ACTORS = [
+  joinActor("a".repeat(16), 1),
+  joinActor("a".repeat(16), 2),
+  joinActor("b".repeat(16), 1),
+];
+
+export function runQuickUpdates(seed: number | string): {
+  abridged: number;
+  absorbed: number;
+  excerpts: number;
+} {
+  const random = new Prng(seed);
+  return {
+    ...runSets(random),
+    excerpts: runCommands(random, "hash") + runCommands(random, "zset"),
+  };
+}
+
+function runSets(random: Prng): { abridged: number; absorbed: number } {
+  const counts = { abridged: 0, absorbed: 0 };
+  const states: Record[] = ACTORS.map(() => []);
+  const stride = Math.floor(2 ** (5 + 40 * random.float()));
+  const history: Record[] = [[]];
+  const [hasFields, expires] = [random.chance(0.7), random.chance(0.5)];
+  for (let step = 1; step <= STEPS; step++) {
+    const at = random.below(ACTORS.length);
+    const before = merge(states[at]!, random.pick(states));
+    const change = drawChange(random, hasFields);
+    const setting = {
+      actor: ACTORS[at]!,
+      holder: ACTORS[at]!,
+      counter: step * stride,
+      hlc: (step + random.pick([0, 0, 9])) * stride,
+      nowMs: step,
+      settledHlc: 0,
+      context: random.chance(0.4) ? contextOf(random.pick(history)) : undefined,
+      newKeyExpiresAtMs: expires ? step + 50 : 0,
+      extendedToMs: expires && random.chance(0.1) ? step + 20 : 0,
+    };
+    const abridged = before.length === 0 ? [] : decodeAbridged(encodeState(before), change);
+    if (isAbridged(abridged)) counts.abridged++;
+    const [after, quick] = [before, abridged].map((state) =>
+      attempt(HutchError, () => changeParts(state, change, setting)),
+    );
+    expectEqual(quick && factsOf(quick), after && factsOf(after));
+    if (after === undefined) continue;
+    history.push((states[at] = after));
+    const bytes = encodeState(after);
+    for (const other of [before, random.pick(states), withoutNewDot(random, after)]) {
+      if (!absorbs(bytes, encodeState(other))) continue;
+      counts.absorbed++;
+      ok(equalBytes(encodeState(merge(other, after)), bytes), "an absorbed state adds nothing");
+    }
+    expectSameDecoding(encodeState(withoutNewDot(random, after)));
+    expectSameDecoding(bytes.with(random.below(bytes.length), random.below(256)));
+  }
+  return counts;
+}
+
+function drawChange(random: Prng, hasFields: boolean): Change {
+  const field = random.pick(["a", "a", "b", "é".repeat(70)]);
+  const members = Array.from(
+    { length: 1 + random.below(12) },
+    () => `${random.pick(["m", "m", "é"])}${random.below(50)}`,
+  );
+  const named = hasFields === random.chance(0.95) ? { [field]: members } : members;
+  if (random.chance(0.7)) return readChange({ add: named });
+  return readChange(
+    random.pick([
+      { remove: named },
+      { delete: [field] },
+      { increment: { b: 1 } },
+      { set: { c: 1 } },
+    ]),
+  );
+}
+
+/** Extends the life of a few values, or drops a few, under the same version vector. */
+function withoutNewDot(random: Prng, record: Record): Record {
+  const isTouch = random.chance(0.5);
+  return record.map((entry) => ({
+    ...entry,
+    values: entry.values.flatMap(({ counter, payload }) => {
+      if (random.chance(0.97)) return [{ counter, payload }];
+      return isTouch
+        ? [{ counter, payload: { ...payload, expiresAtMs: payload.expiresAtMs + 9 } }]
+        : [];
+    }),
+  }));
+}
+
+function expectSameDecoding(bytes: Uint8Array): void {
+  const [whole, abridged] = [decodeRecord, decodeAbridged].map((decode) =>
+    attempt(DecodeError, () => decode(bytes)),
+  );
+  expectEqual(abridged && viewOf(abridged), whole && viewOf(whole));
+}
+
+function viewOf(record: Record): unknown {
+  // Only an abridged record defers its value.
+  const shown = shownValues(record).map((value) => ({
+    ...value,
+    payload: { ...value.payload, deferredBytes: 0 },
+  }));
+  return [shown, etagOf(record), maxHlc(record), partBytes(record)];
+}
+
+function factsOf(record: Record): unknown {
+  return [encodeState(record), viewOf(record)];
+}
+
+const NAMES = ["", ":", ",", "a", "ab", "a,", "\xc3\xa9", "member-1", "member-10", "member-99"];
+const TEXTS = ["1", "-2.5", "1e30", "inf", '{"a":"b","ab":1}', "\\", "\xff\n"];
+
+function runCommands(random: Prng, kind: "hash" | "zset"): number {
+  const names = Array.from({ length: 100 }, (_, at) => `member-${at}`);
+  const filled = <Item>(item: Item) => new Map(names.map((name) => [name, item]));
+  const value = kind === "hash" ? { kind, items: filled("1") } : { kind, items: filled(1) };
+  let stored: StoredEntry = { ...encodeValue(value), expiresAtMs: 5000 };
+  let excerpts = 0;
+  for (let step = 0; step < STEPS; step++) {
+    const usable = step < STEPS - 10 ? NAMES : [...NAMES, '"', "\xff"];
+    const commands = Array.from({ length: 1 + random.below(3) }, () => drawCommand(random, usable));
+    if (excerptFor({ key: "k", commands, others: [] }, stored) !== undefined) excerpts++;
+    const foreign = { ...stored, bytes: writtenByHand(random, stored.bytes) };
+    const [quickly, wholly] = bothWays(commands, foreign).map(decodeValue);
+    expectEqual(quickly, wholly);
+    const [quick, whole] = bothWays(commands, stored);
+    expectEqual(quick, whole);
+    stored = whole!;
+  }
+  return excerpts;
+}
+
+/** `EXISTS` makes a call decode the whole collection. */
+function bothWays(commands: string[][], stored: StoredEntry): StoredEntry[] {
+  const setting = { nowMs: 1, seed: 1, bytesMax: 1 << 20, ttlMs: 0 };
+  const outcomes = [commands, [...commands, ["EXISTS", "k"]]].map((given) =>
+    runCall({ key: "k", commands: given, others: [] }, stored, setting),
+  );
+  const [quick, whole] = outcomes.map(({ result }) => {
+    const outcome = decodeOutcome(result);
+    return "replies" in outcome ? outcome.replies.slice(0, commands.length) : outcome;
+  });
+  expectEqual(quick, whole);
+  return outcomes.map(({ change }) => (typeof change === "string" ? stored : change));
+}
+
+/** A PUT can store any text under the content type of a collection. */
+function writtenByHand(random: Prng, bytes: Uint8Array): Uint8Array {
+  const end = random.pick([
+    ',"a":"inf"}',
+    ',"\\u0061":"inf"}',
+    ',"7":"inf"}',
+    ',"x":null}',
+    ",}",
+    "}}",
+    " }",
+  ]);
+  return utf8(utf8Text(bytes)!.slice(0, -1) + end);
+}
+
+function drawCommand(random: Prng, names: readonly string[]): string[] {
+  const [name, other, text] = [random.pick(names), random.pick(names), random.pick(TEXTS)];
+  const options = random.pick([[], ["NX"], ["GT", "CH"]]);
+  return random.pick([
+    [random.pick(["HSET", "hmset"]), "k", name, text, other, "2"],
+    [random.pick(["HSETNX", "HINCRBY", "HINCRBYFLOAT"]), "k", name, text],
+    [random.pick(["HGET", "ZSCORE", "HDEL", "ZREM"]), "k", name],
+    ["ZADD", "k", ...options, text, name, "2", other],
+    ["ZINCRBY", "k", text, name],
+  ]);
+}
+
+export const NAMED_SCENES: Scenes = {
+  "quick updates": (seed) => {
+    runQuickUpdates(seed);
+    return "";
+  },
+};

@@ -1,0 +1,71 @@
+/** Exports with trimmed values meet a wrong clock, and a cluster with an older member. */
+import { SimCluster } from "../../../../src/simulator/cluster.ts";
+import { announceRelease } from "../../../support/announce-release.ts";
+import type { Scenes } from "../../../planted/scenes.ts";
+
+export const WAYS = ["import", "restore"] as const;
+
+/** Throws unless the request succeeds. */
+export function ask(cluster: SimCluster, request: string, body?: string, headers = {}): string {
+  const [method = "", path = ""] = request.split(" ");
+  const { status, text } = cluster.request(0, `/v1/${path}`, {
+    method,
+    body: body ?? null,
+    headers,
+  });
+  if (status > 300 || /"failed":[1-9]/.test(text)) throw cluster.broken(request, text);
+  return text;
+}
+
+export function load(cluster: SimCluster, way: string, bucket: string, lines: string): void {
+  const nowMs = cluster.clusterOf(0).local.nowMs();
+  const [query, type] =
+    way === "import" ? ["", "x-ndjson"] : [`?from=${nowMs}&until=${nowMs}`, "octet-stream"];
+  ask(cluster, `POST ${way}/${bucket}${query}`, lines, { "Content-Type": `application/${type}` });
+}
+
+/** What is wrong, "" for nothing. */
+export function runExpiredExports(seed: number): string {
+  return withWrongClock(seed) || withOlderMember(seed);
+}
+
+/** Two nodes have no majority that could outvote a clock. */
+function withWrongClock(seed: number): string {
+  const cluster = new SimCluster(seed, { nodes: 2 }).form();
+  ask(cluster, "PUT kv/b/k", "alive", { "X-TTL": "1h" });
+  const { local } = cluster.clusterOf(1);
+  const nowMs = local.nowMs.bind(local);
+  local.nowMs = () => nowMs() + 2 * 3_600_000;
+  if (!ask(cluster, "GET export/b").includes("alive")) return "a replica's clock hides a value";
+  const early = cluster.request(1, "/v1/export/b").text;
+  if (!early.includes('"deleted"')) return "the wrong clock has trimmed nothing";
+  local.nowMs = nowMs;
+  for (const way of WAYS) {
+    load(cluster, way, "b", early);
+    if (cluster.request(0, "/v1/kv/b/k").text !== "alive") return `the ${way} destroys a value`;
+  }
+  return "";
+}
+
+function withOlderMember(seed: number): string {
+  const cluster = new SimCluster(seed, { nodes: 3 }).form();
+  ask(cluster, "PUT kv/b/k", "brief", { "X-TTL": "2" });
+  const whole = ask(cluster, "GET export/b");
+  cluster.world.run(3000);
+  const trimmed = ask(cluster, "GET export/b");
+  announceRelease(cluster, 2);
+  for (const way of WAYS) {
+    load(cluster, way, "b", trimmed);
+    if (ask(cluster, "GET export/b") !== whole) return `the ${way} changes the payload of a dot`;
+    load(cluster, way, way, trimmed);
+    const first = ask(cluster, `GET export/${way}`);
+    if (first.includes("expiresAtMs")) return `the ${way} stores a trimmed dot`;
+    for (const lines of [trimmed, whole]) load(cluster, way, way, lines);
+    if (ask(cluster, `GET export/${way}`) !== first) return `a second ${way} changes the key`;
+  }
+  return "";
+}
+
+export const NAMED_SCENES: Scenes = {
+  "expired exports": (seed) => runExpiredExports(seed),
+};
