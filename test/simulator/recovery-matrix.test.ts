@@ -1,4 +1,4 @@
-/** Every cause of loss against every feature that keeps state on a node (`support/recovery/matrix.scenes.ts`). */
+/** Every cause of loss against every feature that keeps state on a node (`recovery/matrix.scenes.ts`). */
 import { expect, test } from "bun:test";
 import { OwnTable } from "../../src/cluster/local/keyspace/own-table.ts";
 import { LOSSES } from "../../src/cluster/local/node/replica-state.ts";
