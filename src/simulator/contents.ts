@@ -126,11 +126,11 @@ export function knownWithout(
   return knownAt(cluster, others, destroyed, handedOver);
 }
 
-/** After a layout change, a former replica drops its record whatever happens to the new ones. */
+/** Once reads have moved to the newest layout, a former replica drops its record whatever happens to the new ones. */
 function isBeingDropped(cluster: SimCluster, index: number, key: Uint8Array): boolean {
   const { view, buckets, id } = cluster.clusterOf(index).local;
-  if (view.isChanging || view.state.absences.has(id)) return false;
-  return !view.holdersOf(buckets.locate(key)).includes(id);
+  if (view.readLayout !== view.layout || view.state.absences.has(id)) return false;
+  return !view.ownersOf(buckets.locate(key)).includes(id);
 }
 
 /** The versions of each key on each running node. */
