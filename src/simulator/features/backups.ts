@@ -105,7 +105,7 @@ export class Backups implements WorkloadRun {
     const what = `the ${last ? "point" : "backup"} of ${fromMs.toFixed(0)}-${untilMs.toFixed(0)}`;
     for (const entry of stage.ledger.values())
       if (SAVED_BUCKETS.includes(entry.bucket))
-        client.judge(entry, this.#savedOf(point, entry), { what, fromMs, untilMs });
+        client.judge(entry, savedOf(point, entry, fromWallMs), { what, fromMs, untilMs });
     return true;
   }
 
@@ -141,17 +141,6 @@ export class Backups implements WorkloadRun {
       [point.marker, after] = [head.marker, head.next];
     } while (after !== "");
     return true;
-  }
-
-  #savedOf({ lines }: Point, { place }: Entry): Shown {
-    const line = lines.get(place);
-    if (line === undefined) return [];
-    const { entries } = (JSON.parse(line) as { record: SavedRecord }).record;
-    const { wallMs } = this.#client.stage;
-    return entries
-      .flatMap(({ values = [] }) => values)
-      .filter(({ deleted, expiresAtMs = Infinity }) => deleted !== true && expiresAtMs > wallMs)
-      .map(({ value }) => value);
   }
 
   /** Writes a key, and rolls it back to a backup without it. Or deletes a key, and rolls it back to one with it. */
@@ -225,6 +214,17 @@ interface SavedRecord {
 }
 
 const linesOf = (text: string): string[] => text.split("\n").filter((line) => line !== "");
+
+/** The values that were live when the point began. It need not have a touch that came after that. */
+function savedOf({ lines }: Point, { place }: Entry, beganWallMs: number): Shown {
+  const line = lines.get(place);
+  if (line === undefined) return [];
+  const { entries } = (JSON.parse(line) as { record: SavedRecord }).record;
+  return entries
+    .flatMap(({ values = [] }) => values)
+    .filter(({ deleted, expiresAtMs = Infinity }) => deleted !== true && expiresAtMs > beganWallMs)
+    .map(({ value }) => value);
+}
 
 function take(point: Point, bucket: string, lines: readonly string[]): void {
   for (const line of lines)
