@@ -2,9 +2,11 @@
  * Counters, sets and maps: carts that several clients fill with PATCH (`merging-clients.ts`), and Redis sets and hashes
  * that get new members through all nodes at once.
  *
- * Invariant: every acknowledged member is there at the end, and none that was refused.
+ * Invariant: every acknowledged member is there at the end, and none that was refused. A Redis collection is no
+ * CRDT, so it may lose a member to a rival coordinator (docs/from-redis.md#what-is-atomic).
  */
 import type { Outcome } from "../../checkers/history.ts";
+import type { SimCluster } from "../cluster.ts";
 import type { PlannedFeature } from "../plan.ts";
 import { LedgerClient } from "./ledger-client.ts";
 import { MergingClients } from "./merging-clients.ts";
@@ -19,7 +21,10 @@ const ROUNDS_PER_KEY = 8;
 interface Member {
   readonly name: string;
   readonly sentMs: number;
+  readonly endedMs: number;
   readonly outcome: Outcome;
+  /** The nodes disagreed about who is up, when the command began or when it ended. */
+  readonly isDisputed: boolean;
 }
 
 export class Crdts implements WorkloadRun {
@@ -63,8 +68,10 @@ export class Crdts implements WorkloadRun {
     for (const [body, members] of this.#members) {
       const { text } = caller.insist("POST", `/redis/${COLLECTIONS}`, { body });
       const { result } = JSON.parse(text) as { result: readonly string[] };
-      for (const { name, sentMs, outcome } of members) {
+      for (const member of members) {
+        const { name, sentMs, outcome } = member;
         if (outcome === "info" || losses.mayHideQuorum(sentMs)) continue;
+        if (outcome === "ok" && mayHaveRival(member, members, stage.skewMs)) continue;
         this.findings.judgedCount++;
         if (result.includes(name) === (outcome === "ok")) continue;
         const how = outcome === "ok" ? "lacks the acknowledged" : "has the refused";
@@ -74,15 +81,45 @@ export class Crdts implements WorkloadRun {
   }
 
   async #add(round: number, name: string): Promise<void> {
-    const { caller, prng } = this.#client;
+    const { stage, caller, prng } = this.#client;
     const number = Math.floor(round / ROUNDS_PER_KEY);
     const [command, listing] = prng.pick([
       [["SADD", `set${number}`, name], "SMEMBERS"],
       [["HSET", `hash${number}`, name, "1"], "HKEYS"],
     ] as const);
     const body = JSON.stringify(command);
-    const { outcome, startMs } = await caller.call("POST", `/redis/${COLLECTIONS}`, { body });
+    const wasDisputed = disagreeOnMembers(stage.cluster);
+    const { outcome, startMs, endMs } = await caller.call("POST", `/redis/${COLLECTIONS}`, {
+      body,
+    });
+    const isDisputed = wasDisputed || disagreeOnMembers(stage.cluster);
     const members = this.#members.getOrInsert(JSON.stringify([listing, command[1]]), []);
-    members.push({ name, sentMs: startMs, outcome });
+    members.push({ name, sentMs: startMs, endedMs: endMs, outcome, isDisputed });
   }
+}
+
+/** Did another command on the key run at the same time, within the error of the clocks, during a dispute? */
+function mayHaveRival(member: Member, members: readonly Member[], skewMs: number): boolean {
+  return members.some(
+    (other) =>
+      other !== member &&
+      other.outcome !== "fail" &&
+      (other.isDisputed || member.isDisputed) &&
+      other.sentMs <= member.endedMs + skewMs &&
+      member.sentMs <= other.endedMs + skewMs,
+  );
+}
+
+/** Does one running node take a member for alive and serving, while another one does not? */
+function disagreeOnMembers(cluster: SimCluster): boolean {
+  const opinions = cluster.present
+    .filter((index) => cluster.isStarted(index))
+    .map((index) => {
+      const { view } = cluster.clusterOf(index);
+      const fit = [...view.planned.keys()].filter(
+        (id) => view.members.get(id)?.liveness === "alive" && view.isServing(id),
+      );
+      return fit.sort().join();
+    });
+  return new Set(opinions).size > 1;
 }
