@@ -21,6 +21,13 @@ export const CROSSING_BUGS: readonly PlantedBug[] = [
     "true",
   ),
   bug(
+    "point-expires-by-page",
+    "A recovery point judges the expiries in an old snapshot by the time of each page.",
+    "cluster/whole-buckets/points/recovery-points",
+    "const { beganMs } = positions;",
+    "const beganMs = this.#node.nowMs();",
+  ),
+  bug(
     "new-node-serves-defaults",
     "A new node serves requests before it has the bucket table.",
     "cluster/local/node/local-buckets",

@@ -45,6 +45,34 @@ export const CROSSING_SCENES = {
     for (const cutOffMs of [100, 8000]) deleteBesideUnreachable(cutOffMs, -300);
   },
 
+  "a slow recovery point saves no tombstone for a key that is touched between its pages"() {
+    for (const bucket of ["plain", "names"]) {
+      const ports = () => ({ parameters: { pointPageKeys: 1 } });
+      const cluster = new SimCluster("crossings/point", { nodes: 3, ports }).form();
+      const call = (method, path, body?, headers = {}) =>
+        cluster.request(0, `/v1/${path}`, { method, body, headers });
+      const post = (path, json) =>
+        call("POST", path, JSON.stringify(json), { "Content-Type": "application/json" }).text;
+      call("PUT", "buckets/names", '{"strong":true}');
+      const previous = JSON.parse(post("backup", { previous: "" })).marker;
+      for (const key of ["a", "b", "c"])
+        same(call("PUT", `kv/${bucket}/${key}`, "v", { "X-TTL": "2s" }).status, 204);
+      let page = { marker: JSON.parse(post("backup", { previous })).marker, next: "" };
+      const saved = [];
+      do {
+        const text = post(`backup/${bucket}`, { marker: page.marker, after: page.next });
+        const [head, ...lines] = text.trim().split("\n");
+        page = JSON.parse(head);
+        if (saved.push(...lines) !== 1) continue;
+        same(call("POST", `touch/${bucket}/c`, undefined, { "X-TTL": "1h" }).status, 204);
+        cluster.world.run(3000);
+      } while (page.next !== "");
+      same(call("GET", `kv/${bucket}/c`).status, 200);
+      const { key, record } = JSON.parse(saved[2]);
+      same([key, record.entries[0].values[0].value], ["c", "v"]);
+    }
+  },
+
   "a new node serves no bucket before it knows its kind"() {
     const cluster = new SimCluster("crossings/new node", { nodes: 3 }).form();
     const kinds = { strong: { strong: true }, cache: { cache: {} }, ttl: { ttl: 3600 } };

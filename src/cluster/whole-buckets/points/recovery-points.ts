@@ -108,27 +108,29 @@ export class RecoveryPoints implements RecoveryPointApi {
     const nodes = positions.nodes.map((one) =>
       changes.lacks(one.node) ? { ...one, until: undefined } : one,
     );
-    return this.#exported(states, markerOf({ ...positions, nodes }), base64url(changes.end));
+    return this.#exported(states, { ...positions, nodes }, base64url(changes.end));
   }
 
+  /** Expiries count as of the point's beginning. A replica's snapshot may be that old, and lack a later touch. */
   async #exported(
     states: readonly ChangedState[],
-    marker: string,
+    positions: Positions,
     next: string,
   ): Promise<ChangedPage> {
-    const nowMs = this.#node.nowMs();
+    const { beganMs } = positions;
+    const marker = markerOf(positions);
     const large: string[] = [];
     const head = { marker, next, keys: 0, tombstones: 0, large, writtenByMs: 0 };
     const keys: ExportedKey[] = [];
     const slice = Turns.of(this.#node.clock).begin();
     for (const { key, record: stored } of states) {
       if (slice.add(stored.length)) await slice.next();
-      const record = withoutExpired(decodeStored(stored), nowMs);
+      const record = withoutExpired(decodeStored(stored), beganMs);
       head.writtenByMs = Math.max(head.writtenByMs, wallMsOfHlc(maxHlc(record)) + 1);
       if (record.some(({ values }) => values.some(({ payload }) => isManifest(payload))))
         large.push(base64url(key));
       else {
-        head[isLive(record, nowMs) ? "keys" : "tombstones"]++;
+        head[isLive(record, beganMs) ? "keys" : "tombstones"]++;
         keys.push({ key, record: recordToJson(record) });
       }
     }
