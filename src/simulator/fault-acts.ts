@@ -112,7 +112,8 @@ export class FaultActs {
     const { cluster, troubles } = this;
     cluster.powerLoss(index);
     troubles.held.add(index);
-    cluster.after(forMs, () => troubles.held.delete(index));
+    // The events of one instant run in random order, and a node that is held does not come back.
+    cluster.after(forMs - 1, () => troubles.held.delete(index));
     this.backLater(index, forMs);
   }
 

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import { sliced } from "../support/long-run.ts";
+import { clientOf, faultOf, planOf, stepOf } from "../support/models/arbitrary-plan.ts";
 import {
   allOffForAWeek,
   deletedBehindHints,
@@ -61,3 +62,17 @@ test.each([93, 99])(
   "a session does not go back behind a write on the other side of a long partition: seed %d",
   (seed) => expect(runPlan(drawPlan(seed, { isLong: true, hasScans: false })).story).toBe(""),
 );
+
+test("a long outage ends on time, whatever the order of simultaneous events (seed 600709344)", () => {
+  for (const chance of ["1", "2", "3"]) {
+    const plan = planOf({
+      chance,
+      nodes: 3,
+      durationMs: 5000,
+      clients: [clientOf("c1", [stepOf({ level: "ALL", afterMs: 4000 })])],
+      faults: [faultOf({ kind: "long outage", when: { atMs: 0 }, forMs: 500 })],
+    });
+    const { story, figures } = runPlan(plan, { words: 0 });
+    expect([story, figures.failed]).toEqual(["", 0]);
+  }
+});
