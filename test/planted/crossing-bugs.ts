@@ -28,6 +28,13 @@ export const CROSSING_BUGS: readonly PlantedBug[] = [
     "const beganMs = this.#node.nowMs();",
   ),
   bug(
+    "gap-begins-at-gc-delay",
+    "A resumed watch skips the start of a node's outage that was longer than gc-delay.",
+    "cluster/whole-buckets/watching/catch-up",
+    "{ watcher, sinceMs, cursor: undefined,",
+    "{ watcher, sinceMs: Math.max(sinceMs, this.#feed.nodes.oldestMs), cursor: undefined,",
+  ),
+  bug(
     "new-node-serves-defaults",
     "A new node serves requests before it has the bucket table.",
     "cluster/local/node/local-buckets",

@@ -100,6 +100,32 @@ export const CROSSING_SCENES = {
     ok(keys.length > 0 && keys.every(({ expiresAt }) => expiresAt !== null));
   },
 
+  "a resumed watch gets the write of an only replica that was cut off for longer than gc-delay"() {
+    const cluster = new SimCluster("crossings/resume", { nodes: 3, flags: SHORT_GC_DELAY }).form();
+    cluster.request(0, "/v1/buckets/one", { method: "PUT", body: '{"n":1}' });
+    cluster.quiesce();
+    const key = ["a", "b", "c", "d", "e"].find((one) => cluster.ownersOf("one", one)[0] === 2);
+    const watch = (node: number, query: string): { told: string } => {
+      const heard = { told: "" };
+      void (async () => {
+        for await (const text of listen(cluster, node, `/v1/watch/one${query}`)) heard.told += text;
+      })();
+      return heard;
+    };
+    const first = watch(0, "");
+    cluster.world.run(3000);
+    const heal = cluster.cutOff([2]);
+    cluster.world.run(4000);
+    same(cluster.request(2, `/v1/kv/one/${key}`, { method: "PUT", body: "v" }).status, 204);
+    // The node stores a pair of time and sequence number each minute.
+    cluster.world.run(70_000);
+    const marker = first.told.match(/\d+;[0-9a-f]{16}=\d+/g).at(-1);
+    heal();
+    cluster.world.run(2000);
+    const second = watch(1, `?since=${encodeURIComponent(marker)}`);
+    cluster.waitFor("the watcher gets the write", () => second.told.includes(`"${key}"`), 10_000);
+  },
+
   "replicas that restart before the first horizon report a write that is older than gc-delay"() {
     const cluster = new SimCluster("crossings/watch", { nodes: 3, flags: SHORT_GC_DELAY }).form();
     const heal = cluster.cutOff([2]);

@@ -41,8 +41,8 @@ export class CatchUp {
     this.follower = follower;
   }
 
-  add(watcher: Watcher, ms: number): void {
-    const sinceMs = Math.max(ms, this.#feed.nodes.oldestMs);
+  /** @param sinceMs is older than `gc-delay` after a long outage, whose writes this node may have alone */
+  add(watcher: Watcher, sinceMs: number): void {
     const { isAway } = this.follower;
     this.gaps.set(watcher, { watcher, sinceMs, cursor: undefined, isAway, isAlone: false });
   }
