@@ -35,6 +35,13 @@ export const CROSSING_BUGS: readonly PlantedBug[] = [
     "{ watcher, sinceMs: Math.max(sinceMs, this.#feed.nodes.oldestMs), cursor: undefined,",
   ),
   bug(
+    "unsaved-deletion-stands",
+    "A deletion whose state a full disk has refused shows as running, and never goes on.",
+    "cluster/whole-buckets/deletion/prefix-deletions",
+    'job?.state === "running" && !this.#isStopped',
+    "false",
+  ),
+  bug(
     "new-node-serves-defaults",
     "A new node serves requests before it has the bucket table.",
     "cluster/local/node/local-buckets",

@@ -45,6 +45,29 @@ export const CROSSING_SCENES = {
     for (const cutOffMs of [100, 8000]) deleteBesideUnreachable(cutOffMs, -300);
   },
 
+  "a deletion whose state a full disk has refused goes on when there is room, or can be cancelled"() {
+    for (const state of ["done", "cancelled"]) {
+      const cluster = new SimCluster("crossings/full disk", { nodes: 3 }).form();
+      for (const key of ["a1", "a2"])
+        same(cluster.request(1, `/v1/kv/b/${key}`, { method: "PUT", body: "v" }).status, 204);
+      // The job cannot list its keys, so it saves nothing before the disk is full.
+      const heal = cluster.cutOff([0]);
+      const { headers } = cluster.request(0, "/v1/deletions/b?prefix=a", { method: "POST" });
+      const { faults, image } = cluster.machines[0].disk;
+      const { quotaBytes } = faults;
+      faults.quotaBytes = image.usedBytes();
+      heal();
+      cluster.world.run(12_000);
+      const ask = (method = "GET") => cluster.request(0, headers.get("Location"), { method });
+      ok(ask().text.includes('"running"'));
+      same(ask("DELETE").status, 503);
+      faults.quotaBytes = quotaBytes;
+      if (state === "cancelled") same(ask("DELETE").status, 200);
+      cluster.waitFor(`the job is ${state}`, () => ask().text.includes(`"${state}"`), 30_000);
+      if (state === "done") same(cluster.json(1, "/v1/kv/b").keys, []);
+    }
+  },
+
   "a slow recovery point saves no tombstone for a key that is touched between its pages"() {
     for (const bucket of ["plain", "names"]) {
       const ports = () => ({ parameters: { pointPageKeys: 1 } });

@@ -114,8 +114,9 @@ export class DeletionRun {
   }
 
   /** Rejects if the job's state cannot be saved. */
-  async run(): Promise<void> {
+  async run(delayMs: number): Promise<void> {
     const job = this.#job;
+    if (delayMs > 0) await this.#pause(delayMs);
     this.endIfReadOnly();
     if (this.#isResumed) await this.#untilServing();
     await this.#waitForHints();

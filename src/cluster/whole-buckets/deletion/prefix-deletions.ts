@@ -30,6 +30,8 @@ const PREVIEW_PAGES_MAX = 5;
 const ID_BYTES = 8;
 /** A job does not make up for lost time, because clients would wait behind the burst. */
 const BURST_MS = 1;
+/** A job whose state the disk has refused goes on after this time, as often as that happens. */
+const UNSAVED_PAUSE_MS = 5000;
 
 export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   readonly #parts: RunParts;
@@ -159,12 +161,12 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     };
   }
 
-  #launch(job: PrefixDeletion, isResumed: boolean): void {
+  #launch(job: PrefixDeletion, isResumed: boolean, delayMs = 0): void {
     const run = new DeletionRun(this.#parts, job, isResumed);
-    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(), job.id) });
+    this.#runs.set(job.id, { run, ended: this.#supervise(run.run(delayMs), job.id) });
   }
 
-  /** Never rejects. A job whose failure cannot be saved either goes on at the next start of the node. */
+  /** Never rejects. A job whose failure cannot be saved either goes on from its last saved state. */
   async #supervise(running: Promise<void>, id: string): Promise<void> {
     const { node, table } = this.#parts;
     try {
@@ -181,6 +183,8 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     } finally {
       this.#runs.delete(id);
     }
+    const job = table.get(id);
+    if (job?.state === "running" && !this.#isStopped) this.#launch(job, true, UNSAVED_PAUSE_MS);
   }
 }
 
