@@ -51,8 +51,8 @@ test("sweep: the processes and files of a dead run go, and nothing else does", a
   }
 });
 
-test("sweep: what a run that lives has is left alone", async () => {
-  const alive = await stay("nemesis");
+test("sweep: a live run is left alone, whichever program began it", async () => {
+  const alive = await stay();
   const name = runNameOf(alive.pid);
   try {
     makeDirectory(name);

@@ -15,8 +15,6 @@ import { attempt } from "./command.ts";
 
 const PREFIX = "hutch-nemesis-";
 const RUN_NAME = /^hutch-nemesis-(\d+)/;
-/** The programs that begin runs. */
-const SUPERVISOR = /nemesis|availability/;
 const NAMESPACES = "/run/netns";
 /** Between the kills of what is left and the removal of what it used. */
 const END_MS = 100;
@@ -68,10 +66,9 @@ export async function sweep(): Promise<readonly string[]> {
   return dead;
 }
 
-/** Is it there, and not another program that got the number since? */
+/** Any program may begin a run. If another one has got its number since, the sweep only comes later. */
 function isAlive(pid: number): boolean {
-  const words = commandLineOf(pid);
-  return words.some((word) => SUPERVISOR.test(word));
+  return commandLineOf(pid).some((word) => word !== "");
 }
 
 function commandLineOf(pid: number): readonly string[] {
