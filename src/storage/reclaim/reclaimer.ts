@@ -6,7 +6,7 @@
  *                                -> rewrite the sparsest blobs, until their garbage is below a twentieth
  *
  * Ordinary compaction removes overwritten values more cheaply. So they count only beyond the bytes that a day of the
- * present writes would bring, and deleted values always count.
+ * present writes would bring. Deleted values always count, but a mass deletion that is still running ends first.
  *
  * Invariant: after `REST_MS` without writes and the time for these steps, tables and blobs take at most 1.3 times
  * their live bytes plus `tableBytes`. The rule itself leaves 1.11 times, and the rest is a margin for the sample's
@@ -47,6 +47,15 @@ const MERGED_SHARE_MAX = 3 / 4;
 /** The present rate of writes is measured over this time. A store that has just opened counts as busy. */
 export const REST_MS = 20_000;
 const DAY_MS = 86_400_000;
+/** Deleted values wait while more than this part of them is younger than `REST_MS`: 80 s of a steady deletion. */
+const FRESH_SHARE_MAX = 1 / 4;
+
+/** The store's counts at one call. */
+interface Reading {
+  readonly atMs: number;
+  readonly writtenBytes: number;
+  readonly deletedBytes: number;
+}
 
 /** The steps that the estimate asks for. */
 interface Due {
@@ -63,8 +72,8 @@ export class Reclaimer {
   readonly #compactor: Compactor;
   readonly #space: SpaceGuard;
   readonly #snapshots: DiskSnapshots;
-  /** `WritePath.writtenBytes` at the last calls, of which only the first is older than `REST_MS`. */
-  readonly #written: { readonly atMs: number; readonly bytes: number }[] = [];
+  /** Only the first is older than `REST_MS`. */
+  readonly #readings: Reading[] = [];
 
   constructor(
     tables: TableSet,
@@ -126,8 +135,10 @@ export class Reclaimer {
   #dueOf(dead: DeadEstimate): Due {
     const { tableBytes } = this.#tables.options;
     const isFull = this.#space.state !== "ok";
-    const excusedBytes = isFull ? 0 : this.#dailyBytes() + tableBytes * EXCUSED_SHARE;
-    const hiddenBytes = dead.deletedBytes + Math.max(0, dead.otherBytes - excusedBytes);
+    const [then, now] = this.#read(dead);
+    const excusedBytes = isFull ? 0 : this.#dailyBytes(then, now) + tableBytes * EXCUSED_SHARE;
+    const deletedBytes = !isFull && isDeleting(then, now) ? 0 : dead.deletedBytes;
+    const hiddenBytes = deletedBytes + Math.max(0, dead.otherBytes - excusedBytes);
     const garbageBytes = Math.max(0, dead.garbageBytes - excusedBytes);
     const allBytes = this.#storedBytes + this.#writePath.segmentBytes;
     const bytesMin = isFull
@@ -154,17 +165,22 @@ export class Reclaimer {
     return totalOf(manifest.state.levels.tables, "dataBytes") + blobs.garbageBytes;
   }
 
+  /** Takes a reading, and returns it after the one of `REST_MS` ago, or the first since the start. */
+  #read({ deletedBytes }: DeadEstimate): [then: Reading, now: Reading] {
+    const readings = this.#readings;
+    const atMs = this.#tables.ports.clock.monoMs();
+    const now = { atMs, writtenBytes: this.#writePath.writtenBytes, deletedBytes };
+    readings.push(now);
+    while (readings.length > 1 && readings[1]!.atMs <= atMs - REST_MS) readings.shift();
+    return [readings[0]!, now];
+  }
+
   /** The bytes that a day would bring at the present rate of writes. */
-  #dailyBytes(): number {
-    const { ports, options } = this.#tables;
-    const written = this.#written;
-    const now = { atMs: ports.clock.monoMs(), bytes: this.#writePath.writtenBytes };
-    written.push(now);
-    while (written.length > 1 && written[1]!.atMs <= now.atMs - REST_MS) written.shift();
-    const spanMs = now.atMs - written[0]!.atMs;
+  #dailyBytes(then: Reading, now: Reading): number {
+    const spanMs = now.atMs - then.atMs;
     if (spanMs < REST_MS) return Infinity;
-    const bytes = now.bytes - written[0]!.bytes - options.tableBytes * TABLE_SHARE_MIN;
-    return (Math.max(0, bytes) * DAY_MS) / spanMs;
+    const idleBytes = this.#tables.options.tableBytes * TABLE_SHARE_MIN;
+    return (Math.max(0, now.writtenBytes - then.writtenBytes - idleBytes) * DAY_MS) / spanMs;
   }
 
   /** Returns false if the disk has no room for it, or has refused it. */
@@ -211,4 +227,10 @@ export class Reclaimer {
     space.check();
     return space.state === "ok" ? space.spareBytes : space.freeBytes / 2;
   }
+}
+
+/** An estimate also grows without writes, when the sample finds older deletions. */
+function isDeleting(then: Reading, now: Reading): boolean {
+  const freshBytes = now.deletedBytes - then.deletedBytes;
+  return now.writtenBytes > then.writtenBytes && freshBytes > now.deletedBytes * FRESH_SHARE_MAX;
 }

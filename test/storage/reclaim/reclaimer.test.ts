@@ -83,6 +83,24 @@ test("values that die in the blob of the log return their space", () => {
   expectBound(aged);
 });
 
+test.each([
+  ["waits for the end of a short deletion", 100, false],
+  ["does not wait for the end of a long one", 1500, true],
+])("reclaiming %s", (name, pauseMs, isMergedMeanwhile) => {
+  const aged = new AgedStore(name, { memtableBytes: 1 << 20, walSegmentBytes: 2 << 20 });
+  aged.put("large", 300, 1500);
+  aged.wait(aged.store.compact());
+  aged.world.run(RESTED_MS);
+  const before = aged.store.stats().compactionBytesWritten;
+  for (const key of [...aged.model.keys()].slice(0, 200)) {
+    aged.write(key, undefined);
+    aged.world.run(pauseMs);
+  }
+  expect(aged.store.stats().compactionBytesWritten > before).toBe(isMergedMeanwhile);
+  aged.world.run(RESTED_MS);
+  expectBound(aged);
+});
+
 test("entries that retention rejects return their space", () => {
   let hasLapsed = false;
   const aged = new AgedStore("retention", {}, () => () => !hasLapsed);
