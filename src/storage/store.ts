@@ -14,7 +14,6 @@
  * - a disk that fails a sync stops the store for good (`failure`); a full disk refuses writes and recovers by itself.
  */
 import { HutchError, CorruptionError, messageOf } from "../base/errors.ts";
-import { Histogram } from "../base/telemetry/metrics.ts";
 import type { Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import { Admission } from "./admission.ts";
@@ -86,10 +85,9 @@ export class Store {
   private readonly views: ViewOwner;
   private readonly failStop: FailStop;
   private readonly writePath: WritePath;
-  private readonly reader = new ReadPath();
+  private readonly reader: ReadPath;
   /** For a caller whose keys cost something to compute; others use `whenCached`. */
   readonly cold: ColdReads;
-  private readonly readTimes = new Histogram();
   private readonly admission: Admission;
   private readonly space: SpaceGuard;
   private readonly flusher: Flusher;
@@ -113,7 +111,8 @@ export class Store {
     this.tables = tables;
     this.views = tables.views;
     this.failStop = tables.failStop;
-    this.cold = new ColdReads(tables.ports, this.views, this.failStop);
+    this.reader = new ReadPath(tables.ports.clock);
+    this.cold = new ColdReads(tables.ports, this.views, this.reader, this.failStop);
     this.space = new SpaceGuard(tables.ports, tables.options);
     this.flusher = new Flusher(tables, () => this.afterFlush());
     this.writePath = new WritePath(tables, owner, this.flusher, this.space, lastSequence);
@@ -217,9 +216,7 @@ export class Store {
    */
   get(key: Uint8Array): StoreRead | undefined {
     try {
-      const { current } = this.views;
-      const { clock } = this.tables.ports;
-      return this.reader.get(current, key, clock, this.readTimes);
+      return this.reader.get(this.views.current, key);
     } catch (error) {
       this.reportDamage(error);
       throw error;
@@ -575,10 +572,10 @@ export class Store {
   /** Durations, for the metrics. */
   get times() {
     const { sync, group } = this.writePath.log.times;
-    const { flusher, compactor, readTimes } = this;
+    const { flusher, compactor, reader } = this;
     return {
       /** The time of one in `SAMPLED` lookups. */
-      read: readTimes,
+      read: reader.times,
       /** From the write of a group of batches to the moment when all of it is durable. */
       write: group,
       sync,

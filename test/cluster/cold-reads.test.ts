@@ -1,4 +1,7 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { utf8Text } from "../../src/base/bytes.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { Table } from "../../src/storage/table/table.ts";
 import { runColdPaths, runColdRaces } from "./cold-reads.scenes.ts";
 import { freshSeed } from "../support/fresh-seeds.ts";
 
@@ -16,3 +19,27 @@ test.each([1, freshSeed()])(
     expect(runColdRaces(seed)).toBe("");
   },
 );
+
+test.each([
+  [1, "GET"],
+  [1, "PUT"],
+  [3, "GET"],
+  [3, "PUT"],
+])("each of %d probing replicas looks a warm key up once for a %s", (nodes, method) => {
+  const cold = { fetchMs: { min: 1, max: 1 } };
+  const flags = { memtableBytes: "1MiB", memtableAgeMs: "1h" };
+  const cluster = new SimCluster("one-lookup", { nodes, flags, cold }).form();
+  const headers = { "X-Consistency": "ALL" };
+  const send = (method: string) =>
+    cluster.request(0, "/v1/kv/b/wanted", { method, headers, body: method === "PUT" ? "v" : null });
+  send("PUT");
+  for (const index of cluster.present) {
+    const flush = () => cluster.node(index).inside.store.flush();
+    cluster.world.runUntil(cluster.machines[index]!.clock.sleep(0).then(flush));
+  }
+  cluster.world.run(200);
+  using lookups = spyOn(Table.prototype, "get");
+  expect(send(method).status).toBeLessThan(300);
+  const ofKey = lookups.mock.calls.filter(([key]) => utf8Text(key.subarray(-6)) === "wanted");
+  expect(ofKey.map((call) => call[6] !== undefined)).toEqual(Array(nodes).fill(true));
+});

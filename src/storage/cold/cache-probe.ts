@@ -40,6 +40,10 @@ export class CacheProbe {
     return this.#misses.length > 0;
   }
 
+  get missCount(): number {
+    return this.#misses.length;
+  }
+
   /** How far a miss reads ahead at present. */
   get aheadBytes(): number {
     return this.#aheadBytes;

@@ -3,15 +3,16 @@
  *
  * A reader first tries its read with a `CacheProbe`, which stops it before bytes that the page cache lacks. It waits
  * for these and tries again: a lookup may need a piece of an index, then a block, then a blob. Waiting is only a hint.
- * The real read is the same synchronous one with or without it, and blocks if the bytes have been evicted again.
+ * The read itself is synchronous. It takes the result of a probe in the same turn (`probed-entries.ts`), or looks the
+ * key up again, and then blocks if the bytes have been evicted.
  *
- * A page cache check costs about as much as a warm lookup. So while the tables fit into memory and there has been no
+ * A page cache check costs two system calls for each table that may have the key. So while the tables fit into memory and there has been no
  * recent miss, only a sample of the readers checks. A store starts by always checking, because after a reboot even a
  * small one is cold.
  */
 import type { StorePorts } from "../store-ports.ts";
 import type { FailStop } from "../failure.ts";
-import { ReadPath } from "../read-path.ts";
+import type { ReadPath } from "../read-path.ts";
 import type { ViewOwner } from "../store-view.ts";
 import { dataBytesOf } from "../table/table-metadata.ts";
 import { CacheProbe } from "./cache-probe.ts";
@@ -40,13 +41,14 @@ export class ColdReads {
   readonly #ports: StorePorts;
   readonly #views: ViewOwner;
   readonly #queue: FetchQueue;
-  readonly #reader = new ReadPath();
+  readonly #reader: ReadPath;
   readonly #probe = new CacheProbe();
   #isSampling = false;
   #skipped = 0;
   #warmQuestions = 0;
 
-  constructor(ports: StorePorts, views: ViewOwner, failStop: FailStop) {
+  constructor(ports: StorePorts, views: ViewOwner, reader: ReadPath, failStop: FailStop) {
+    this.#reader = reader;
     this.#ports = ports;
     this.#views = views;
     this.#queue = new FetchQueue(ports.clock, failStop);

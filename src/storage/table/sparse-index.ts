@@ -42,10 +42,14 @@ export class SparseIndex {
     this.piece = new BlockIndex(Math.min(RUN_BLOCKS, this.blockCount));
   }
 
-  /** The block that holds `key` if any does, or -1. Throws `CorruptionError`, as the next four do. */
+  /** The block that holds `key` if any does, or -1. Throws `CorruptionError`, as the next five do. */
   find(key: Uint8Array): number {
     const run = this.directory.runs.find(key);
-    if (run < 0) return -1;
+    return run < 0 ? -1 : this.findIn(run, key);
+  }
+
+  /** As `find`, in the run that the directory gives for `key`. */
+  findIn(run: number, key: Uint8Array): number {
     const piece = this.pieceOf(run, true);
     const block = run * RUN_BLOCKS + piece.find(key);
     // A view that stayed in each table until its next lookup would be promoted by the garbage collector.

@@ -201,29 +201,6 @@ export class Table {
     return bloomMayContain(this.bloom, h0, h1, h2, h3);
   }
 
-  /**
-   * Follows the path of `get` after the Bloom filter, as far as the page cache has the bytes: the piece of the index,
-   * the block, the blob. Returns true if a lookup ends here, at the key or at cold bytes. Throws `CorruptionError`.
-   */
-  probe(key: Uint8Array, probe: CacheProbe): boolean {
-    const run = this.index.directory.runs.find(key);
-    if (!this.isRunCached(run, probe.isCached)) {
-      const { file, footer } = this.tableFile;
-      const index = { offset: footer.indexOffset, length: footer.indexBytes };
-      probe.prefetchIndexAround(file, index, this.index.indexPieceOf(run).offset);
-      return true;
-    }
-    const blockIndex = this.index.find(key);
-    if (blockIndex < 0) return false;
-    const isInHeap = this.cache.find(this.cacheKey, blockIndex);
-    if (!isInHeap && !this.isDataCached(blockIndex, probe.isCached)) return true;
-    const isFound = this.search(blockIndex, key);
-    if (isFound && cursor.kind === BLOB_ENTRY)
-      this.blobs.isCached(this.referenceIn(blockIndex), probe);
-    endLookup();
-    return isFound;
-  }
-
   /** Can the run's piece of the index be searched without waiting for the disk? True for -1, which is no run. */
   isRunCached(run: number, isCached: IsCached): boolean {
     return run < 0 || this.isRangeCached(this.index.indexPieceOf(run), isCached);
@@ -247,6 +224,9 @@ export class Table {
   /**
    * Looks `key` up; `h0..h3` are its hash words. True: `result` describes the entry, which may be a delete.
    * False: the table has no entry of that key. Throws `CorruptionError` where it cannot tell.
+   *
+   * With a `probe`, the lookup ends before bytes that the page cache lacks: the piece of the index, the block or the
+   * blob. It then returns true, and `result` is void. It reads no blob, but leaves a `result` of the kind `BLOB_ENTRY`.
    */
   get(
     key: Uint8Array,
@@ -255,21 +235,40 @@ export class Table {
     h2: number,
     h3: number,
     result: EntryLookup,
+    probe?: CacheProbe,
   ): boolean {
     if (!bloomMayContain(this.bloom, h0, h1, h2, h3)) return false;
-    const blockIndex = this.index.find(key);
-    const isFound = blockIndex >= 0 && this.search(blockIndex, key);
-    if (isFound) this.takeEntry(blockIndex, result);
+    const run = this.index.directory.runs.find(key);
+    if (run < 0) return false;
+    if (probe !== undefined && this.isIndexCold(run, probe)) return true;
+    const blockIndex = this.index.findIn(run, key);
+    const isInHeap = this.cache.find(this.cacheKey, blockIndex);
+    if (probe !== undefined && !isInHeap && !this.isDataCached(blockIndex, probe.isCached))
+      return true;
+    const isFound = this.search(blockIndex, isInHeap, key);
+    if (isFound) this.takeEntry(blockIndex, result, probe);
     endLookup();
     return isFound;
   }
 
-  /** Returns true if the cursor is on `key`. It may then point into the block cache. */
-  private search(blockIndex: number, key: Uint8Array): boolean {
+  private isIndexCold(run: number, probe: CacheProbe): boolean {
+    if (this.isRunCached(run, probe.isCached)) return false;
+    const { file, footer } = this.tableFile;
+    const index = { offset: footer.indexOffset, length: footer.indexBytes };
+    probe.prefetchIndexAround(file, index, this.index.indexPieceOf(run).offset);
+    return true;
+  }
+
+  /**
+   * Returns true if the cursor is on `key`. It may then point into the block cache.
+   *
+   * @param isInHeap the block cache has just found the block
+   */
+  private search(blockIndex: number, isInHeap: boolean, key: Uint8Array): boolean {
     assert(this.isOpen, "the table is open");
     const { cache, cacheKey } = this;
     const { ring } = cache.slabs;
-    if (cache.find(cacheKey, blockIndex)) searched.set(ring.bytes, ring.start, ring.end);
+    if (isInHeap) searched.set(ring.bytes, ring.start, ring.end);
     else {
       this.readBlock(blockIndex, searched);
       if (searched.bytes !== this.map) cache.add(cacheKey, blockIndex, searched.bytes);
@@ -281,11 +280,11 @@ export class Table {
     }
   }
 
-  private takeEntry(blockIndex: number, result: EntryLookup): void {
+  private takeEntry(blockIndex: number, result: EntryLookup, probe?: CacheProbe): void {
     result.sequence = cursor.sequence;
-    if (cursor.kind === BLOB_ENTRY) return this.followReference(blockIndex, result);
     // Only kinds 0, 1 and 2 are ever written, and the block has passed its checksum.
     result.kind = cursor.kind as EntryKind;
+    if (cursor.kind === BLOB_ENTRY) return this.followReference(blockIndex, result, probe);
     const { bytes, valueStart, valueEnd } = cursor;
     const isInCache = bytes === this.cache.slabs.ring.bytes;
     result.valueBytes = isInCache ? pooledCopy(bytes.subarray(valueStart, valueEnd)) : bytes;
@@ -298,8 +297,9 @@ export class Table {
     return this.decoding(blockIndex, () => decodeReference(bytes, valueStart, valueEnd));
   }
 
-  private followReference(blockIndex: number, result: EntryLookup): void {
+  private followReference(blockIndex: number, result: EntryLookup, probe?: CacheProbe): void {
     const reference = this.referenceIn(blockIndex);
+    if (probe !== undefined) return void this.blobs.isCached(reference, probe);
     result.kind = PUT_ENTRY;
     result.valueBytes = this.blobs.get(reference);
     result.valueStart = 0;

@@ -1,5 +1,6 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { utf8, utf8Text } from "../../../src/base/bytes.ts";
+import { CorruptionError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
 import type { ColdDisk } from "../../../src/simulated-world/page-cache.ts";
@@ -8,10 +9,14 @@ import {
   SAMPLE_EVERY,
   WARM_QUESTIONS,
 } from "../../../src/storage/cold/cold-reads.ts";
+import { filesOf } from "../../../src/storage/file-names.ts";
 import { HIDDEN_ENTRIES_MAX } from "../../../src/storage/iterators/scan-iterator.ts";
 import { type EntryIterator, type Store, WriteBatch } from "../../../src/storage/store.ts";
+import { Table } from "../../../src/storage/table/table.ts";
 import { ManualClock } from "../../harness/fakes/manual-clock.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
+import { until } from "../../harness/until.ts";
+import { damageOf } from "../../support/disk-damage.ts";
 
 const OPTIONS = {
   ...SMALL_OPTIONS,
@@ -54,7 +59,7 @@ async function coldStore(cold: ColdDisk = { fetchMs: { min: 1, max: 3 } }, Disk 
     cache.prefetchedBytes = 0;
   };
   evict();
-  return { ...opened, clock, cache, evict };
+  return { ...opened, disk, clock, cache, evict };
 }
 
 async function write(store: Store, isChosen: (at: number) => boolean, kind: "put" | "delete") {
@@ -78,6 +83,64 @@ test("a lookup waits for its own bytes only, and a warm or absent key does not w
   expect(cache.blockingReadCount).toBe(0);
   expect(cache.prefetchedBytes).toBeLessThan(4096);
   expect(store.stats().pinnedViews).toBe(0);
+});
+
+/** The number of lookups in tables that `work` makes. */
+function lookupsOf(work: () => unknown): number {
+  using spy = spyOn(Table.prototype, "get");
+  work();
+  return spy.mock.calls.length;
+}
+
+const valueIn = (store: Store, key: Uint8Array) => store.get(key)?.value.toBase64();
+
+test.each([
+  ["value", keyOf(700)],
+  ["deleted key", keyOf(701)],
+  ["absent key", utf8("key-00700x")],
+])("a warm %s is looked up once in a probing store, and again in a later turn", async (_, key) => {
+  const { store } = await coldStore();
+  await write(store, (at) => at === 701 || at % 100 === 50, "delete");
+  const expected = valueIn(store, key);
+  const plain = lookupsOf(() => store.get(key));
+  expect(plain).toBeGreaterThan(0);
+  expect(lookupsOf(() => expect(store.whenCached(key)).toBeUndefined())).toBe(plain);
+  expect(lookupsOf(() => expect(valueIn(store, key)).toBe(expected))).toBe(0);
+  await Promise.resolve();
+  expect(lookupsOf(() => store.get(key))).toBe(plain);
+});
+
+test("a probe's result hides no later write, and serves no other key", async () => {
+  const { store } = await coldStore();
+  const expected = [700, 701].map((at) => valueIn(store, keyOf(at)));
+  const reused = keyOf(700);
+  expect(store.whenCached(reused)).toBeUndefined();
+  reused.set(keyOf(701));
+  expect([valueIn(store, keyOf(700)), valueIn(store, reused)]).toEqual(expected);
+  const durable = store.apply(new WriteBatch().delete(keyOf(700)));
+  expect(store.get(keyOf(700))).toBeUndefined();
+  await durable;
+});
+
+test("a probe that has missed does not make its key absent", async () => {
+  const { store } = await coldStore();
+  const waiting = store.whenAllCached([keyOf(7), keyOf(1900)]);
+  expect(waiting).toBeInstanceOf(Promise);
+  for (const at of [7, 1900]) expect(utf8Text(store.get(keyOf(at))!.value)).toStartWith(`${at}.`);
+  await waiting;
+});
+
+test("damage that a probe meets reaches the read and the quarantine", async () => {
+  const { store, disk } = await coldStore();
+  store.get(keyOf(0));
+  for (const { name } of filesOf(disk, "table")) damageOf(disk).flipBit(name, 80);
+  expect(store.whenCached(keyOf(0))).toBeUndefined();
+  expect(() => store.get(keyOf(0))).toThrow(CorruptionError);
+  await until(
+    "a table is quarantined",
+    () => disk.list("").join(),
+    (names) => names.includes(".corrupt"),
+  );
 });
 
 test("the first cold lookup in a table fetches its index, where memory allows", async () => {
