@@ -8,6 +8,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   cluster: () => import("./suites/cluster.ts"),
   reference: () => import("./suites/reference.ts"),
   "request-path": () => import("./suites/request-path.ts"),
+  stored: () => import("./suites/stored.ts"),
   strong: () => import("./suites/strong.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
   values: () => import("./suites/values.ts"),

@@ -23,7 +23,7 @@ export interface ColdRound {
   readonly coldMs: number;
 }
 
-interface Reader {
+export interface Reader {
   readonly process: ServerProcess;
   get(key: number): Promise<Uint8Array | null>;
   read(choose: KeyChoice, seconds: number): Promise<Tally>;
@@ -49,7 +49,7 @@ export async function measureColdReads(
   return { own: own.slice(1), peer: peer.slice(1) };
 }
 
-function readerOf(node: DepthNode): Reader {
+export function readerOf(node: DepthNode): Reader {
   return {
     process: node.process,
     get: async (key) => (await node.fetch(`/v1/kv/${BUCKET}/${keyOf(key).toString()}`)).bytes(),
@@ -58,7 +58,7 @@ function readerOf(node: DepthNode): Reader {
   };
 }
 
-async function measureRound(
+export async function measureRound(
   reader: Reader,
   choose: KeyChoice,
   seconds: number,

@@ -33,7 +33,11 @@ export class DepthNode {
   readonly #limits: readonly Limit[];
   #process: ServerProcess | undefined;
 
-  constructor(store: BuiltStore, { limits }: Setting, directory: string = store.copy()) {
+  constructor(
+    store: BuiltStore,
+    { limits }: Pick<Setting, "limits">,
+    directory: string = store.copy(),
+  ) {
     this.directory = directory;
     this.#checkout = store.checkout;
     this.#limits = limits;

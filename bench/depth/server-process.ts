@@ -2,6 +2,7 @@
 import { dlopen } from "bun:ffi";
 import { closeSync, fsyncSync, openSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { cpuMsOf } from "../shapes/gauges.ts";
 import { spawnServer } from "../support/cleanup.ts";
 import { ControlGroups, type Limit, MIB } from "./limits.ts";
 
@@ -37,6 +38,10 @@ export class ServerProcess {
     this.#expectAlive();
     const text = readFileSync(`/proc/${this.#child.pid}/io`, "utf8");
     return Number(/^read_bytes: (\d+)/m.exec(text)![1]);
+  }
+
+  cpuSeconds(): number {
+    return cpuMsOf([this.#child.pid]) / 1000;
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -3,22 +3,22 @@ import { messageOf } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { uniform } from "../../src/load/key-choice.ts";
 import { Tally } from "../../src/load/tally.ts";
-import { eachKeyOnce } from "../../src/load/workload.ts";
+import { type Workload, eachKeyOnce } from "../../src/load/workload.ts";
 import { ROWS as SHAPES } from "../shapes/rows.ts";
 import type { Driver } from "../support/driver.ts";
-import { only, runLoad, runThrough } from "../support/run-load.ts";
+import { type RunningLoad, only, runLoad, runThrough } from "../support/run-load.ts";
 import type { Measured, RowResult } from "./results.ts";
 import { STRONG_BUCKET, type SecureCluster } from "./secure-clusters.ts";
+import { IN_FLIGHT, JSON_VALUES, type Kind, loadsOn } from "./stored-data.ts";
 
-const SMALL = { valueBytes: 100, connections: 63 } as const;
-const SMALL_KEYS = 10_000;
+const STRONG_KEYS = 10_000;
 const CALLERS = 16;
 /** Before each round, for its new connections. */
 const LEAD_SECONDS = 0.2;
 /** Not counting refusals, which are the right response of a saturated store. The README states both. */
 const FAILED_SHARE_MAX = 0.01;
 const REFUSAL = /overloaded|\b503\b|gRPC status 8\b/;
-const WRONG_RESPONSE = /wrong|not found|404|partial/;
+export const WRONG_RESPONSE = /wrong|not found|404|partial/;
 
 type Slice = (seconds: number) => Promise<Tally>;
 /** Writes the row's data. */
@@ -32,26 +32,28 @@ interface RateRow {
 
 /** The large writes come last, because their compaction would slow the next row. */
 export const RATE_ROWS: readonly RateRow[] = [
-  { name: "get", what: "quorum reads of 100 bytes", prepare: smallKeys("reads", "read") },
-  { name: "put", what: "durable writes of 100 bytes", prepare: smallKeys("writes", "write") },
-  {
-    name: "strong-put",
-    what: "linearizable writes of 100 bytes",
-    prepare: smallKeys(STRONG_BUCKET, "write"),
-  },
+  { name: "get", what: "quorum reads of 1 KB", prepare: storedKeys("read") },
+  { name: "put", what: "durable writes of 1 KB", prepare: storedKeys("write") },
+  { name: "strong-put", what: "linearizable writes of 1 KB, on 10,000 keys", prepare: strongKeys },
   { name: "list", what: "listings of ten values, ungrouped", prepare: shape("user-ten") },
   { name: "put-100kb", what: "durable writes of 100 KB", prepare: shape("put-100kb") },
 ];
 
-function smallKeys(bucket: string, kind: "read" | "write"): Prepare {
+function storedKeys(kind: Kind): Prepare {
   return async (cluster) => {
-    const keyCount = Math.ceil(SMALL_KEYS * cluster.setup.scale);
-    const filling = { ...SMALL, connections: CALLERS, workload: eachKeyOnce("write", keyCount) };
-    await runThrough(cluster.generator(bucket, filling));
-    const load = { ...SMALL, workload: only(kind, uniform(new Prng("bench/headline"), keyCount)) };
-    return (seconds) =>
-      runLoad(cluster.generator(bucket, load), { seconds, warmupSeconds: LEAD_SECONDS });
+    const nextLoad = loadsOn(cluster, kind);
+    return (seconds) => runLoad(nextLoad(), { seconds, warmupSeconds: LEAD_SECONDS });
   };
+}
+
+async function strongKeys(cluster: SecureCluster): Promise<Slice> {
+  const keyCount = Math.ceil(STRONG_KEYS * cluster.setup.scale);
+  const loadOf = (connections: number, workload: Workload): RunningLoad =>
+    cluster.generator(STRONG_BUCKET, { ...JSON_VALUES, connections, workload });
+  await runThrough(loadOf(CALLERS, eachKeyOnce("write", keyCount)));
+  const writes = only("write", uniform(new Prng("bench/headline"), keyCount));
+  return (seconds) =>
+    runLoad(loadOf(IN_FLIGHT.closed, writes), { seconds, warmupSeconds: LEAD_SECONDS });
 }
 
 function shape(name: string): Prepare {

@@ -43,12 +43,15 @@ export function speedupOf({ unit }: RowResult, hutch: number, etcd: number): num
 }
 
 export function lineOf({ what, unit, hutch, etcd }: RowResult): string {
-  const cellOf = ({ figures }: Measured): string =>
-    unit === "ms" ? `${inMs(median(figures))} ms` : `${perSecond(median(figures))}/s`;
+  const cellOf = ({ figures }: Measured): string => {
+    const figure = median(figures);
+    if (unit === "ms") return `${inMs(figure)} ms`;
+    return figure === 0 ? "no rate held" : `${perSecond(figure)}/s`;
+  };
   return `| ${what} | ${cellOf(hutch)} | ${cellOf(etcd)} |`;
 }
 
-function captionOf({ commit, isModified, isSmokeRun, cores, rows }: Results): string {
+function captionOf({ commit, isModified, isSmokeRun, cores, processor, rows }: Results): string {
   const failures = rows.flatMap((row) =>
     (["hutch", "etcd"] as const)
       .filter((system) => row[system].failed > 0)
@@ -60,7 +63,10 @@ function captionOf({ commit, isModified, isSmokeRun, cores, rows }: Results): st
   return [
     ...(isSmokeRun ? ["**These figures are from a smoke run, and say nothing about speed.**"] : []),
     `[\`bun run bench headline\`](bench/README.md#the-headline) ran at \`${commit}\`${isModified ? " with uncommitted changes" : ""}.`,
-    `All nodes and clients shared ${cores} cores.`,
+    `All nodes and clients shared ${cores} cores (${processor}).`,
+    "For the rates, each node holds a million values of 1 KB of JSON, which fit into the page cache.",
+    "The first row holds its p99 for a minute that includes a flush.",
+    "The rows on packet loss have small stores. They begin ten seconds after the loss does, and leave out the clients of the lossy node.",
     ...failures,
   ].join(" ");
 }

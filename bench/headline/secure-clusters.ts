@@ -4,7 +4,8 @@ import { Load } from "../../src/load/load-generator.ts";
 import { hutchProtocol } from "../../src/load/protocol.ts";
 import { freePorts } from "../../test/harness/free-port.ts";
 import { EtcdCaller, HutchCaller, type StoreCaller } from "../shapes/callers.ts";
-import { Contestant } from "../shapes/contestants.ts";
+import { Contestant, flushNode } from "../shapes/contestants.ts";
+import { untilIdle } from "../shapes/gauges.ts";
 import { CallLoad, type StoreLoad } from "../support/call-load.ts";
 import type { Endpoint } from "../support/caller.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
@@ -23,11 +24,17 @@ import type { RunningLoad } from "../support/run-load.ts";
 const MACHINES = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 const HOST = "127.0.0.1";
 export const STRONG_BUCKET = "strong";
+/** The compaction after a gigabyte may take this long. */
+const QUIET_WAIT_MS_MAX = 120_000;
 
 interface Started {
   readonly processes: Processes;
   readonly targets: readonly Endpoint[];
   readonly token: string;
+  /** Only hutch has one. */
+  readonly operatorToken?: string;
+  /** Holds the files of all nodes. */
+  readonly directory: string;
 }
 
 export class SecureCluster extends Contestant {
@@ -53,6 +60,21 @@ export class SecureCluster extends Contestant {
     return this.targets.map((_, index) => this.#started.processes.pid(index));
   }
 
+  get directory(): string {
+    return this.#started.directory;
+  }
+
+  /** Flushes the memtables of these nodes. etcd has none. */
+  async flush(nodes: readonly number[] = [...this.targets.keys()]): Promise<void> {
+    const { targets, operatorToken: token } = this.#started;
+    if (token === undefined) return;
+    await Promise.all(nodes.map((index) => flushNode({ ...targets[index]!, token })));
+  }
+
+  untilQuiet(): Promise<void> {
+    return untilIdle(this.pids, QUIET_WAIT_MS_MAX);
+  }
+
   offers(): boolean {
     return true;
   }
@@ -68,7 +90,8 @@ export class SecureCluster extends Contestant {
     if (this.name === "etcd")
       return new CallLoad(etcdClient, { ...options, keyPrefix: `${bucket}/` });
     const headers = [`Authorization: Bearer ${this.#started.token}`];
-    return new Load({ ...options, protocol: hutchProtocol(bucket, load.valueBytes, headers) });
+    const protocol = hutchProtocol(bucket, load.valueBytes, headers, load.windows);
+    return new Load({ ...options, protocol });
   }
 
   async discard(): Promise<void> {
@@ -105,14 +128,15 @@ async function startHutch(): Promise<Started> {
     ...["--listen", client, "--peer", peer, "--advertise", peer, "--seeds", seeds],
   ]);
   const processes = new Processes(directory, commands);
-  const headers = { Authorization: `Bearer ${tokenIn(directory, "operator")}` };
+  const operatorToken = tokenIn(directory, "operator");
+  const headers = { Authorization: `Bearer ${operatorToken}` };
   await processes.until("the hutch cluster", () => complaintAboutAcks(targets, headers));
   await processes.until("the strong bucket", async () => {
     const request = { method: "PUT", body: '{"strong":true}', headers };
     const response = await asksAt(targets[0]!, `/v1/buckets/${STRONG_BUCKET}`, request);
     return response?.ok ? undefined : (response?.text() ?? "no response");
   });
-  return { processes, targets, token: tokenIn(directory, "app") };
+  return { processes, targets, directory, token: tokenIn(directory, "app"), operatorToken };
 }
 
 async function startEtcd(): Promise<Started> {
@@ -130,5 +154,5 @@ async function startEtcd(): Promise<Started> {
     await processes.until("the etcd cluster", async () =>
       (await asksAt(target, "/health"))?.ok ? undefined : `port ${target.port} is not healthy`,
     );
-  return { processes, targets, token: await requireToken(targets[0]!) };
+  return { processes, targets, directory, token: await requireToken(targets[0]!) };
 }

@@ -6,6 +6,7 @@ import { freePort } from "../../test/harness/free-port.ts";
 import { type ClusterProcess, hutch } from "../../test/harness/node-process.ts";
 import { until } from "../../test/harness/until.ts";
 import { ControlGroups, MEMORY_BYTES } from "../depth/limits.ts";
+import type { Endpoint } from "../support/caller.ts";
 import { directoryOf } from "../support/checkouts.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
 import { CHECKOUT, complaintAboutAcks, startEtcdCluster, startNodes } from "../support/clusters.ts";
@@ -60,8 +61,13 @@ export abstract class Contestant {
     await untilIdle(this.pids);
   }
 
+  /** Writes the first `count` keys of the data set. */
+  overwrite(data: DataSet, count: number): Promise<void> {
+    return this.#write(data, count, (index) => valueOf(data, index));
+  }
+
   protected async fill(data: DataSet): Promise<DataSet> {
-    await this.#write(data, data.keyCount, (index) => valueOf(data, index));
+    await this.overwrite(data, data.keyCount);
     if (data.survivorCount !== undefined)
       await this.#write(data, data.keyCount - data.survivorCount, () => undefined);
     return data;
@@ -94,6 +100,14 @@ async function insist(step: () => Promise<unknown>): Promise<void> {
           : Promise.reject(error),
     );
   await until("the cluster accepts the data", isDone, Boolean, WAIT_MS_MAX);
+}
+
+export async function flushNode(target: Endpoint): Promise<void> {
+  const caller = new HutchCaller(target);
+  const { id } = JSON.parse(await caller.request("POST", "/v1/admin/flush"));
+  const job = async () => JSON.parse(await caller.request("GET", `/v1/admin/jobs/${id}`));
+  await until("the memtable is flushed", job, ({ state }) => state === "done", WAIT_MS_MAX);
+  caller.close();
 }
 
 export class EtcdContestant extends Contestant {
@@ -201,7 +215,7 @@ export class HutchContestant extends Contestant {
     if (data.collection === undefined) await super.fill(data);
     else
       for (let index = 0; index < data.keyCount; index++) await this.#fillCollection(data, index);
-    await Promise.all(this.targets.map((_, index) => this.#flush(index)));
+    await Promise.all(this.targets.map(flushNode));
     return data;
   }
 
@@ -223,14 +237,6 @@ export class HutchContestant extends Contestant {
     else
       for (let from = 0; from < memberCount; from += MEMBERS_AT_ONCE)
         await insist(() => caller.add(bucket, key, members.slice(from, from + MEMBERS_AT_ONCE)));
-    caller.close();
-  }
-
-  async #flush(index: number): Promise<void> {
-    const caller = this.caller(index);
-    const { id } = JSON.parse(await caller.request("POST", "/v1/admin/flush"));
-    const job = async () => JSON.parse(await caller.request("GET", `/v1/admin/jobs/${id}`));
-    await until("the memtable is flushed", job, ({ state }) => state === "done", WAIT_MS_MAX);
     caller.close();
   }
 

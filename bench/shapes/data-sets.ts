@@ -10,6 +10,8 @@ export interface DataSet {
   /** Keys sort as their indexes do. */
   readonly keyOf: (index: number) => string;
   readonly valueBytes: number;
+  /** By default, a value is a piece of one long JSON text. */
+  readonly valueAt?: (index: number) => string;
   /** All keys but the last so many are deleted again. */
   readonly survivorCount?: number;
   /** Each key is a collection instead of a value. */
@@ -55,7 +57,8 @@ const TEXT = JSON.stringify(
   })),
 );
 
-export function valueOf({ valueBytes }: DataSet, index: number): string {
+export function valueOf({ valueBytes, valueAt }: DataSet, index: number): string {
+  if (valueAt !== undefined) return valueAt(index);
   const offset = (index * 104_729) % TEXT_OFFSETS;
   return TEXT.slice(offset, offset + valueBytes);
 }

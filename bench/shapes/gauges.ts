@@ -25,8 +25,11 @@ export function cpuMsOf(pids: readonly number[]): number {
   return ticks.reduce((sum, count) => sum + TICK_MS * Number(count), 0);
 }
 
-export async function untilIdle(pids: readonly number[]): Promise<void> {
-  for (let waitedMs = 0; waitedMs < IDLE_WAIT_MS_MAX; waitedMs += IDLE_WINDOW_MS) {
+export async function untilIdle(
+  pids: readonly number[],
+  waitMsMax: number = IDLE_WAIT_MS_MAX,
+): Promise<void> {
+  for (let waitedMs = 0; waitedMs < waitMsMax; waitedMs += IDLE_WINDOW_MS) {
     const beforeMs = cpuMsOf(pids);
     await Bun.sleep(IDLE_WINDOW_MS);
     if (cpuMsOf(pids) - beforeMs <= IDLE_CORES_MAX * IDLE_WINDOW_MS) return;

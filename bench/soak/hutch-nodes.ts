@@ -73,6 +73,10 @@ export class HutchNodes implements Servers {
   load(rate: Rate): SoakLoad {
     if (this.#plan.workload === "application")
       return new ApplicationLoad(this.#targets, this.#redisPorts, this.#keyCount, rate);
+    return this.referenceLoad(rate);
+  }
+
+  referenceLoad(rate: Rate): Load {
     const protocol = hutchProtocol(BUCKET, VALUE_BYTES, [], VALUE_WINDOWS);
     return new Load({ ...referenceLoad(this.#targets, this.#keyCount, rate), protocol });
   }

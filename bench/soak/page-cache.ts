@@ -27,8 +27,6 @@ const DATA_FILE = /\.sst$|\/db$/;
  * free. The runtime does not know of these maps, so they do not change when it collects the load generator's garbage.
  */
 export class LockedFiles {
-  /** False if the system has refused to lock a file, as it does beyond `ulimit -l`. */
-  readonly isComplete: boolean;
   readonly #calls = dlopen("libc.so.6", {
     mmap: { args: ["i64", "u64", "i32", "i32", "i32", "i64"], returns: "i64" },
     mlock: { args: ["i64", "u64"], returns: "i32" },
@@ -38,7 +36,8 @@ export class LockedFiles {
 
   constructor(directories: readonly string[]) {
     const paths = directories.flatMap(filesIn).filter((path) => DATA_FILE.test(path));
-    this.isComplete = paths.every((path) => this.#lock(path));
+    if (!paths.every((path) => this.#lock(path)))
+      console.log("The data files cannot be locked (ulimit -l), so the kernel may page them out.");
   }
 
   [Symbol.dispose](): void {

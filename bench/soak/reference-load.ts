@@ -5,9 +5,9 @@ import type { Target } from "../../src/load/lane.ts";
 import { KeySpace, mixed } from "../../src/load/workload.ts";
 import { VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
 import type { StoreLoad } from "../support/call-load.ts";
+import { SHARES } from "../support/highest-rate.ts";
 import type { Rate } from "./plan.ts";
 
-const SHARES = { read: 5 / 6, write: 1 / 6 } as const;
 /** Both numbers of requests in flight are those of `bench reference`. */
 const IN_FLIGHT = { open: 255, closed: 63 } as const;
 

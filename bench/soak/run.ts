@@ -23,9 +23,7 @@ import type { Contestant, Servers, SoakLoad } from "./servers.ts";
 export async function measureRun(contestant: Contestant, plan: Plan, rate: Rate): Promise<Run> {
   const { name, role } = contestant;
   await using servers = await contestant.start();
-  using files = new LockedFiles(servers.directories);
-  if (!files.isComplete)
-    console.log("The data files cannot be locked (ulimit -l), so the kernel may page them out.");
+  using _locked = new LockedFiles(servers.directories);
   printHeading(name, rate);
   const recorder = new Recorder(servers, plan, rate);
   await recorder.start();

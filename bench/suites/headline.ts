@@ -4,7 +4,7 @@
  * A run without options writes `bench/headline/results.json`, and from it the README's table and chart. Any other run
  * writes them only with `--write`, and marks them as a smoke run. If a row fails, nothing is written.
  *
- * The rates share two clusters. The latencies need root and a C compiler.
+ * The rates share two clusters, with 1 GB on each node. The latencies need root and a C compiler.
  */
 import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
@@ -13,15 +13,18 @@ import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
 import { RATE_ROWS, measureRate } from "../headline/rates.ts";
 import { RESULTS_FILE, type Results, type RowResult, lineOf } from "../headline/results.ts";
 import { SecureCluster } from "../headline/secure-clusters.ts";
+import { STORED } from "../headline/stored-data.ts";
+import { TAIL_ROW, measureTail } from "../headline/tail.ts";
+import { LockedFiles } from "../soak/page-cache.ts";
 import { runProgram } from "../support/cleanup.ts";
 import { CHECKOUT, HAS_ETCD } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
 import { refuse } from "../support/options.ts";
 
 export const suite: Suite = {
-  rows: [...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
-  defaults: { seconds: 2, warmup: 6, scale: 1, write: false },
-  quick: { scale: 0.02 },
+  rows: [TAIL_ROW, ...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
+  defaults: { seconds: 2, warmup: 10, hold: 60, scale: 1, write: false },
+  quick: { scale: 0.02, hold: 1 },
   measure,
 };
 
@@ -63,9 +66,17 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
     );
   };
   const rates = RATE_ROWS.filter(({ name }) => driver.wants(name));
-  if (rates.length > 0) {
+  if (rates.length > 0 || driver.wants(TAIL_ROW.name)) {
     const hutch = await SecureCluster.start("hutch", driver.number("scale"));
     const etcd = await SecureCluster.start("etcd", driver.number("scale"));
+    for (const cluster of [hutch, etcd]) {
+      await cluster.load(STORED);
+      await cluster.flush();
+      await cluster.untilQuiet();
+      console.log(`${cluster.name} has its data at ${elapsedSeconds()} s`);
+    }
+    using _locked = new LockedFiles([hutch.directory, etcd.directory]);
+    if (driver.wants(TAIL_ROW.name)) await add(TAIL_ROW.name, measureTail(driver, hutch, etcd));
     for (const row of rates) await add(row.name, measureRate(driver, row, hutch, etcd));
     await Promise.all([hutch.discard(), etcd.discard()]);
   }

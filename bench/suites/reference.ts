@@ -14,17 +14,15 @@ import { KeySpace, eachKeyOnce, mixed } from "../../src/load/workload.ts";
 import { type LoadShape, SYSTEMS, type System } from "../reference/systems.ts";
 import { startHutchCluster } from "../support/clusters.ts";
 import { asRatio, inMs, median, perSecond, printTable, rangeText } from "../support/figures.ts";
+import { P99_MS_MAX, RATE_MIN, SHARES, hasMissed } from "../support/highest-rate.ts";
 import { only } from "../support/run-load.ts";
 import type { Driver, Suite } from "../support/driver.ts";
 
 const SMALL = { keyBytes: 12, valueBytes: 100, inFlight: 63 } as const;
 const REFERENCE = { keyBytes: 64, valueBytes: 1000, inFlight: 255 } as const;
 const BURST = 1000;
-const P99_MS_MAX = 10;
 /** Each attempt at the reference workload has this share of the rate of the one before. */
 const RATE_STEP = 0.8;
-const RATE_MIN = 100;
-const SHARES = { read: 5 / 6, write: 1 / 6 } as const;
 /** The default memtable would hold all writes of an attempt, which then had no flush and no compaction. */
 const FLUSHING_FLAGS = ["--memtable-bytes", "8MiB"];
 const NAMES = Object.keys(SYSTEMS);
@@ -185,15 +183,6 @@ async function highestRate(driver: Driver, name: string, system: System): Promis
     if (Math.max(readMs, writeMs) < P99_MS_MAX && failed === 0) return attempt;
   }
   return { rate: 0, cpuUs: 0 };
-}
-
-/** True once an operation has failed, or more are slow than the p99 of the whole attempt allows. */
-function hasMissed(tally: Tally, plannedCount: number): boolean {
-  const isOver = (kind: keyof typeof SHARES): boolean => {
-    const slow = [...tally.latencies[kind].counts()].filter(([ms]) => ms >= P99_MS_MAX);
-    return slow.reduce((sum, [, count]) => sum + count, 0) > 0.01 * SHARES[kind] * plannedCount;
-  };
-  return tally.failed > 0 || isOver("read") || isOver("write");
 }
 
 const ROWS = { start, warm, reference };

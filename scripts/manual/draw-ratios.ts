@@ -6,7 +6,9 @@ import { Svg } from "./svg.ts";
 const [WIDTH, LABELS, LEFT, RIGHT, TOP, ROW] = [760, 350, 365, 690, 54, 26];
 
 export function ratios({ rows, isSmokeRun }: Results): Svg {
-  const bars = rows.map((row) => {
+  // A system that has held no rate gives no ratio.
+  const rated = rows.filter(({ hutch, etcd }) => ![...hutch.figures, ...etcd.figures].includes(0));
+  const bars = rated.map((row) => {
     const [hutch, etcd] = [row.hutch.figures, row.etcd.figures];
     const rounds = hutch.map((figure, round) => speedupOf(row, figure, etcd[round]!));
     return { label: row.what, ratio: speedupOf(row, median(hutch), median(etcd)), rounds };

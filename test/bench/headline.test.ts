@@ -1,9 +1,10 @@
 /** The README shows the headline's results, and the driver treats its contestants alike. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { ratesOf } from "../../bench/headline/rates.ts";
 import { readResults, withHeadline } from "../../bench/headline/results.ts";
 import { suite } from "../../bench/suites/headline.ts";
 import { Driver } from "../../bench/support/driver.ts";
+import { highestRate } from "../../bench/support/highest-rate.ts";
 import { ratios } from "../../scripts/manual/draw-ratios.ts";
 import { Tally } from "../../src/load/tally.ts";
 import { pageText } from "../harness/pages.ts";
@@ -33,6 +34,31 @@ test("a cell is the median, and the caption admits a smoke run and failed calls"
   expect(page).not.toContain("smoke run");
   expect(withHeadline(readme, { ...other, isSmokeRun: true })).toContain("smoke run");
   expect(ratios(other).toString()).toContain(">4.00x<");
+});
+
+test("a system that holds no rate gets no figure and no bar", () => {
+  const [hutch, etcd] = [0, 300].map((rate) => ({ figures: [rate], calls: rate, failed: 0 }));
+  const other = { ...results, rows: [{ what: "tail", unit: "a second", hutch, etcd }] };
+  expect(withHeadline(readme, other)).toContain("| tail | no rate held | 300/s |");
+  expect(ratios(other).toString()).not.toMatch(/tail|NaN|Infinity/);
+});
+
+test.each([
+  [1000, 880, 1000],
+  [50, 0, 0],
+])("a search finds a limit of %d requests a second", async (limit, least, most) => {
+  using _quiet = spyOn(console, "log").mockImplementation(() => undefined);
+  const rates = new Map();
+  const held = await highestRate("hutch", 6000, 1, async (rate) => {
+    const tally = new Tally();
+    for (let call = 0; call < rate; call++)
+      tally.latencies[call % 6 === 0 ? "write" : "read"].record(
+        rate > limit && call % 60 === 0 ? 11 : 1,
+      );
+    rates.set(tally, rate);
+    return tally.end();
+  });
+  expect(rates.get(held) ?? 0).toBeWithin(least, most + 1);
 });
 
 test("a rate fails for one wrong response, many errors or an empty round", () => {
