@@ -29,6 +29,8 @@ export interface Results {
   readonly isSmokeRun: boolean;
   readonly cores: number;
   readonly processor: string;
+  /** The CPU time that the machine's host gave to others during the run. */
+  readonly stolenPercent: number;
   readonly bun: string;
   readonly etcd: string;
   readonly tookSeconds: number;
@@ -51,7 +53,8 @@ export function lineOf({ what, unit, hutch, etcd }: RowResult): string {
   return `| ${what} | ${cellOf(hutch)} | ${cellOf(etcd)} |`;
 }
 
-function captionOf({ commit, isModified, isSmokeRun, cores, processor, rows }: Results): string {
+function captionOf(results: Results): string {
+  const { commit, isModified, isSmokeRun, cores, processor, stolenPercent, rows } = results;
   const failures = rows.flatMap((row) =>
     (["hutch", "etcd"] as const)
       .filter((system) => row[system].failed > 0)
@@ -63,7 +66,7 @@ function captionOf({ commit, isModified, isSmokeRun, cores, processor, rows }: R
   return [
     ...(isSmokeRun ? ["**These figures are from a smoke run, and say nothing about speed.**"] : []),
     `[\`bun run bench headline\`](bench/README.md#the-headline) ran at \`${commit}\`${isModified ? " with uncommitted changes" : ""}.`,
-    `All nodes and clients shared ${cores} cores (${processor}).`,
+    `All nodes and clients shared ${cores} cores (${processor}), with ${stolenPercent} % steal time.`,
     "For the rates, each node holds a million values of 1 KB of JSON, which fit into the page cache.",
     "The first row holds its p99 for a minute that includes a flush.",
     "The rows on packet loss have small stores. They begin ten seconds after the loss does, and leave out the clients of the lossy node.",

@@ -20,6 +20,7 @@ import { runProgram } from "../support/cleanup.ts";
 import { CHECKOUT, HAS_ETCD } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
 import { refuse } from "../support/options.ts";
+import { watchStolenTime } from "../support/stolen-time.ts";
 
 export const suite: Suite = {
   rows: [TAIL_ROW, ...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
@@ -37,12 +38,14 @@ async function measure(driver: Driver): Promise<void> {
   const whyNot = LATENCY_ROWS.some(({ name }) => driver.wants(name)) && (await whyNoBadNetwork());
   if (whyNot) refuse(`Cannot make a bad network: ${whyNot}`);
   const origin = await originOfRun();
+  const stolenPercent = watchStolenTime();
   const rows = await measureRows(driver);
   if (!driver.isStandard && !driver.flag("write"))
     return console.log("Nothing is written, because a run with options needs --write.");
   const results: Results = {
     ...origin,
     isSmokeRun: !driver.isStandard,
+    stolenPercent: stolenPercent(),
     tookSeconds: elapsedSeconds(),
     rows,
   };
@@ -86,7 +89,9 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
   return rows;
 }
 
-async function originOfRun(): Promise<Omit<Results, "isSmokeRun" | "tookSeconds" | "rows">> {
+async function originOfRun(): Promise<
+  Omit<Results, "isSmokeRun" | "stolenPercent" | "tookSeconds" | "rows">
+> {
   const git = async (...words: string[]): Promise<string> =>
     (await Bun.$`git -C ${CHECKOUT} ${words}`.text()).trim();
   return {

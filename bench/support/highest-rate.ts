@@ -1,6 +1,7 @@
 /** The search for the highest open-loop rate at which the p99 of reads and of writes stays below 10 ms. */
 import type { Tally } from "../../src/load/tally.ts";
 import { inMs, perSecond } from "./figures.ts";
+import { watchStolenTime } from "./stolen-time.ts";
 
 export const P99_MS_MAX = 10;
 /** Of the reference workload. */
@@ -23,13 +24,15 @@ export async function highestRate(
   let [low, high] = [RATE_MIN, Math.max(RATE_MIN, closedLoopRate)];
   for (let count = 0; count < ATTEMPTS; count++) {
     const rate = Math.round(Math.sqrt(low * high));
+    const stolenPercent = watchStolenTime();
     const tally = await attempt(rate, (sofar) => hasMissed(sofar, rate * seconds));
     const [readMs, writeMs] = [tally.latencies.read, tally.latencies.write].map((latencies) =>
       latencies.quantileMs(0.99),
     );
     console.log(
       `${name} at ${perSecond(rate)}/s for ${Math.round((tally.endedMs - tally.startedMs) / 1000)} s: ` +
-        `p99 ${inMs(readMs!)} ms for reads, ${inMs(writeMs!)} ms for writes${tally.problemText()}`,
+        `p99 ${inMs(readMs!)} ms for reads, ${inMs(writeMs!)} ms for writes, ` +
+        `${stolenPercent()} % steal time${tally.problemText()}`,
     );
     if (Math.max(readMs!, writeMs!) >= P99_MS_MAX || hasMissed(tally, rate * seconds)) high = rate;
     else [low, held] = [rate, tally];

@@ -57,8 +57,8 @@ export class ReadPath {
   }
 
   /**
-   * Looks `key` up as far as the page cache has the bytes, and notes the misses in `probe`. If nothing is missing, `get`
-   * uses the result in this turn. Corruption ends it silently, because `get` will hit and report it.
+   * Looks `key` up as far as the page cache has the bytes, and notes the misses in `probe`. If nothing is missing,
+   * `get` uses the result in this turn. Corruption ends it silently, because `get` will hit and report it.
    */
   probe(view: StoreView, key: Uint8Array, probe: CacheProbe): void {
     const { isNextTimed, clock } = this;

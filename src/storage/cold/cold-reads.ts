@@ -6,9 +6,9 @@
  * The read itself is synchronous. It takes the result of a probe in the same turn (`probed-entries.ts`), or looks the
  * key up again, and then blocks if the bytes have been evicted.
  *
- * A page cache check costs two system calls for each table that may have the key. So while the tables fit into memory and there has been no
- * recent miss, only a sample of the readers checks. A store starts by always checking, because after a reboot even a
- * small one is cold.
+ * A page cache check costs two system calls for each table that may have the key. So while the tables fit into memory
+ * and there has been no recent miss, only a sample of the readers checks. A store starts by always checking, because
+ * after a reboot even a small one is cold.
  */
 import type { StorePorts } from "../store-ports.ts";
 import type { FailStop } from "../failure.ts";
