@@ -24,6 +24,8 @@ import type { RunningLoad } from "../support/run-load.ts";
 const MACHINES = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 const HOST = "127.0.0.1";
 export const STRONG_BUCKET = "strong";
+/** By default, etcd forgets a token that is not used for five minutes, as during the rows of hutch. */
+const ETCD_TOKEN_SECONDS = 3600;
 /** The compaction after a gigabyte may take this long. */
 const QUIET_WAIT_MS_MAX = 120_000;
 
@@ -146,6 +148,7 @@ async function startEtcd(): Promise<Started> {
     ...["etcd", "--name", name, "--data-dir", join(own, "etcd"), "--initial-cluster", members],
     ...[`--listen-client-urls=https://${client}`, `--advertise-client-urls=https://${client}`],
     ...[`--listen-peer-urls=https://${peer}`, `--initial-advertise-peer-urls=https://${peer}`],
+    `--auth-token-ttl=${ETCD_TOKEN_SECONDS}`,
     ...["--logger=zap", "--log-level=error", `--quota-backend-bytes=${ETCD_QUOTA_BYTES}`],
     ...etcdTlsFlags(own),
   ]);

@@ -72,7 +72,7 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
   if (rates.length > 0 || driver.wants(TAIL_ROW.name)) {
     const hutch = await SecureCluster.start("hutch", driver.number("scale"));
     const etcd = await SecureCluster.start("etcd", driver.number("scale"));
-    for (const cluster of [hutch, etcd]) {
+    for (const cluster of [etcd, hutch]) {
       await cluster.load(STORED);
       await cluster.flush();
       await cluster.untilQuiet();
