@@ -35,6 +35,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     "A node takes requests with a disputed clock, although a member that can decide has returned.",
     [CHECK, "back.some(({ id }) => this.#mayDecide(id))", "false"],
   ),
+  bug("disputed-clock-ends-a-read", "A read that is running goes on with a disputed clock.", [
+    TRUSTED,
+    "    this.expectNoVerdictDue();\n    return this.nowMs();",
+    "    return this.nowMs();",
+  ]),
   bug(
     "command-dated-before-older-deletion",
     "A command is dated back before the start of a deletion that an older node runs.",

@@ -227,6 +227,25 @@ function hearsDecidingNodeLate(): void {
   expectOutOfService(cluster, 2, "behind");
 }
 
+/** The same seed has had a read that was admitted just before the deciding node was heard. */
+function disputeBeginsDuringRead(): void {
+  const cluster = new ClockedCluster("during");
+  cluster.write(0, "plain", "brief", { "X-TTL": "100" });
+  cluster.write(0, "plain", "lasting");
+  const { trusted } = cluster.sim.clusterOf(2).local.time;
+  const admit = trusted.expectNotOutvoted.bind(trusted);
+  trusted.expectNotOutvoted = () => {
+    admit();
+    trusted.awaitsVerdict = true;
+  };
+  const expected = { "plain/brief": 503, "plain?prefix=brief": 503, "plain/lasting": 200 };
+  for (const [path, wanted] of Object.entries(expected)) {
+    const { status } = cluster.read(2, path);
+    ensure(status === wanted, `a read of ${path} gets ${status}`);
+    trusted.awaitsVerdict = false;
+  }
+}
+
 /** The node acknowledges writes with a clock that is ahead, while it hears no peer. */
 function ceilingInTheFuture(isRestarted: boolean): void {
   const cluster = new ClockedCluster("ceiling");
@@ -410,4 +429,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node with a wrong clock dates its hints by the majority's time": hintsOnWrongNode,
   "a node that half of the nodes have outvoted serves again in a tie": tieReturns,
   "a node boots an hour behind, and hears the deciding node late": hearsDecidingNodeLate,
+  "a dispute about the clock begins during a read": disputeBeginsDuringRead,
 };

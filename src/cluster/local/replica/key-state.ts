@@ -173,19 +173,22 @@ export class KeyAnswers {
     this.trusted = trusted;
   }
 
-  /** The current view of the stored bytes, which are `undefined` for an absent key. Throws `CorruptionError`. */
+  /**
+   * The current view of the stored bytes, which are `undefined` for an absent key. Throws `CorruptionError`, and
+   * `clock-skew` if the view depends on a clock that awaits its verdict.
+   */
   stored(place: KeyPlace, value: Uint8Array | undefined): KeyAnswer {
     if (value === undefined) return this.single(place, undefined, 0);
     try {
       const single = decodeSingle(value);
       if (single !== undefined) {
-        const nowMs = single.payload.expiresAtMs === 0 ? 0 : this.trusted.nowMs();
+        const nowMs = single.payload.expiresAtMs === 0 ? 0 : this.trusted.nowMsForRead();
         return this.single(place, single, nowMs);
       }
     } catch (thrown) {
       throw asCorruption(thrown);
     }
-    return this.record(place, decodeStored(value), this.trusted.nowMs());
+    return this.record(place, decodeStored(value), this.trusted.nowMsForRead());
   }
 
   /** @param nowMs 0 if the value is known not to have expired */

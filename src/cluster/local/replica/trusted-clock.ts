@@ -146,14 +146,24 @@ export class TrustedClock {
     return nowMs;
   }
 
-  /** Throws `clock-skew` while a majority contradicts the wall clock, or may be about to. */
-  expectNotOutvoted(): void {
+  /** `nowMs` for the expiry of a value that a client reads. A dispute may have begun since the read was admitted. */
+  nowMsForRead(): number {
+    this.expectNoVerdictDue();
+    return this.nowMs();
+  }
+
+  private expectNoVerdictDue(): void {
     if (this.awaitsVerdict)
       throw new HutchError(
         "clock-skew",
         "Cannot take the request: another node contradicts the clock of this one, and a third is being asked; " +
           "retry in a second",
       );
+  }
+
+  /** Throws `clock-skew` while a majority contradicts the wall clock, or may be about to. */
+  expectNotOutvoted(): void {
+    this.expectNoVerdictDue();
     if (!this.isOutvoted) return;
     throw new HutchError(
       "clock-skew",

@@ -115,6 +115,8 @@ export class Listing {
       }
       const durable = this.untilDurable(scan, page.sequenceMax);
       if (durable !== undefined) await durable;
+      // The scan has judged expiry by the clock at its start, which may have been contradicted since.
+      node.time.trusted.expectNotOutvoted();
       return page.finish(
         isWithinGroup(bucket.prefix, range.lower, range.upper) ? 1 : node.identity.q,
       );
