@@ -40,6 +40,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     "    this.expectNoVerdictDue();\n    return this.nowMs();",
     "    return this.nowMs();",
   ]),
+  bug("export-outlasts-a-wrong-clock", "An export trims values by a time that was set back.", [
+    TRUSTED,
+    "if (this.nowMsForRead() >= timeMs) return;",
+    "if (timeMs >= 0) return;",
+  ]),
   bug(
     "command-dated-before-older-deletion",
     "A command is dated back before the start of a deletion that an older node runs.",

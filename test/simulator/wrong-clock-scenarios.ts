@@ -1,4 +1,5 @@
 /** Clusters in which some clocks are wrong. Each scenario throws what it finds. */
+import { EMPTY_BYTES } from "../../src/base/bytes.ts";
 import { HLC_STEPS_PER_MS } from "../../src/causality/hlc.ts";
 import {
   ClockedCluster,
@@ -246,6 +247,27 @@ function disputeBeginsDuringRead(): void {
   }
 }
 
+/** A time that goes forward leaves the export right, as of its start. */
+function outvotedDuringExport(): void {
+  for (const [correctionMs, wanted] of [
+    [HOUR_MS, "whole"],
+    [-HOUR_MS, "clock-skew"],
+  ] as const) {
+    const cluster = new ClockedCluster("export");
+    cluster.write(0, "plain", "session", SESSION);
+    const { local, clients } = cluster.sim.clusterOf(2);
+    const keys = clients.listings.export("plain", EMPTY_BYTES)[Symbol.asyncIterator]();
+    ensure(!cluster.sim.world.runUntil(keys.next()).done, "the export is empty");
+    local.time.trusted.overrule(local.nowMs() + correctionMs);
+    const rest = keys.next().then(
+      ({ done }) => (done ? "whole" : "too long"),
+      ({ code }) => code,
+    );
+    const outcome = cluster.sim.world.runUntil(rest);
+    ensure(outcome === wanted, `after a correction of ${correctionMs} ms, the export is ${outcome}`);
+  }
+}
+
 /** The node acknowledges writes with a clock that is ahead, while it hears no peer. */
 function ceilingInTheFuture(isRestarted: boolean): void {
   const cluster = new ClockedCluster("ceiling");
@@ -430,4 +452,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node that half of the nodes have outvoted serves again in a tie": tieReturns,
   "a node boots an hour behind, and hears the deciding node late": hearsDecidingNodeLate,
   "a dispute about the clock begins during a read": disputeBeginsDuringRead,
+  "a node is outvoted during an export": outvotedDuringExport,
 };

@@ -152,6 +152,16 @@ export class TrustedClock {
     return this.nowMs();
   }
 
+  /** Throws `clock-skew` if a majority has set the time back to before `timeMs`, or may be about to. */
+  expectPast(timeMs: number): void {
+    if (this.nowMsForRead() >= timeMs) return;
+    throw new HutchError(
+      "clock-skew",
+      "Cannot finish the request: the clock of this node was ahead of the majority's when it began, " +
+        "so live values may have been taken for expired; begin again at another node",
+    );
+  }
+
   private expectNoVerdictDue(): void {
     if (this.awaitsVerdict)
       throw new HutchError(

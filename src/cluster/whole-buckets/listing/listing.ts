@@ -150,6 +150,7 @@ export class Listing {
         if (waiting !== undefined) await waiting;
         const settling = scan.settle();
         if (settling !== undefined) await settling;
+        this.node.time.trusted.expectPast(expiredByMs);
         if (!scan.isValid || (isWhole && scan.gap !== undefined)) break;
         if (slice.add(scan.value.length)) await slice.next();
         const record = recordToJson(withoutExpired(decodeStored(scan.value), expiredByMs));
