@@ -9,6 +9,7 @@ import {
   SAMPLE_EVERY,
   WARM_QUESTIONS,
 } from "../../../src/storage/cold/cold-reads.ts";
+import { PROBED_ENTRIES_MAX } from "../../../src/storage/cold/probed-entries.ts";
 import { filesOf } from "../../../src/storage/file-names.ts";
 import { HIDDEN_ENTRIES_MAX } from "../../../src/storage/iterators/scan-iterator.ts";
 import { type EntryIterator, type Store, WriteBatch } from "../../../src/storage/store.ts";
@@ -120,6 +121,15 @@ test("a probe's result hides no later write, and serves no other key", async () 
   const durable = store.apply(new WriteBatch().delete(keyOf(700)));
   expect(store.get(keyOf(700))).toBeUndefined();
   await durable;
+});
+
+test("of too many probes in one turn, the oldest is looked up again", async () => {
+  const { store } = await coldStore();
+  const keys = Array.from({ length: PROBED_ENTRIES_MAX + 1 }, (_, at) => keyOf(700 + at));
+  const expected = keys.map((key) => valueIn(store, key));
+  for (const key of keys) expect(store.whenCached(key)).toBeUndefined();
+  expect(keys.map((key) => lookupsOf(() => store.get(key)) > 0)).toEqual(keys.map((_, at) => !at));
+  expect(keys.map((key) => valueIn(store, key))).toEqual(expected);
 });
 
 test("a probe that has missed does not make its key absent", async () => {
