@@ -18,6 +18,8 @@ const BROWSER_TESTS = "test/e2e/browser/";
 export const RUN_ALONE: readonly string[] = [
   "test/bench/soak.test.ts",
   "test/e2e/client/client-stalls.test.ts",
+  "test/e2e/cluster/autoscale.test.ts",
+  "test/e2e/cluster/nemesis.test.ts",
   "test/e2e/commands/import-busy.test.ts",
   "test/e2e/client/client-distant.test.ts",
 ];

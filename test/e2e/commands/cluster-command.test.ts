@@ -88,11 +88,15 @@ describe("hutch cluster", () => {
         );
       const url = `http://127.0.0.1:${port}/v1/kv/demo/hello`;
       expect((await fetch(url, { method: "PUT", body: "world" })).status).toBe(204);
-      // A node that is not sure of its data takes a new incarnation.
-      const incarnations = async (): Promise<string> =>
-        (await nodesAt(`http://127.0.0.1:${port + 1}`))
-          .map(({ id, incarnation }) => `${id} ${incarnation}`)
-          .join(", ");
+      // A node that is not sure of its data takes a new incarnation. One that has not been heard yet shows 0.
+      const incarnations = async (): Promise<string> => {
+        const nodes = await until(
+          "n2 has heard the others",
+          () => nodesAt(`http://127.0.0.1:${port + 1}`),
+          (seen) => seen.every(({ incarnation }) => incarnation > 0),
+        );
+        return nodes.map(({ id, incarnation }) => `${id} ${incarnation}`).join(", ");
+      };
       expect(await incarnations()).toBe("n1 1, n2 1, n3 1");
       expect(await first.end("SIGINT")).toBe(0);
       for (const name of ["n1", "n2", "n3"]) expect(await isAlive(pidOf(screen, name))).toBe(false);
