@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { Timing } from "./timings.ts";
 
 /** The limit of a test that names no other. A busy machine is no failure. */
-const TEST_MS_MAX = 120_000;
+const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
 

@@ -1,11 +1,9 @@
 /** A node that is not ready yet has a port already, and nobody knows who knocks. */
-import { expect, setDefaultTimeout, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { freePort } from "../harness/free-port.ts";
 import { startCommand, withDirectory } from "../harness/node-process.ts";
 import { sendRaw } from "./closed-node.ts";
-
-setDefaultTimeout(20_000);
 
 test("before a node is ready, requests without a host are refused and leave no stack in the log", async () => {
   await withDirectory(async (directory) => {

@@ -2,13 +2,11 @@
  * A token for `users/eu/*` that tries everything the contract has to learn of, or touch, what is outside. What is there bears marks: no answer may show one, whatever
  * its status.
  */
-import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { ROUTES } from "../../src/http/routes.ts";
 import { base64url, utf8 } from "../../src/base/bytes.ts";
 import { type ClosedNode, closedNode, entry, tokenOf } from "./closed-node.ts";
-
-setDefaultTimeout(20_000);
 
 /** In every key, value and metadata outside. */
 const KEY_MARK = "hidden";

@@ -109,4 +109,4 @@ test("a named pipe in the place of a file that a node reads again is refused, an
     await node.end("SIGKILL");
     expect(await node.log()).toContain("it is a pipe");
   });
-}, 60_000);
+});

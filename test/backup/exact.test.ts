@@ -120,7 +120,7 @@ test("--exact keeps an equal large value that was written again beyond its saved
   await node.restore(site.path("renewed"), ["--exact"]);
   const left = await node.bodies("large");
   expect(Object.keys(left)).toEqual(["equal"]);
-}, 120_000);
+});
 
 test("--changed-since undoes a deploy with the nightly backup, and loses only the morning's writes to its keys", async () => {
   await each(0, 50, (at) => store.put(user(at), "morning"));

@@ -133,7 +133,7 @@ test("a silent attempt is retried, and one that progresses may outlast the idle 
   await read();
   expect((await read()).bytes).toHaveLength(30);
   silence.resolve(new Response(""));
-}, 60_000);
+});
 
 describe.each(["container", "web identity"])("the credentials of a %s", (kind) => {
   /** The issuer numbers its credentials, and the storage responds with those that it was sent. */
@@ -239,7 +239,7 @@ describe.each(["container", "web identity"])("the credentials of a %s", (kind) =
     expect(await Promise.all([throttled.used(), silent.used()])).toEqual(
       Array(2).fill("key1 session1"),
     );
-  }, 60_000);
+  });
 
   test("follow no redirect, name a missing file, and yield to fixed keys", async () => {
     const { issuer, storage, file, used } = role();

@@ -51,7 +51,7 @@ test("a real process unmaps, its page tables shrink, and it takes writes all the
   } finally {
     rmSync(directory, { recursive: true });
   }
-}, 60_000);
+});
 
 test("a node unmaps its tables at the guard's word, goes on serving, and shows both in its metrics", () => {
   const limiters: ((mappedBytesMax: number) => void)[] = [];

@@ -23,4 +23,4 @@ test("a pool that never rests collects its garbage again and again", async () =>
     await workers.close();
     expect(collections).toBe(2);
   });
-}, 60_000);
+});

@@ -160,16 +160,12 @@ describe("changeParts", () => {
     ["of everything", anyChange, 1000],
     ["of a cart", cartChange, 2000],
     ["of a set", setChange, 1000],
-  ])(
-    "leaves what a twin that keeps all operations sees, in lives %s",
-    (_, changes, numRuns) => {
-      const isAsTwin = (steps: readonly Step[]): void => {
-        for (const { state, twin } of live(steps)) expect(seen(state)).toBe(foldTwin(twin));
-      };
-      fc.assert(fc.property(livesOf(changes), isAsTwin), { numRuns });
-    },
-    60_000,
-  );
+  ])("leaves what a twin that keeps all operations sees, in lives %s", (_, changes, numRuns) => {
+    const isAsTwin = (steps: readonly Step[]): void => {
+      for (const { state, twin } of live(steps)) expect(seen(state)).toBe(foldTwin(twin));
+    };
+    fc.assert(fc.property(livesOf(changes), isAsTwin), { numRuns });
+  });
 
   test("states that replicas reach merge in any order to the same bytes", () => {
     const isJoin = (steps: readonly Step[]): void => {
@@ -188,7 +184,7 @@ describe("changeParts", () => {
       }
     };
     fc.assert(fc.property(livesOf(anyChange), isJoin), { numRuns: 200 });
-  }, 60_000);
+  });
 
   test("takes away first, whatever the order of the words", () => {
     const before = change([], { increment: { tea: 5, milk: 1 }, add: { tags: ["a", "b"] } });

@@ -6,11 +6,8 @@ import { runSeveralClients } from "./several-clients.scenes.ts";
 test.each(freshSeeds(6))(
   "the stored result is one that the order of the calls allows (seed %d)",
   (seed) => expect(runClient(seed)).toBe(""),
-  60_000,
 );
 
-test.each(freshSeeds(2))(
-  "clients with a node each lose nothing to each other (seed %d)",
-  (seed) => expect(runSeveralClients(seed)).toBe(""),
-  60_000,
+test.each(freshSeeds(2))("clients with a node each lose nothing to each other (seed %d)", (seed) =>
+  expect(runSeveralClients(seed)).toBe(""),
 );

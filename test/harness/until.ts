@@ -1,6 +1,6 @@
 /** The polling helper of tests, benches and drills. It waits in real time; a simulation uses its own clock. */
 
-/** A loaded machine is slow. Half of a test's timeout leaves time to report what was seen last. */
+/** A loaded machine is slow. A wait well below a test's timeout leaves time to report what was seen last. */
 const WAIT_MS_MAX = 60_000;
 const POLL_MS = 50;
 /** An attempt of a drill may start a program, or wait for a machine to boot. */

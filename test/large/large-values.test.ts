@@ -206,13 +206,9 @@ describe("every reader who reads to the end has one value as it was sent, and wh
    * 22: the sweep wrote over the ticket of an upload that was going on; 130: it went by a copy of the ticket that had missed the last version. Both left chunks
    * for ever.
    */
-  test.each([22, 130, ...freshSeeds(1)])(
-    "seed %d",
-    (seed) => {
-      expect(new LargeRun(seed).run()).toBe("");
-    },
-    120_000,
-  );
+  test.each([22, 130, ...freshSeeds(1)])("seed %d", (seed) => {
+    expect(new LargeRun(seed).run()).toBe("");
+  });
 });
 
 test("chunks that came while the sweep wrote their ticket anew go with the others", () => {

@@ -10,11 +10,7 @@ import { brokenBySavedPlan } from "./saved-plans.ts";
 const STURDY = ["dot-reused", "lww-by-arrival", "tree-misses-update", "scan-outlives-its-layout"];
 
 describe("plans of planted bugs", () => {
-  test.each(STURDY)(
-    "%s is found by its plan",
-    async (bug) => {
-      expect(await brokenBySavedPlan(bug)).not.toEqual([]);
-    },
-    120_000,
-  );
+  test.each(STURDY)("%s is found by its plan", async (bug) => {
+    expect(await brokenBySavedPlan(bug)).not.toEqual([]);
+  });
 });

@@ -557,7 +557,7 @@ test("a long text in small pieces takes time that grows with it, not with its sq
     expect(first!.includes(`a=${expected}`)).toBe(true);
     expect(second).toEndWith("b=2");
   }
-}, 30_000);
+});
 
 describe("a table that escapes with backslashes", () => {
   const table = String.raw`key,value

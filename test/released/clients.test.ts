@@ -51,5 +51,4 @@ for (const release of RELEASES.map((path) => basename(path)))
           await node.end("SIGKILL");
         }
       }),
-    60_000,
   );

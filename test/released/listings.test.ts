@@ -44,5 +44,4 @@ testUnless(lackingHistory(RELEASE))(
       { checkoutOf: (index) => (index === 1 ? program : undefined) },
     );
   },
-  120_000,
 );

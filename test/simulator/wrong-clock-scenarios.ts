@@ -264,7 +264,10 @@ function outvotedDuringExport(): void {
       ({ code }) => code,
     );
     const outcome = cluster.sim.world.runUntil(rest);
-    ensure(outcome === wanted, `after a correction of ${correctionMs} ms, the export is ${outcome}`);
+    ensure(
+      outcome === wanted,
+      `after a correction of ${correctionMs} ms, the export is ${outcome}`,
+    );
   }
 }
 

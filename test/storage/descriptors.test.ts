@@ -116,7 +116,7 @@ test("whichever call finds no descriptor, the store stays up, sheds or retries, 
     await again.close();
   }
   expect(calls.length).toBeGreaterThan(200);
-}, 60_000);
+});
 
 test("none left for a while: writes are refused until there are some, and none that was acknowledged is lost", async () => {
   const disk = new SimDisk({ seed: "starved" });

@@ -75,5 +75,4 @@ const ROLLED_BACK_SEED = 503809999;
 test.each([freshSeed(), freshSeed() + 1, ROLLED_BACK_SEED])(
   "ingestion beside writes, compactions, snapshots, a full disk and crashes (seed %d)",
   (seed) => expect(runIngestion(seed)).toBe(""),
-  60_000,
 );

@@ -380,24 +380,15 @@ describe("every strong key has one order", () => {
     (seed) => {
       expect(runStrongRetries(seed)).toBe("");
     },
-    60_000,
   );
 
-  test.each(freshSeeds(1))(
-    "Redis commands are linearizable beside REST: seed %d",
-    (seed) => {
-      expect(runStrongCommands(seed)).toBe("");
-    },
-    60_000,
-  );
+  test.each(freshSeeds(1))("Redis commands are linearizable beside REST: seed %d", (seed) => {
+    expect(runStrongCommands(seed)).toBe("");
+  });
 
   // 72791: the power went at a call that a fault had named, when all was to be well again.
   // 75001: a write was refused by one node and done by another, which had been asked before and was slow.
-  test.each([5, 43, 72791, 75001, ...freshSeeds(sliced(2, 1))])(
-    "seed %d",
-    (seed) => {
-      expect(runStrong(seed)).toBe("");
-    },
-    120_000,
-  );
+  test.each([5, 43, 72791, 75001, ...freshSeeds(sliced(2, 1))])("seed %d", (seed) => {
+    expect(runStrong(seed)).toBe("");
+  });
 });

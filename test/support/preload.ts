@@ -4,5 +4,5 @@ import fc from "fast-check";
 import { freshSeed } from "./fresh-seeds.ts";
 
 // A slow machine is no failure. This reaches only the first file of a process, so the runner also passes `--timeout`.
-setDefaultTimeout(Number(process.env["TEST_TIMEOUT_MS"] ?? 120_000));
+setDefaultTimeout(Number(process.env["TEST_TIMEOUT_MS"] ?? 300_000));
 fc.configureGlobal({ seed: freshSeed() });

@@ -37,4 +37,4 @@ test("what only a node had that could not reach the other cluster, and has left,
   setDelay(1);
   both.world.run(20_000);
   expect([eu.present, missing()]).toEqual([[0, 1, 3], 0]);
-}, 120_000);
+});

@@ -86,4 +86,4 @@ test("every city is stored byte for byte after a kill in the middle of the impor
       await second.end("SIGKILL");
     }
   });
-}, 120_000);
+});

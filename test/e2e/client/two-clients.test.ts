@@ -32,20 +32,16 @@ async function race(a: Bucket<number>, b: Bucket<number>, key: string): Promise<
   return true;
 }
 
-test(
-  "update and getOrSet lose no write of another client",
-  () =>
-    withCluster(3, async (cluster) => {
-      await untilAllUp(cluster);
-      const clients = cluster.urls.map((url) => new HutchClient({ urls: [url] }));
-      for (const client of clients) await client.ensure(BUCKETS);
-      for (const name of Object.keys(BUCKETS)) {
-        const [a, b] = clients.map((client) => client.bucket<number>(name));
-        for (let key = 0, decided = 0; decided < RACES; key++) {
-          expect(key - decided).toBeLessThanOrEqual(UNDECIDED_RACES_MAX);
-          if (await race(a!, b!, `${key}`)) decided++;
-        }
+test("update and getOrSet lose no write of another client", () =>
+  withCluster(3, async (cluster) => {
+    await untilAllUp(cluster);
+    const clients = cluster.urls.map((url) => new HutchClient({ urls: [url] }));
+    for (const client of clients) await client.ensure(BUCKETS);
+    for (const name of Object.keys(BUCKETS)) {
+      const [a, b] = clients.map((client) => client.bucket<number>(name));
+      for (let key = 0, decided = 0; decided < RACES; key++) {
+        expect(key - decided).toBeLessThanOrEqual(UNDECIDED_RACES_MAX);
+        if (await race(a!, b!, `${key}`)) decided++;
       }
-    }),
-  120_000,
-);
+    }
+  }));

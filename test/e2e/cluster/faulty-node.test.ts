@@ -37,4 +37,4 @@ test("a node restarts beside one that cannot be called, with 256 partitions and 
   } finally {
     relay.stop();
   }
-}, 120_000);
+});

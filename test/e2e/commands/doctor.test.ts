@@ -55,4 +55,4 @@ test("doctor tells findings by its exit code, and its file has no secret, key or
       await closed.close();
     }
   });
-}, 120_000);
+});

@@ -37,7 +37,7 @@ test("`hutch` alone is a node; what it prints works as it stands, and its log is
     expect(await node.end("SIGTERM")).toBe(0);
     expect(await node.untilNoted("nothing more")).toBe("");
   });
-}, 120_000);
+});
 
 test("`hutch env` prints nothing for a node that is not there", async () => {
   const url = `http://127.0.0.1:${freePort()}`;
@@ -82,4 +82,4 @@ test("a node of a running cluster is killed and started again by its name", asyn
     expect((await list()).exitCode).toBe(0);
     expect(await cluster.end("SIGTERM")).toBe(0);
   });
-}, 120_000);
+});

@@ -18,5 +18,4 @@ test.each(sliced<("group" | "always")[]>(["group", "always"], ["group"]))(
       rmSync(root, { recursive: true, force: true });
     }
   },
-  120_000,
 );

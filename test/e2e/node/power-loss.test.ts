@@ -18,7 +18,7 @@ describeUnless(PowerLossDisk.available())("a real file system", () => {
     await disk.lose();
     expect(await Bun.write(`${disk.mountPoint}/file`, "written")).toBe(7);
     await disk.close();
-  }, 60_000);
+  });
 
   test("power lost under load and while starting, and images of the disk at any instant: start below 10 s, no acknowledged write lost", async () => {
     const result = await powerLossRun({ seed: 1, recoveries: 8, acknowledgedMin: 101 });

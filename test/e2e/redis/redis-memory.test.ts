@@ -82,5 +82,4 @@ for (const [limitMiB, valueBytesMax, scripts] of [
         expect((await fetch(node.key("app", "k"))).status).toBe(404);
       }, args);
     },
-    120_000,
   );

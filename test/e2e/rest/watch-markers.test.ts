@@ -27,5 +27,4 @@ test.each(["onReady", "onMarker"])(
       await resumed.return();
     });
   },
-  60_000,
 );

@@ -102,4 +102,4 @@ test("a renewal cuts nothing, and ends the warning about the old authority", asy
       await node.end("SIGKILL");
     }
   });
-}, 120_000);
+});

@@ -34,7 +34,7 @@ test("the replicas of a large group name it, but not in a bug report", () => {
     withoutKeys({ findings: largeGroupFindings([{ ...groups[0], bytes: 1e9 }]), versions: [] })
       .findings[0].message,
   ).toStartWith("A group of bucket");
-}, 60_000);
+});
 
 test("a read-only bucket gets a note, and no finding", () => {
   const { sim, nodes } = new ScriptedCluster(3);
@@ -57,7 +57,7 @@ test("only listings of a whole group get the advice to restore into groups", () 
   cluster.nodes[0].put("u1/1", "v");
   expect(adviceAfter("users/u1/", "u1:")).toBeUndefined();
   expect(adviceAfter("u1/")).toContain("restore PLACE --bucket demo --as demo:grouped");
-}, 60_000);
+});
 
 test("the advice to group sets no exit code", async () => {
   const findings = listingFindings([{ name: "n1", groupableBuckets: ["demo"] }]);

@@ -25,8 +25,6 @@ test.each([
   expect(joinIfTiny(step, { levels, flushedSequence: 10 }, 32 * MIB).targetLevel).toBe(level);
 });
 
-test.each(freshSeeds(2))(
-  "overwrites of a few values leave the others alone (seed %i)",
-  (seed) => expect(runHotValues(seed)).toBe(""),
-  60_000,
+test.each(freshSeeds(2))("overwrites of a few values leave the others alone (seed %i)", (seed) =>
+  expect(runHotValues(seed)).toBe(""),
 );

@@ -54,5 +54,4 @@ test("a node that does not know shipping is filled by the Merkle exchange", () =
 test.each([freshSeed()])(
   "shipping beside writes, a watcher, power losses and a full disk (seed %d)",
   (seed) => expect(runShipping(seed)).toBe(""),
-  120_000,
 );

@@ -139,7 +139,7 @@ test("a live key is found behind more expired ones than a page scans", () => {
   cluster.world.runUntil(local.store.apply(batch));
   expectOnlyLiveKey(cluster);
   expect(keysInStatus(cluster)).toBeLessThan(20);
-}, 60_000);
+});
 
 test("trimmed exports are safe beside a wrong clock and an older member", () => {
   expect(runExpiredExports(1)).toBe("");

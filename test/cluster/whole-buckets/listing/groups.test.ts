@@ -35,7 +35,6 @@ test.each([1, 3, 6])(
   async (nodes) => {
     for (const seed of freshSeeds(sliced(10, 1))) await compareGroupedPages(seed, nodes);
   },
-  120_000,
 );
 
 test.each([

@@ -9,10 +9,6 @@ test.each([
   ["five nodes", 5, undefined],
   ["nodes of 0.5.0", 4, 10],
   ["nodes of an unknown version", 3, 0],
-])(
-  "each page equals the plain join of the replicas, with %s",
-  async (_, nodes, version) => {
-    for (const seed of freshSeeds(sliced(20, 2))) await comparePages(seed, nodes, version);
-  },
-  120_000,
-);
+])("each page equals the plain join of the replicas, with %s", async (_, nodes, version) => {
+  for (const seed of freshSeeds(sliced(20, 2))) await comparePages(seed, nodes, version);
+});

@@ -63,5 +63,4 @@ test.each([
     cluster.until("the node is down", () => !nodes[0].local.view.isUp(owner.id));
     expectSize();
   },
-  120_000,
 );

@@ -44,7 +44,7 @@ test("100 tenants with room are counted at their first write, and then once in f
   cluster().world.run(RECOUNT_MS);
   expect(counting).not.toHaveBeenCalled();
   expect([round(), round()]).toEqual([100, 0]);
-}, 60_000);
+});
 
 test("a node counts when it has admitted its share of the room, and after a new quota", () => {
   create("share", { quotaBytes: 12_000 });

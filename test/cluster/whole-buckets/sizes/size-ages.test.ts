@@ -42,7 +42,7 @@ test("in a list of 250 emptied buckets, each size is right or marked, and a wait
   expect(sizes.filter((size) => isOldSize(size))).toHaveLength(150);
   for (const size of sizes) expect(size.keys).toBe(isOldSize(size) ? 1 : 0);
   expect((await renewed()).map(({ size }) => size.keys)).toEqual(TENANTS.map(() => 0));
-}, 60_000);
+});
 
 test("the age is that of the oldest count, also if only another node has it", () => {
   const cluster = new SimCluster("oldest", { nodes: 3, flags: { partitions: "16" } }).form();

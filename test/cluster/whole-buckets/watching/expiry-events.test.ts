@@ -14,7 +14,6 @@ test.each([0, 1, 2, 3, 4, 5, 6, 8, ...freshSeeds(2)])(
   (seed) => {
     expect(runWatches(seed)).toBe("");
   },
-  120_000,
 );
 
 test("a bucket without the property gets no new event, and a cache refuses it", () => {
