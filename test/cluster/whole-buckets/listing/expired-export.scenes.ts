@@ -33,13 +33,13 @@ export function runExpiredExports(seed: number): string {
 function withWrongClock(seed: number): string {
   const cluster = new SimCluster(seed, { nodes: 2 }).form();
   ask(cluster, "PUT kv/b/k", "alive", { "X-TTL": "1h" });
-  const { local } = cluster.clusterOf(1);
-  const nowMs = local.nowMs.bind(local);
-  local.nowMs = () => nowMs() + 2 * 3_600_000;
+  const { trusted } = cluster.clusterOf(1).local.time;
+  const nowMs = trusted.nowMs.bind(trusted);
+  trusted.nowMs = () => nowMs() + 2 * 3_600_000;
   if (!ask(cluster, "GET export/b").includes("alive")) return "a replica's clock hides a value";
   const early = cluster.request(1, "/v1/export/b").text;
   if (!early.includes('"deleted"')) return "the wrong clock has trimmed nothing";
-  local.nowMs = nowMs;
+  trusted.nowMs = nowMs;
   for (const way of WAYS) {
     load(cluster, way, "b", early);
     if (cluster.request(0, "/v1/kv/b/k").text !== "alive") return `the ${way} destroys a value`;
