@@ -4,6 +4,7 @@
  *   bun run build:executable                                  for this machine
  *   bun run build:executable --target bun-linux-arm64         for another one; Bun fetches its own binary for it
  *   bun run build:executable --outfile somewhere/hutch
+ *   bun run build:executable --aot                            compiled ahead of time, without a JIT (docs/install.md)
  *
  * The file is made beside its name and renamed, so that a running one is never written to. In the working directory of whoever runs it, nothing is
  * read that was not asked for: `.env` and `bunfig.toml` are for programs under development.
@@ -25,10 +26,21 @@ export interface ExecutableOptions {
   readonly outfile: string;
   /** Of this machine without it. */
   readonly target?: string;
+  /** Compiles the program to machine code, which Bun can do only for this machine. */
+  readonly isAot?: boolean;
 }
 
+/**
+ * Commands are loaded when they run, and read instead of parsed: one ends after a sixth of the time.
+ * Without `splitting` the jobs of a worker are missing in the bytecode (Bun 1.4.5).
+ */
+const FOR_THE_JIT = { minify: true, splitting: true, bytecode: true } as const;
+
 /** Returns the size of the file. Rejects with what the bundler complains of. */
-export async function buildExecutable({ outfile, target }: ExecutableOptions): Promise<number> {
+export async function buildExecutable(options: ExecutableOptions): Promise<number> {
+  const { outfile, target, isAot = false } = options;
+  if (isAot && target !== undefined)
+    throw new Error("Cannot combine --aot with --target: run the build on a machine of that kind");
   const file = resolve(outfile);
   mkdirSync(dirname(file), { recursive: true });
   // The bundler names the program inside by the file, and may leave files beside it.
@@ -39,19 +51,19 @@ export async function buildExecutable({ outfile, target }: ExecutableOptions): P
       entrypoints: [MAIN, ...LOADED_BY_ADDRESS].map((path) => join(source, path)),
       root: source,
       target: "bun",
-      minify: true,
-      // Commands are loaded when they run, and read instead of parsed: one ends after a sixth of the time.
-      // Without `splitting` the jobs of a worker are missing in the bytecode (Bun 1.4.5).
-      splitting: true,
-      bytecode: true,
+      ...(!isAot && FOR_THE_JIT),
       format: "esm",
       // Inside the file: what goes wrong is told by the lines of the source.
       sourcemap: "inline",
-      define: { LICENCE_TEXTS: JSON.stringify(await licenceTexts({ isExecutable: true })) },
+      define: {
+        LICENCE_TEXTS: JSON.stringify(await licenceTexts({ isExecutable: true })),
+        IS_AOT: `${isAot}`,
+      },
       compile: {
         outfile: made,
         autoloadDotenv: false,
         autoloadBunfig: false,
+        ...(isAot && { aot: true }),
         ...(target !== undefined && { target: targetOf(target) }),
       },
     });
@@ -73,9 +85,10 @@ if (import.meta.main) {
     options: {
       outfile: { type: "string", default: join(root, "dist", "hutch") },
       target: { type: "string" },
+      aot: { type: "boolean", default: false },
     },
   });
-  const { outfile, target } = values;
-  const bytes = await buildExecutable({ outfile, ...(target !== undefined && { target }) });
+  const { outfile, target, aot: isAot } = values;
+  const bytes = await buildExecutable({ outfile, isAot, ...(target !== undefined && { target }) });
   console.log(`built ${outfile}: ${(bytes / 1024 ** 2).toFixed(0)} MiB`);
 }
