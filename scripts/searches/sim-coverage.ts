@@ -39,7 +39,7 @@ async function measure(seeds: readonly number[]): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), "hutch-coverage-"));
   try {
     const coverage = ["--coverage", "--coverage-reporter=lcov", `--coverage-dir=${folder}`];
-    const file = "./test/simulator/default-seeds.fixture.ts";
+    const file = "./test/simulator/runs/default-seeds.fixture.ts";
     const child = Bun.spawn([process.execPath, "test", "--only-failures", ...coverage, file], {
       cwd: ROOT,
       env: { ...RUNTIME_SETTINGS, ...process.env, BUN_BE_BUN: "1", SEEDS: seeds.join() },

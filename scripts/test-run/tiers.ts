@@ -19,7 +19,7 @@ export const TIERS: Readonly<Record<Tier, readonly string[]>> = {
     ...["merkle/", "ports/", "quorum/", "records/", "redis/", "ring/", "simulated-world/"],
     ...["storage/", "strong/", "tidy", "tiers", "ui/"],
     // Saved plans, the stored data of the releases, the text of the pages, and one real cluster.
-    ...["planted/plans", "simulator/plans", "released/data", "released/kinds"],
+    ...["planted/plans", "simulator/runs/plans", "released/data", "released/kinds"],
     ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
     "e2e/cluster/cluster-demonstration",
   ],

@@ -1,4 +1,4 @@
-/** The client's cache for reads with `maxStalenessMs`. `test/simulator/staleness.test.ts` checks the bound itself. */
+/** The client's cache for reads with `maxStalenessMs`. `test/simulator/reads/staleness.test.ts` checks the bound itself. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { KvNamespace } from "../../src/adapters/workers.ts";
 import {

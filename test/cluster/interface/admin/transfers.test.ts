@@ -4,7 +4,7 @@ import { TRANSFER_LIMIT_MIN } from "../../../../src/administration/transfers.ts"
 import { transferSteps } from "../../../../src/base/text/transfer-text.ts";
 import { TRANSFER_BYTES_PER_SECOND_MIN } from "../../../../src/cluster/peers/pacing/transfer-pace.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
-import { STOP_SCENARIOS, sendJson } from "../../../simulator/stop-checks.scenes.ts";
+import { STOP_SCENARIOS, sendJson } from "../../../simulator/layout/stop-checks.scenes.ts";
 
 const MIB = 2 ** 20;
 

@@ -1,0 +1,25 @@
+/** A node that comes back catches up as fast as it can take hints (docs/decisions/failures.md#catching-up). */
+import { expect, test } from "bun:test";
+import { CatchUpRun, runCatchUp } from "./catch-up.scenes.ts";
+import { freshSeeds } from "../../support/fresh-seeds.ts";
+import { sliced } from "../../support/long-run.ts";
+
+const seed = freshSeeds(1)[0]!;
+
+test.each([
+  [3, 1000],
+  [10, 500],
+])(
+  `of %d nodes one is ready within twice the %d ms that the missed writes took: seed ${seed}`,
+  (nodes, writingMs) => expect(runCatchUp(seed, nodes, writingMs)).toBe(""),
+);
+
+// With seed 15454148 the writes of the clients held the window of the hints at its minimum.
+test.each([15_454_148, ...sliced([seed], [])])(
+  "a node catches up while clients go on writing at full speed: seed %d",
+  (own) => {
+    const { ratio, hintsLeft, lost } = new CatchUpRun(own, 3).figures(500, true);
+    expect(ratio).toBeLessThan(8);
+    expect([hintsLeft, lost]).toEqual([0, 0]);
+  },
+);

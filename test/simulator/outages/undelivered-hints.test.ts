@@ -1,0 +1,62 @@
+/** A listing can miss a write whose quorum included fallback nodes. Commands that list must not hide that. */
+import { expect, test } from "bun:test";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { ROOMY_BYTES } from "../../../src/simulator/disks.ts";
+import { Site, expectExit } from "../../backup/fixture.ts";
+import { expectStatus } from "../../cluster/whole-buckets/sizes/quota.scenes.ts";
+
+/** All replicas have `b/seen`. Two had a full disk when `b/hidden` was written, and node 0 lists from these two. */
+function withHiddenKey(hintReplayDelayMs: string): SimCluster {
+  const flags = { hintReplayDelayMs, repairIntervalMs: "1d" };
+  const cluster = new SimCluster("hidden", { nodes: 4, flags }).form();
+  expectStatus(cluster, 0, "PUT kv/b/seen", 200, "v");
+  cluster.world.run(1000);
+  const [healthy, ...full] = cluster.ownersOf("b", "hidden").toSorted((a, b) => b - a);
+  const setDisks = (bytes: number): void => {
+    for (const index of full) cluster.machines[index]!.disk.faults.quotaBytes = bytes;
+    cluster.world.run(1100);
+  };
+  setDisks(1);
+  expectStatus(cluster, healthy!, "PUT kv/b/hidden", 200, "v");
+  setDisks(ROOMY_BYTES);
+  expect(keysOf(cluster)).toEqual(["seen"]);
+  return cluster;
+}
+
+const keysOf = (cluster: SimCluster): string[] =>
+  cluster.json<{ keys: { key: string }[] }>(0, "/v1/kv/b").keys.map(({ key }) => key);
+
+function deleteAll(cluster: SimCluster): object {
+  const { headers } = cluster.request(0, "/v1/deletions/b?all=1", { method: "POST" });
+  const job = () => cluster.json<{ state: string }>(0, headers.get("Location")!);
+  cluster.waitFor("the job ends", () => job().state !== "running", 30_000);
+  return job();
+}
+
+test("a deletion by prefix waits for the hints", () => {
+  const cluster = withHiddenKey("7s");
+  expect(deleteAll(cluster)).toMatchObject({ state: "done", deleted: 2 });
+  cluster.world.run(1000);
+  expect(cluster.hintCount()).toBe(0);
+  expect(keysOf(cluster)).toEqual([]);
+});
+
+test("if the hints stay, a backup warns, and a deletion does what it can and fails", async () => {
+  const cluster = withHiddenKey("1h");
+  const problem = expect.stringContaining("are not delivered yet");
+  await using site = new Site();
+  await using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ url, method }) {
+      const { pathname, search } = new URL(url);
+      const { text, status, headers } = cluster.request(0, pathname + search, { method });
+      return new Response(text === "" ? null : text, { status, headers });
+    },
+  });
+  const saved = await site.storeAt(server.url.origin).run("snapshot", "save", site.path("saved"));
+  expect(expectExit(saved, 0).stderr).toContain("bucket b: 1 key");
+  expect(saved.stderr).toContain("the backup may lack writes");
+  expect(deleteAll(cluster)).toMatchObject({ state: "failed", problem });
+  expect(keysOf(cluster)).not.toContain("seen");
+});

@@ -1,0 +1,77 @@
+/** No older node meets a key of a grouped bucket. */
+import { deepStrictEqual as same, match } from "node:assert";
+import { bytesOf, stateOf } from "../../harness/parts/scan-cluster.ts";
+import { announceRelease } from "../../support/announce-release.ts";
+import { ScriptedCluster } from "../../support/scripted-cluster.ts";
+
+const BUCKET = "orders:grouped";
+
+export const GROUPED_FORMAT_SCENES = {
+  "the name is refused beside an older member, and then raises the format of every node"() {
+    const cluster = new ScriptedCluster(4);
+    const upgrade = announceRelease(cluster.sim, 3, 10);
+    const formats = () => cluster.nodes.map(({ store }) => store.format);
+    const ask = (method: string, path: string) =>
+      cluster.sim.request(0, `/v1/${path}`, {
+        method,
+        headers: { "Content-Type": "application/json" },
+        ...(method === "PUT" && { body: "{}" }),
+      });
+    for (const method of ["PUT", "DELETE", "GET"])
+      for (const path of [`kv/${BUCKET}/ann/1`, `buckets/${BUCKET}`])
+        match(
+          ask(method, path).text,
+          /not-implemented.*n4.*older version|n4.*older version.*not-implemented/s,
+        );
+    same(ask("PUT", "kv/orders/ann/1").status, 204);
+    upgrade();
+    same(formats(), [1, 1, 1, 1]);
+    same(ask("PUT", "kv/orders%3Agrouped/ann/1").status, 204);
+    same(ask("GET", `kv/${BUCKET}/ann/1`).text, "{}");
+    cluster.pass(3000);
+    same(formats(), [6, 6, 6, 6]);
+  },
+  "concurrent changes of properties all stay, although one of them raises the format"() {
+    const changes = [{ n: 2 }, { valueBytesMax: 2 ** 30 }, { ttl: 60 }, { siblingsMax: 5 }];
+    for (const bucket of [BUCKET, "media"])
+      for (const nodes of [1, 3]) {
+        const { sim } = new ScriptedCluster(nodes);
+        const path = `/v1/buckets/${bucket}`;
+        const init = { method: "PATCH", headers: { "Content-Type": "application/json" } };
+        const sent = changes.map((one) =>
+          sim.send(0, path, { ...init, body: JSON.stringify(one) }),
+        );
+        for (const { status, text } of sim.world.runUntil(Promise.all(sent)))
+          same(status, 200, text);
+        sim.quiesce();
+        const properties = sim.json(nodes - 1, path);
+        same(properties, Object.assign({ ...properties }, ...changes));
+      }
+  },
+  "each node warns once of a bucket that is named like the suffix"() {
+    const { sim } = new ScriptedCluster(3);
+    const warnedAfter = (path: string) => {
+      same(sim.request(0, `/v1/kv/${path}`, { method: "PUT", body: "v" }).status, 204);
+      sim.world.run(1000);
+      return sim.world.log.filter(({ event }) => event === "bucket_named_grouped").length;
+    };
+    same([`${BUCKET}/a`, "grouped/a", "grouped/b", "other/a"].map(warnedAfter), [0, 3, 3, 3]);
+  },
+  "a record or a hint raises the format before it is acknowledged"() {
+    for (const kind of ["merge", "hint"]) {
+      const cluster = new ScriptedCluster(4);
+      const [a, b, c, outsider] = cluster.walk("ann/1", BUCKET);
+      const { internalKey } = cluster.address("ann/1", BUCKET);
+      const hint = { target: c.id, targetIncarnation: a.local.view.incarnationOf(c.id) };
+      const message = {
+        kind,
+        internalKey,
+        record: bytesOf(stateOf(1, "v")),
+        purpose: "write",
+        ...hint,
+      };
+      const receiver = kind === "merge" ? b : outsider;
+      same([receiver.ask(message, a).kind, receiver.store.format], ["stored", 6]);
+    }
+  },
+};

@@ -1,0 +1,95 @@
+/** The plans of `hutch sim`, whose workloads compose (src/simulator/features). */
+import { expect, test } from "bun:test";
+import { drawComposedPlan } from "../../../src/simulator/draw-features.ts";
+import {
+  BOUND_NAMES,
+  CHANGE_KINDS,
+  FAULT_KINDS,
+  FEATURE_NAMES,
+  type Plan,
+  readPlan,
+  writePlan,
+} from "../../../src/simulator/plan.ts";
+import { runPlan } from "../../../src/simulator/run.ts";
+import { shrink } from "../../../src/simulator/shrink.ts";
+import { DEFAULT_WORKLOAD } from "../../../src/simulator/workload.ts";
+import { failedReport } from "../../../src/cli/sim/sim-protocol.ts";
+import { freshSeeds } from "../../support/fresh-seeds.ts";
+import { sliced } from "../../support/long-run.ts";
+
+const SEEDS = Array.from({ length: 120 }, (_, seed) => seed);
+const namesOf = ({ features = [] }: Plan) => features.map(({ name }) => name);
+
+test("the seeds draw every workload, change, fault, bound and placement, and a saved plan keeps them", () => {
+  const plans = SEEDS.map((seed) => drawComposedPlan(seed));
+  const drawn = (of) => [...new Set(plans.flatMap(of))].sort();
+  expect(drawn(namesOf)).toEqual(FEATURE_NAMES.toSorted());
+  expect(drawn(({ changes }) => changes.map(({ kind }) => kind))).toEqual(CHANGE_KINDS.toSorted());
+  expect(drawn(({ faults }) => faults.map(({ kind }) => kind))).toEqual(FAULT_KINDS.toSorted());
+  expect(drawn(({ parameters }) => Object.keys(parameters))).toEqual(BOUND_NAMES.toSorted());
+  const changing = plans.filter(({ changes }) => changes.length > 0);
+  expect(changing.length / plans.length).toBeWithin(0.4, 0.65);
+  expect(changing.some(({ racks }) => racks > 1)).toBe(true);
+  expect(changing.some(({ nodesPerHost }) => nodesPerHost === 2)).toBe(true);
+  expect(plans.some(({ distanceMs }) => distanceMs > 0)).toBe(true);
+  expect(plans.some(({ olderNodes }) => olderNodes?.length > 0)).toBe(true);
+  expect(plans.flatMap(namesOf).length / plans.length).toBeWithin(2, 3);
+  for (const plan of plans.slice(0, 10)) expect(readPlan(writePlan(plan))).toEqual(plan);
+});
+
+test("a workload file runs alone, unless features are named too", () => {
+  const own = { workload: DEFAULT_WORKLOAD, durationMs: 1000 };
+  for (const seed of SEEDS.slice(0, 20)) {
+    const { features, changes } = drawComposedPlan(seed, own);
+    expect(features).toBeUndefined();
+    expect(changes.filter(({ kind }) => kind.startsWith("change "))).toEqual([]);
+  }
+  const both = drawComposedPlan(1, { ...own, features: ["keys", "strong"] });
+  expect([namesOf(both), both.clients.length > 0]).toEqual([["keys", "strong"], true]);
+  expect(drawComposedPlan(1, { features: ["strong"] }).clients).toEqual([]);
+});
+
+test("all workloads hold side by side during a change of n and of kind, and each judges something", () => {
+  const changes = ["change n", "change kind"] as const;
+  const options = { features: FEATURE_NAMES, nodes: 3, clients: 1, durationMs: 4000, changes };
+  const plan = drawComposedPlan(2, { ...options, faults: [] });
+  const planned = changes.map((kind) => ({ kind, pauseMs: 300, isAlongside: true, chance: "" }));
+  const knobs = { ...plan.knobs, partitions: "16", gcDelayMs: "12s" };
+  const { story, features, faults } = runPlan({ ...plan, knobs, changes: planned });
+  expect(story).toBe("");
+  expect(FEATURE_NAMES.filter((name) => !(features[name] > 10))).toEqual([]);
+  expect(faults).toEqual({ "change n": 1, "change kind": 1 });
+});
+
+test("a move is reverted, passes over a member, and loses a disk", () => {
+  const kinds = ["revert", "pass over", "lose disk"] as const;
+  const options = { features: ["deletions"], nodes: 4, durationMs: 16_000, faults: [] } as const;
+  const plan = drawComposedPlan(2, { ...options, changes: kinds });
+  const changes = kinds.map((kind) => ({ kind, pauseMs: 200, isAlongside: false, chance: "1" }));
+  const knobs = { ...plan.knobs, partitions: "16", passOverAfterMs: "200ms" };
+  const { story, faults } = runPlan({ ...plan, knobs, changes });
+  expect(story).toBe("");
+  expect(kinds.map((kind) => faults[kind])).toEqual([1, 1, 1]);
+});
+
+test.each(freshSeeds(sliced(12, 1)))("every invariant holds for the workloads of seed %d", (seed) =>
+  expect(runPlan(drawComposedPlan(seed)).story).toBe(""),
+);
+
+test("a failing run shrinks to the workloads and bounds that matter", () => {
+  const drawn = drawComposedPlan(1, { features: FEATURE_NAMES, durationMs: 2000 });
+  const plan = { ...drawn, parameters: { watchQueueKeys: 1, pointPageKeys: 2 } };
+  const broken = failedReport("", "").verdict;
+  const run = (own: Plan) => {
+    const needed = (own.features ?? []).filter(({ name }) => /watches|deletions/.test(name));
+    const fails = needed.filter(({ roundsMax }) => roundsMax >= 3).length === 2;
+    const violations = fails && own.parameters?.watchQueueKeys ? broken.violations : [];
+    return { ...broken, plan: own, violations };
+  };
+  const { plan: small } = shrink(plan, run(plan), run, { runsMax: 1000 });
+  expect(small.features.map(({ name, roundsMax }) => [name, roundsMax])).toEqual([
+    ["watches", 3],
+    ["deletions", 3],
+  ]);
+  expect([small.parameters, small.clients, small.faults]).toEqual([{ watchQueueKeys: 1 }, [], []]);
+});

@@ -1,0 +1,221 @@
+/** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
+import { messageOf } from "../../../src/base/errors.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
+import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { contentsOf } from "../../../src/simulator/contents.ts";
+import { announceRelease } from "../../support/announce-release.ts";
+import { MIB, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
+import type { Scenes } from "../../planted/scenes.ts";
+
+const PAGE = "expired ".repeat(300);
+const LIVE = "lasting ".repeat(300);
+const KINDS = ["plain", "latest", "strong"];
+const FLAGS = { gcDelayMs: "1h", hintTtlMs: "30m", hintWindowMs: "30m" };
+const SHORT = { "X-TTL": "2" };
+/** The TTL, drift-max, and a few looks. */
+const TRIMMED_MS = 7000;
+
+function check(isSo: boolean, otherwise: string): void {
+  if (!isSo) throw new Error(otherwise);
+}
+
+/** The entries of any kind that contain the text, on all running nodes. */
+function copiesOf(cluster: SimCluster, text = PAGE): number {
+  let count = 0;
+  for (const index of cluster.present.filter((node) => cluster.isStarted(node))) {
+    using snapshot = cluster.node(index).inside.store.snapshot();
+    const entries = snapshot.iterator();
+    for (entries.seek(new Uint8Array()); entries.isValid; entries.next())
+      if (
+        Buffer.from(entries.valueBytes.subarray(entries.valueStart, entries.valueEnd)).includes(
+          text,
+        )
+      )
+        count++;
+  }
+  return count;
+}
+
+function start(seed: number, nodes = 3, isLinked = false): OutageCluster {
+  return new OutageCluster("trimming", nodes, { seed, isLinked, flags: FLAGS });
+}
+
+function putPage(run: OutageCluster, node: number, place: string, headers = {}) {
+  const answer = run.put(node, place, PAGE, { ...SHORT, ...headers });
+  run.expect(place, undefined);
+  return answer;
+}
+
+/** The replicas and their Merkle trees are equal before any read repairs them. */
+function expectConverged(run: OutageCluster): void {
+  const { cluster } = run;
+  cluster.heal();
+  cluster.quiesce();
+  const isEqual = (): boolean => {
+    const all = cluster.present.map((index) => contentsOf(cluster, index));
+    const records = Map.groupBy(
+      all.flatMap((node) => [...node.records.values()]),
+      ({ place }) => place,
+    );
+    const trees = all.flatMap((node) => [...node.trees.values()]);
+    return (
+      trees.every(({ root, read }) => root === read) &&
+      [...records.values()].every(
+        (copies) => copies.filter(({ bytes }) => bytes === copies[0]!.bytes).length === 3,
+      )
+    );
+  };
+  cluster.waitFor(
+    "the replicas are equal and trimmed",
+    () => copiesOf(cluster) === 0 && isEqual(),
+    20_000,
+  );
+  run.expectValues(0, "ALL");
+}
+
+function withAMemberDown(seed: number): void {
+  const run = start(seed, 3 + (seed % 2));
+  const { cluster, prng } = run;
+  const writeSome = (): void => {
+    for (let count = 0; count < 12; count++) {
+      const place = run.place(prng.pick(KINDS));
+      putPage(run, prng.below(2), place);
+      if (prng.chance(0.3))
+        run.put(prng.below(2), place, LIVE, prng.pick([{}, { "X-TTL": "10m" }]));
+    }
+  };
+  writeSome();
+  cluster.powerLoss(2);
+  cluster.world.run(NOTICE_MS);
+  writeSome();
+  check(copiesOf(cluster) > 0 && cluster.hintCount() > 0, "nothing was there to be trimmed");
+  cluster.world.run(TRIMMED_MS);
+  check(copiesOf(cluster) === 0, "a payload stayed while a member was down");
+  cluster.restart(2);
+  expectConverged(run);
+}
+
+/** The restarted replica may not trim for a whole TTL, so it converges only by the merge. */
+function afterARestart(seed: number): void {
+  const run = start(seed);
+  putPage(run, 0, "strong/read", { "X-TTL": "45" });
+  for (const kind of KINDS) putPage(run, 0, run.place(kind), { "X-TTL": "45" });
+  run.cluster.world.run(44_000);
+  const restarted = run.prng.below(3);
+  run.cluster.powerLoss(restarted);
+  run.cluster.restart(restarted);
+  run.cluster.world.run(TRIMMED_MS);
+  const tokenAt = (node: number): string | null =>
+    new Headers(run.request(node % 3, "GET", "strong/read", {}).headers).get("X-Causal-Context");
+  check(tokenAt(restarted + 1) === tokenAt(restarted), "two reads of an expired strong key differ");
+  expectConverged(run);
+}
+
+function besideConcurrentWrites(seed: number): void {
+  const run = start(seed);
+  const { cluster } = run;
+  const one = { "X-Consistency": "ONE" };
+  run.patch(0, "plain/set", { set: { a: LIVE } }, {}, { "X-TTL": "8", "X-Consistency": "ALL" });
+  run.cut([2]);
+  cluster.world.run(NOTICE_MS);
+  run.patch(2, "plain/set", { set: { b: 1 } }, { a: LIVE, b: 1 }, { ...one, "X-TTL": "10m" });
+  putPage(run, 0, "latest/k");
+  run.request(0, "PUT", "plain/k", { "X-TTL": "15" }, PAGE);
+  cluster.world.run(1500);
+  run.put(2, "latest/k", LIVE, one);
+  run.request(2, "PUT", "plain/k", { ...one, "X-TTL": "10m" }, LIVE);
+  cluster.world.run(TRIMMED_MS + 2000);
+  expectConverged(run);
+  check(run.request(1, "GET", "plain/k", {}).text.includes(LIVE), "a live sibling was lost");
+}
+
+/** No other node can contradict the clock of a single node. */
+function withAClockAhead(seed: number): void {
+  const cluster = new SimCluster(`trimming/${seed}`, {
+    nodes: 1,
+    flags: { gcDelayMs: "1d" },
+  }).form();
+  const bootWith = (stepMs: number): void => {
+    cluster.powerLoss(0);
+    cluster.machines[0]!.clock.step(stepMs);
+    cluster.restart(0);
+    cluster.world.run(20_000);
+  };
+  cluster.request(0, "/v1/kv/plain/k", { method: "PUT", headers: { "X-TTL": "10m" }, body: LIVE });
+  bootWith(7_200_000);
+  check(cluster.request(0, "/v1/kv/plain/k").status === 404, "the node ignored its wrong clock");
+  bootWith(-7_200_000);
+  check(cluster.request(0, "/v1/kv/plain/k").text === LIVE, "a wrong clock destroyed a live value");
+}
+
+function besideAnOlderMember(seed: number): void {
+  const run = start(seed);
+  const upgrade = announceRelease(run.cluster, 2, CAPABILITIES.trimming.version - 1);
+  putPage(run, 0, "plain/k");
+  run.cluster.world.run(TRIMMED_MS);
+  check(copiesOf(run.cluster) === 3, "a value was trimmed beside an older member");
+  upgrade();
+  expectConverged(run);
+}
+
+function inALinkedBucket(seed: number): void {
+  const run = start(seed, 3, true);
+  putPage(run, 0, `${run.available.at(-1)}/k`);
+  run.cluster.world.run(TRIMMED_MS);
+  check(copiesOf(run.cluster) === 3, "a value of a linked bucket was trimmed");
+}
+
+function ofStrongAndLargeValues(seed: number): void {
+  const run = start(seed);
+  const { cluster } = run;
+  const tokenOf = (key: string): number =>
+    Number(
+      new Headers(putPage(run, 0, "strong/k", { "Idempotency-Key": key }).headers).get(
+        "X-Fencing-Token",
+      ),
+    );
+  const token = tokenOf("first");
+  run.request(0, "PUT", "large/k", SHORT, "x".repeat(MIB + 1));
+  check(copiesOf(cluster, ":chunks") > 0, "the large value has no manifest");
+  for (let count = 0; count < 3; count++) run.put(0, "plain/k", LIVE, { "X-TTL": "10m" });
+  run.delete(0, "plain/k");
+  cluster.world.run(TRIMMED_MS);
+  check(copiesOf(cluster) + copiesOf(cluster, ":chunks") === 0, "a payload stayed");
+  EXPIRIES.read(cluster.node(0).inside.store, () =>
+    check(false, "the index has an entry without a value"),
+  );
+  // The leader also remembers first attempts in memory.
+  for (const node of cluster.present) {
+    cluster.crash(node);
+    cluster.restart(node);
+  }
+  cluster.quiesce();
+  check(tokenOf("first") === token, "a retry was not recognised after its value was trimmed");
+  check(tokenOf("second") > token, "the fencing token did not grow");
+}
+
+export const TRIMMING_SCENARIOS = [
+  ofStrongAndLargeValues,
+  withAMemberDown,
+  afterARestart,
+  besideConcurrentWrites,
+  withAClockAhead,
+  besideAnOlderMember,
+  inALinkedBucket,
+];
+
+/** Returns what is wrong, or "". The seed selects the scenario. */
+export function runTrimming(seed: number): string {
+  const scenario = TRIMMING_SCENARIOS[seed % TRIMMING_SCENARIOS.length]!;
+  try {
+    scenario(seed);
+    return "";
+  } catch (thrown) {
+    return `${scenario.name}: ${messageOf(thrown)}`;
+  }
+}
+
+export const NAMED_SCENES: Scenes = {
+  trimming: (seed) => runTrimming(seed),
+};

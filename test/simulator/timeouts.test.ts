@@ -1,9 +1,0 @@
-/** A timeout causes no more work and no longer outage (docs/decisions/failures.md#catching-up). */
-import { expect, test } from "bun:test";
-import { freshSeeds } from "../support/fresh-seeds.ts";
-import { TIMEOUT_SCENARIOS } from "./timeouts.scenes.ts";
-
-const seed = freshSeeds(1)[0]!;
-
-for (const [name, run] of Object.entries(TIMEOUT_SCENARIOS))
-  test(`${name}: seed ${seed}`, () => expect(run(seed)).toBe(""));
