@@ -127,7 +127,7 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
     "start a node with `hutch serve`, or name a running one with --url or HUTCH_URL",
   unauthenticated:
     "authenticate with --token-file FILE, or HUTCH_TOKEN; `hutch token create` makes tokens",
-  forbidden: "a token of a greater role; `hutch token list` shows which there are",
+  forbidden: "another token; `hutch token list` shows the roles, buckets and prefixes of each",
   "wrong-cluster": "ask the node by an address of its own, or give it that name with --host-names",
   "port-in-use": "stop the other program, or choose another address with --listen",
   "data-dir-unusable": "--data-dir DIR, in a folder that is there and that you may write to",
