@@ -2,6 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readResults } from "../../bench/headline/results.ts";
+import { encodeValue } from "../../src/redis/values/typed-value.ts";
 import { hutch } from "../harness/node-process.ts";
 import { anchorsOf, blocksOf, deadLinksOf, pageText, ROOT } from "../harness/pages.ts";
 
@@ -118,6 +120,41 @@ describe("every page", () => {
     const entries = pageText("docs/decisions/README.md").matchAll(/^- \[.*\]\((.*)\): /gm);
     const listed = [...entries].map(([, name]) => `docs/decisions/${name}`);
     expect(listed.sort()).toEqual(decisions.filter((page) => !page.endsWith("README.md")).sort());
+  });
+});
+
+/** The machine's speed drifts by a third, so a rate in a calculation may be this far from the last run's. */
+const DRIFT_MAX = 1.5;
+
+describe("figures", () => {
+  test.each([
+    ["reads", "get"],
+    ["writes", "put"],
+  ])("docs/scaling.md calculates the cores for %s from the README's rate", (step, name) => {
+    const { rows, cores } = readResults();
+    const rounds = rows.find((row) => row.name === name)!.hutch.figures.toSorted((a, b) => a - b);
+    const measured = rounds[rounds.length >> 1]!;
+    const line = new RegExp(
+      `^\\| ${step} \\| (\\d+) ÷ (\\d+) a second × ${cores} cores \\| (\\d+)`,
+      "m",
+    );
+    const [, wanted, rate, needed] = line
+      .exec(pageText("docs/scaling.md").replaceAll(",", ""))!
+      .map(Number);
+    expect(Math.max(rate! / measured, measured / rate!)).toBeLessThan(DRIFT_MAX);
+    expect(needed).toBe(Math.round((wanted! / rate!) * cores));
+  });
+
+  test("docs/from-redis.md: binary data in a collection takes four times its size, and six at most", () => {
+    const growthOf = (text: string): number => {
+      const list = encodeValue({ kind: "list", items: [text] });
+      const hash = encodeValue({ kind: "hash", items: new Map([["f", text]]) });
+      return Math.max(list.bytes.length, hash.bytes.length) / text.length;
+    };
+    const bytes = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte));
+    expect(pageText("docs/from-redis.md")).toContain("four times its size,** and at most six");
+    expect(growthOf(bytes.join("").repeat(16))).toBeCloseTo(4.05, 1);
+    expect(Math.max(...bytes.map((byte) => growthOf(byte.repeat(4096))))).toBeCloseTo(6, 1);
   });
 });
 
