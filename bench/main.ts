@@ -9,6 +9,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   reference: () => import("./suites/reference.ts"),
   "request-path": () => import("./suites/request-path.ts"),
   stored: () => import("./suites/stored.ts"),
+  builds: () => import("./suites/builds.ts"),
   strong: () => import("./suites/strong.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
   values: () => import("./suites/values.ts"),

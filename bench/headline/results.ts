@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { inMs, median, perSecond } from "../support/figures.ts";
 
 export const RESULTS_FILE = join(import.meta.dir, "results.json");
+/** `bench builds` writes it. */
+export const ONE_NODE_FILE = join(import.meta.dir, "one-node.json");
 const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
 
 export interface Measured {
@@ -21,7 +23,7 @@ export interface RowResult {
   readonly etcd: Measured;
 }
 
-export interface Results {
+export interface Origin {
   readonly commit: string;
   /** The code differed from that commit. */
   readonly isModified: boolean;
@@ -32,9 +34,17 @@ export interface Results {
   /** The CPU time that the machine's host gave to others during the run. */
   readonly stolenPercent: number;
   readonly bun: string;
+}
+
+export interface Results extends Origin {
   readonly etcd: string;
   readonly tookSeconds: number;
   readonly rows: readonly RowResult[];
+}
+
+export interface OneNodeResult extends Origin {
+  /** The highest rate of the default build with a p99 below 10 ms, or 0 if no rate has held. */
+  readonly rate: number;
 }
 
 export const readResults = (): Results => JSON.parse(readFileSync(RESULTS_FILE, "utf8"));

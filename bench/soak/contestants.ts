@@ -37,7 +37,7 @@ export async function prepareContestants(plan: Plan, keep?: string): Promise<Con
   const hutch = (name: string, role: Role, checkout: string): Contestant => ({
     name,
     role,
-    start: () => HutchNodes.start(plan, store, checkout),
+    start: () => HutchNodes.start(plan, store, { checkout }),
   });
   const contestants = [hutch("hutch", "own", CHECKOUT)];
   if (other !== undefined) contestants.push(hutch(`hutch ${basename(against!)}`, "other", other));

@@ -26,6 +26,9 @@ import type { Servers, SoakLoad } from "./servers.ts";
 
 const START_MS_MAX = 120_000;
 
+/** The source in a directory, or an executable. */
+export type Program = { readonly checkout: string } | { readonly executable: string };
+
 export class HutchNodes implements Servers {
   readonly processes: Processes;
   readonly directories: readonly string[];
@@ -34,10 +37,11 @@ export class HutchNodes implements Servers {
   readonly #targets: readonly Target[];
   /** Empty unless the workload has Redis commands. */
   readonly #redisPorts: readonly number[];
+  #loadCount = 0;
 
   private constructor(
     plan: Plan,
-    checkout: string,
+    program: Program,
     keyCount: number,
     directories: readonly string[],
   ) {
@@ -49,9 +53,9 @@ export class HutchNodes implements Servers {
     this.#redisPorts = plan.workload === "application" ? ports.map(() => freePort()) : [];
     this.directories = directories;
     const directory = temporaryDirectory("nodes");
-    const program = programOf(plan, checkout, directory);
+    const hutch = wordsOf(plan, program, directory);
     const commands = ports.map(({ client }, index) => [
-      ...[...program, "serve", "--data-dir", this.directories[index]!],
+      ...[...hutch, "serve", "--data-dir", this.directories[index]!],
       ...["--node-id", `n${index + 1}`, "--listen", `${HOST}:${client}`, "--peer", peers[index]!],
       ...(plan.nodeCount > 1 ? ["--seeds", peers.join()] : []),
       ...(this.#redisPorts.length > 0 ? ["--redis-port", `${this.#redisPorts[index]}`] : []),
@@ -60,10 +64,10 @@ export class HutchNodes implements Servers {
     this.processes = new Processes(directory, commands);
   }
 
-  static async start(plan: Plan, store: BuiltStore, checkout: string): Promise<HutchNodes> {
+  static async start(plan: Plan, store: BuiltStore, program: Program): Promise<HutchNodes> {
     const directories = Array.from({ length: plan.nodeCount }, () => store.copy());
     await warmPageCache(directories);
-    const nodes = new HutchNodes(plan, checkout, store.keyCount, directories);
+    const nodes = new HutchNodes(plan, program, store.keyCount, directories);
     await nodes.processes.until("hutch", () => nodes.#complaint(), START_MS_MAX);
     for (const index of directories.keys())
       expectSparseMaps(nodes.processes.pid(index), plan.mappedTerabytes);
@@ -73,21 +77,26 @@ export class HutchNodes implements Servers {
   load(rate: Rate): SoakLoad {
     if (this.#plan.workload === "application")
       return new ApplicationLoad(this.#targets, this.#redisPorts, this.#keyCount, rate);
-    return this.referenceLoad(rate);
+    return this.referenceLoad(rate, 0);
   }
 
-  referenceLoad(rate: Rate): Load {
+  /** Each load has other keys by default, because those of the last one are in the memtable and the caches. */
+  referenceLoad(rate: Rate, round: number = this.#loadCount++): Load {
     const protocol = hutchProtocol(BUCKET, VALUE_BYTES, [], VALUE_WINDOWS);
-    return new Load({ ...referenceLoad(this.#targets, this.#keyCount, rate), protocol });
+    return new Load({ ...referenceLoad(this.#targets, this.#keyCount, rate, round), protocol });
   }
 
-  async backlog(): Promise<number> {
+  backlog(): Promise<number> {
+    return this.metric('hutch_store_level_tables{level="0"}');
+  }
+
+  /** The greatest value among the nodes. */
+  async metric(name: string): Promise<number> {
     const counts = this.#targets.map(async (target) => {
       const page = await (await fetch(`${urlOf(target)}/metrics`)).text();
-      const count = /^hutch_store_level_tables\{level="0"\} (\d+)/m.exec(page)?.[1];
-      if (count === undefined)
-        throw new Error("Cannot read the tables of level 0: the metric is missing");
-      return Number(count);
+      const line = page.split("\n").find((each) => each.startsWith(`${name} `));
+      if (line === undefined) throw new Error(`Cannot read the metric "${name}": it is missing`);
+      return Number(line.slice(name.length));
     });
     return Math.max(...(await Promise.all(counts)));
   }
@@ -106,10 +115,12 @@ export class HutchNodes implements Servers {
 }
 
 /** The words that stand for `hutch`. The bench's own settings for hutch and for Bun do not reach the node. */
-function programOf(plan: Plan, checkout: string, directory: string): string[] {
+function wordsOf(plan: Plan, program: Program, directory: string): string[] {
   const hidden = Object.keys(process.env).filter(
     (name) => name.startsWith("HUTCH_") || name in RUNTIME_SETTINGS,
   );
+  const env = ["env", ...hidden.flatMap((name) => ["-u", name])];
+  if ("executable" in program) return [...env, "-u", "BUN_BE_BUN", program.executable];
   const variables: string[] = [];
   const preloads: string[] = [];
   if (plan.mappedTerabytes > 0) {
@@ -122,9 +133,9 @@ function programOf(plan: Plan, checkout: string, directory: string): string[] {
     preloads.push(join(import.meta.dir, "mark-main-heap.ts"));
   }
   return [
-    ...["env", ...hidden.flatMap((name) => ["-u", name]), ...variables],
+    ...[...env, ...variables],
     ...[process.execPath, "--config=/dev/null"],
     ...preloads.map((file) => `--preload=${file}`),
-    join(checkout, "src", "cli", "main.ts"),
+    join(program.checkout, "src", "cli", "main.ts"),
   ];
 }

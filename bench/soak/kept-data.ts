@@ -1,6 +1,8 @@
 /** Data that take long to build, and that later runs reuse. */
-import { existsSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, mkdirSync, renameSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { BuiltStore } from "../depth/built-store.ts";
+import { keyCountOf } from "../depth/records.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 
 /**
@@ -22,4 +24,14 @@ export async function keptData(
   removeDirectory(scratch);
   console.log(`Built it in ${((performance.now() - startMs) / 1000).toFixed(0)} s`);
   return path;
+}
+
+/** Returns the tables for `BuiltStore.open`. They stay in the directory `keep`, unless its name is empty. */
+export function keptTables(keep: string, checkout: string, gigabytes: number): Promise<string> {
+  const root = keep === "" ? temporaryDirectory("stored") : resolve(keep);
+  mkdirSync(root, { recursive: true });
+  const keyCount = keyCountOf(gigabytes);
+  return keptData(root, `hutch-${keyCount}-keys`, (path) =>
+    BuiltStore.write(checkout, { keyCount, isExpired: false }, path),
+  );
 }

@@ -11,9 +11,14 @@ import type { Rate } from "./plan.ts";
 /** Both numbers of requests in flight are those of `bench reference`. */
 const IN_FLIGHT = { open: 255, closed: 63 } as const;
 
-/** Every run has the same sequence of operations. */
-export function referenceLoad(targets: readonly Target[], keyCount: number, rate: Rate): StoreLoad {
-  const prng = new Prng("bench/soak");
+/** Loads of the same `round` have the same sequence of operations. */
+export function referenceLoad(
+  targets: readonly Target[],
+  keyCount: number,
+  rate: Rate,
+  round: number = 0,
+): StoreLoad {
+  const prng = new Prng(`bench/soak/${round}`);
   return {
     targets,
     workload: mixed(prng, SHARES, uniform(prng, keyCount), new KeySpace(keyCount)),

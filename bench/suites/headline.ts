@@ -6,21 +6,18 @@
  *
  * The rates share two clusters, with 1 GB on each node. The latencies need root and a C compiler.
  */
-import { availableParallelism, cpus } from "node:os";
-import { join } from "node:path";
 import { whyNoBadNetwork } from "../../test/harness/bad-network/bad-network.ts";
 import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
 import { RATE_ROWS, measureRate } from "../headline/rates.ts";
-import { RESULTS_FILE, type Results, type RowResult, lineOf } from "../headline/results.ts";
+import { record, watchRun } from "../headline/record.ts";
+import { RESULTS_FILE, type RowResult, lineOf } from "../headline/results.ts";
 import { SecureCluster } from "../headline/secure-clusters.ts";
 import { STORED } from "../headline/stored-data.ts";
 import { TAIL_ROW, measureTail } from "../headline/tail.ts";
 import { LockedFiles } from "../soak/page-cache.ts";
-import { runProgram } from "../support/cleanup.ts";
-import { CHECKOUT, HAS_ETCD } from "../support/clusters.ts";
+import { HAS_ETCD } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
 import { refuse } from "../support/options.ts";
-import { watchStolenTime } from "../support/stolen-time.ts";
 
 export const suite: Suite = {
   rows: [TAIL_ROW, ...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
@@ -37,22 +34,12 @@ async function measure(driver: Driver): Promise<void> {
     refuse("Cannot use --write with --only: the README needs all rows");
   const whyNot = LATENCY_ROWS.some(({ name }) => driver.wants(name)) && (await whyNoBadNetwork());
   if (whyNot) refuse(`Cannot make a bad network: ${whyNot}`);
-  const origin = await originOfRun();
-  const stolenPercent = watchStolenTime();
+  const origin = await watchRun(!driver.isStandard);
   const rows = await measureRows(driver);
   if (!driver.isStandard && !driver.flag("write"))
     return console.log("Nothing is written, because a run with options needs --write.");
-  const results: Results = {
-    ...origin,
-    isSmokeRun: !driver.isStandard,
-    stolenPercent: stolenPercent(),
-    tookSeconds: elapsedSeconds(),
-    rows,
-  };
-  await Bun.write(RESULTS_FILE, `${JSON.stringify(results, undefined, 2)}\n`);
-  await runProgram([process.execPath, "fmt", RESULTS_FILE]);
-  await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
-  console.log(`Wrote ${RESULTS_FILE}, and the README's table and chart.`);
+  const etcd = /\d[\d.]+/.exec(await Bun.$`etcd --version`.text())![0];
+  await record(RESULTS_FILE, { ...origin(), etcd, tookSeconds: elapsedSeconds(), rows });
 }
 
 /** The first row that fails ends the process. */
@@ -87,19 +74,4 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
   for (const row of LATENCY_ROWS)
     if (driver.wants(row.name)) await add(row.name, latencies.measure(row));
   return rows;
-}
-
-async function originOfRun(): Promise<
-  Omit<Results, "isSmokeRun" | "stolenPercent" | "tookSeconds" | "rows">
-> {
-  const git = async (...words: string[]): Promise<string> =>
-    (await Bun.$`git -C ${CHECKOUT} ${words}`.text()).trim();
-  return {
-    commit: await git("rev-parse", "--short=8", "HEAD"),
-    isModified: (await git("status", "--porcelain", "--", "src/*.ts", "bench/*.ts")) !== "",
-    cores: availableParallelism(),
-    processor: cpus()[0]!.model,
-    bun: Bun.version,
-    etcd: /\d[\d.]+/.exec(await Bun.$`etcd --version`.text())![0],
-  };
 }

@@ -9,20 +9,16 @@
  *
  * `--keep DIRECTORY` keeps the built stores there, and reuses them. The first two rows need control groups.
  */
-import { mkdirSync } from "node:fs";
-import { resolve } from "node:path";
 import { Prng } from "../../src/base/prng.ts";
 import { uniform } from "../../src/load/key-choice.ts";
 import { BuiltStore } from "../depth/built-store.ts";
 import { type ColdRound, measureRound, readerOf } from "../depth/cold-reads.ts";
 import { DepthNode } from "../depth/depth-node.ts";
 import type { Limit } from "../depth/limits.ts";
-import { keyCountOf } from "../depth/records.ts";
 import { HutchNodes } from "../soak/hutch-nodes.ts";
-import { keptData } from "../soak/kept-data.ts";
+import { keptTables } from "../soak/kept-data.ts";
 import { LockedFiles, warmPageCache } from "../soak/page-cache.ts";
 import { readOptions } from "../soak/plan.ts";
-import { temporaryDirectory } from "../support/cleanup.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
 import { inMs, median, perSecond, printTable, rangeText } from "../support/figures.ts";
@@ -52,13 +48,7 @@ export const suite: Suite = {
 
 /** The same tables for this version and for the other one, which writes them because it is usually older. */
 async function storesOf(driver: Driver, base: string, gigabytes: number): Promise<BuiltStore[]> {
-  const keep = driver.text("keep");
-  const root = keep === "" ? temporaryDirectory("stored") : resolve(keep);
-  mkdirSync(root, { recursive: true });
-  const keyCount = keyCountOf(gigabytes * driver.number("scale"));
-  const tables = await keptData(root, `hutch-${keyCount}-keys`, (path) =>
-    BuiltStore.write(base, { keyCount, isExpired: false }, path),
-  );
+  const tables = await keptTables(driver.text("keep"), base, gigabytes * driver.number("scale"));
   return Promise.all([CHECKOUT, base].map((checkout) => BuiltStore.open(checkout, tables)));
 }
 
@@ -109,7 +99,7 @@ async function reference(driver: Driver, stores: readonly BuiltStore[]): Promise
   const { plan } = readOptions(["--workload", "cluster"]);
   const clusters: HutchNodes[] = [];
   for (const store of stores)
-    clusters.push(stack.use(await HutchNodes.start(plan, store, store.checkout)));
+    clusters.push(stack.use(await HutchNodes.start(plan, store, { checkout: store.checkout })));
   stack.use(new LockedFiles(clusters.flatMap(({ directories }) => directories)));
   const rates = await compare(driver, "the reference workload", clusters, (nodes, seconds) =>
     throughputOf(nodes.processes, nodes.referenceLoad("max"), seconds),

@@ -7,8 +7,15 @@ export const P99_MS_MAX = 10;
 /** Of the reference workload. */
 export const SHARES = { read: 5 / 6, write: 1 / 6 } as const;
 export const RATE_MIN = 100;
-/** Each halves the range on a logarithmic scale. For a closed loop of 6,000 a second, the last step is 14 %. */
-const ATTEMPTS = 5;
+
+export interface Search {
+  readonly rateMin: number;
+  /** Each attempt halves the range on a logarithmic scale. */
+  readonly attemptCount: number;
+}
+
+/** For a closed loop of 6,000 a second, the last step is 14 %. */
+const WIDE_SEARCH: Search = { rateMin: RATE_MIN, attemptCount: 5 };
 
 /** Runs the reference workload at a rate. It may end as soon as `isDecided` returns true. */
 export type Attempt = (rate: number, isDecided: (tally: Tally) => boolean) => Promise<Tally>;
@@ -19,10 +26,11 @@ export async function highestRate(
   closedLoopRate: number,
   seconds: number,
   attempt: Attempt,
+  { rateMin, attemptCount }: Search = WIDE_SEARCH,
 ): Promise<Tally | undefined> {
   let held: Tally | undefined;
-  let [low, high] = [RATE_MIN, Math.max(RATE_MIN, closedLoopRate)];
-  for (let count = 0; count < ATTEMPTS; count++) {
+  let [low, high] = [rateMin, Math.max(rateMin, closedLoopRate)];
+  for (let count = 0; count < attemptCount; count++) {
     const rate = Math.round(Math.sqrt(low * high));
     const stolenPercent = watchStolenTime();
     const tally = await attempt(rate, (sofar) => hasMissed(sofar, rate * seconds));

@@ -1,0 +1,30 @@
+/** Records results with their origin, and writes the README's figures from them. */
+import { availableParallelism, cpus } from "node:os";
+import { join } from "node:path";
+import { runProgram } from "../support/cleanup.ts";
+import { CHECKOUT } from "../support/clusters.ts";
+import { watchStolenTime } from "../support/stolen-time.ts";
+import type { OneNodeResult, Origin, Results } from "./results.ts";
+
+/** Notes the commit at the start of a run. The function that it returns adds the steal time since then. */
+export async function watchRun(isSmokeRun: boolean): Promise<() => Origin> {
+  const git = async (...words: string[]): Promise<string> =>
+    (await Bun.$`git -C ${CHECKOUT} ${words}`.text()).trim();
+  const start = {
+    commit: await git("rev-parse", "--short=8", "HEAD"),
+    isModified: (await git("status", "--porcelain", "--", "src/*.ts", "bench/*.ts")) !== "",
+    isSmokeRun,
+    cores: availableParallelism(),
+    processor: cpus()[0]!.model,
+    bun: Bun.version,
+  };
+  const stolenPercent = watchStolenTime();
+  return () => ({ ...start, stolenPercent: stolenPercent() });
+}
+
+export async function record(file: string, results: Results | OneNodeResult): Promise<void> {
+  await Bun.write(file, `${JSON.stringify(results, undefined, 2)}\n`);
+  await runProgram([process.execPath, "fmt", file]);
+  await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
+  console.log(`Wrote ${file}, and the README's figures.`);
+}

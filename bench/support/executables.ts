@@ -1,0 +1,18 @@
+/** The executables that a bench measures. */
+import { join } from "node:path";
+import { runProgram, temporaryDirectory } from "./cleanup.ts";
+import { CHECKOUT } from "./clusters.ts";
+
+/** The flags of `bun run build:executable` for each build. */
+const FLAGS = { jit: [], aot: ["--aot"] } as const;
+export type BuildName = keyof typeof FLAGS;
+
+export const isBuildName = (name: string): name is BuildName => Object.hasOwn(FLAGS, name);
+
+/** Builds this checkout in another process, so that the compiler's heap does not slow the load generator. */
+export async function executableOf(name: BuildName): Promise<string> {
+  const file = join(temporaryDirectory(name), "hutch");
+  const script = join(CHECKOUT, "scripts", "builds", "build-executable.ts");
+  await runProgram([process.execPath, script, "--outfile", file, ...FLAGS[name]]);
+  return file;
+}
