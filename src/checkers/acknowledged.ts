@@ -10,6 +10,7 @@
  *
  *   a node that is down        its disk cannot be inspected, and is assumed to have everything
  *   garbage-collected data     as decided by the amnesty
+ *   fewer nodes than copies    after a reverted join, the cluster may be smaller than the number
  *
  * Three more cases lower the number for a write, but only until all its replicas have it again:
  *
@@ -86,6 +87,7 @@ function firstBroken(
   // Only the events since this time can have cost the write a copy.
   let sinceMs = write.startMs;
   let isPassedOver = false;
+  let fewestNodes = Infinity;
   for (const look of options.looks) {
     if (look.atMs < write.startMs) continue;
     isPassedOver ||= look.movesBesideAbsent?.(write) === true;
@@ -96,7 +98,8 @@ function firstBroken(
       isPassedOver = false;
     }
     const count = holders.length + look.downCount;
-    if (count >= write.ok) continue;
+    fewestNodes = Math.min(fewestNodes, look.known.size + look.downCount);
+    if (count >= Math.min(write.ok, fewestNodes)) continue;
     const period = { fromMs: sinceMs, untilMs: look.atMs };
     const counted = isPassedOver ? majorityOf(write) : countedOf(write, period, options);
     if (count >= counted - lostCountOf(write, place, period, options)) continue;

@@ -15,7 +15,7 @@ import type { Troubles } from "./troubles.ts";
 const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe", "revert"];
 /** The changes that begin a move, and then interfere with it. */
 const INTERFERING: readonly ChangeKind[] = ["revert", "pass over", "lose disk"];
-/** The default replication factor. No node leaves if fewer would remain. */
+/** The default replication factor. No node leaves if fewer would remain, and a smaller cluster loses no disk. */
 const N = 3;
 /** No node joins a cluster of this size. A plan with outages limits its joins itself. */
 const NODES_MAX = 6;
@@ -162,12 +162,13 @@ export class Changes {
     if (kind === "fence" && others.length > 0) return false;
     if (["leave", "remove", "fence"].includes(kind) && !this.#hasSpareNode) return false;
     if (!LOSING_CHANGES.includes(kind)) return true;
+    if (this.#cluster.present.length < N) return false;
     return this.#troubles.held.size === 0 && this.leaving.size === 0 && this.#isCalm();
   }
 
   #mayBeginOutage({ mustComplete }: Outage): boolean {
     const cluster = this.#cluster;
-    if (this.#troubles.held.size > 0 || !this.#isCalm()) return false;
+    if (cluster.present.length < 2 || this.#troubles.held.size > 0 || !this.#isCalm()) return false;
     // A member that is still catching up is a second missing replica, for which the change has to wait.
     const hasAbsences = (i: number): boolean => cluster.clusterOf(i).view.state.absences.size > 0;
     return !mustComplete || !cluster.present.some(hasAbsences);

@@ -41,6 +41,11 @@ describe("what acknowledgements are worth", () => {
     expect(messages([look(300, OLDER, OLDER, OLDER)])).toEqual([`S1 ${KEY}: at 300 nobody had it`]);
   });
 
+  test("a cluster that has become smaller than the count keeps the write on all its nodes", () => {
+    expect(messages([look(300, KNOWS, KNOWS), look(400, KNOWS, KNOWS, NOTHING_SEEN)])).toEqual([]);
+    expect(messages([look(300, KNOWS, OLDER)])).toEqual([`S1 ${KEY}: at 300 n1 had it`]);
+  });
+
   test("before the answer nobody has promised anything", () => {
     expect(messages([look(19, KNOWS, OLDER, OLDER)])).toEqual([]);
     expect(messages([look(20, KNOWS, OLDER, OLDER)])).toHaveLength(1);

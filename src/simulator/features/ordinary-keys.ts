@@ -3,7 +3,7 @@ import { type HeldHints, type Waited, checkHintBytes } from "../../checkers/calm
 import { History } from "../../checkers/history.ts";
 import { ClientRun } from "../clients.ts";
 import { DisksWatch, spaced } from "../disks-watch.ts";
-import type { PlannedBucket } from "../plan.ts";
+import type { PlannedBucket, PlannedClient } from "../plan.ts";
 import { readAll } from "../run-parts.ts";
 import { Scanning } from "../scanning.ts";
 import { judgeHistory } from "./judge-history.ts";
@@ -84,7 +84,8 @@ export class OrdinaryKeys implements WorkloadRun {
       wasDisturbed: (node: number, sinceMs: number): boolean =>
         troubles.wasDisturbed(node, sinceMs),
     };
-    return Promise.all(plan.clients.map((own) => new ClientRun({ ...common, plan: own }).run()));
+    const clients = plan.clients.map((own) => withLevelsFor(plan.nodes, own));
+    return Promise.all(clients.map((own) => new ClientRun({ ...common, plan: own }).run()));
   }
 
   async #watchHints(): Promise<void> {
@@ -101,4 +102,14 @@ export class OrdinaryKeys implements WorkloadRun {
       this.findings.violations.push(...checkHintBytes(cluster.names[index]!, targets, bytesMax));
     }
   }
+}
+
+/** A key has at most one replica on each node, and a node rejects a level that asks for more. */
+function withLevelsFor(nodes: number, client: PlannedClient): PlannedClient {
+  const lowered = (count: string): string => `${Math.min(Number(count), nodes)}`;
+  const steps = client.steps.map((step) => ({
+    ...step,
+    level: step.level.replace(/\d+/g, lowered),
+  }));
+  return { ...client, steps };
 }

@@ -72,6 +72,21 @@ test("a move is reverted, passes over a member, and loses a disk", () => {
   expect(kinds.map((kind) => faults[kind])).toEqual([1, 1, 1]);
 });
 
+test.each([1, 2])(
+  "a cluster of %d is asked only for the replicas that it has, and loses no disk",
+  (nodes) => {
+    const options = {
+      features: ["keys"],
+      changes: ["wipe"],
+      faults: [],
+      durationMs: 2500,
+    } as const;
+    const { story, faults, plan } = runPlan(drawComposedPlan(1, { ...options, nodes }));
+    expect(plan.clients[0].steps.some(({ level }) => level.endsWith("=3"))).toBe(true);
+    expect([story, faults]).toEqual(["", {}]);
+  },
+);
+
 test.each(freshSeeds(sliced(12, 1)))("every invariant holds for the workloads of seed %d", (seed) =>
   expect(runPlan(drawComposedPlan(seed)).story).toBe(""),
 );
