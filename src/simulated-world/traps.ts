@@ -9,8 +9,12 @@
  * A trap stands in front of the real function and lets everything but calls through, so `instanceof` and the like go on
  * working. `new Date(ms)` is arithmetic and stays.
  *
+ * A program that is compiled ahead of time has read-only built-in objects, and so no traps. Its runs are compared with
+ * those of the source instead (docs/testing.md#the-two-builds).
+ *
  * Invariant: after `restore` each place holds what it held before, also where traps were installed twice.
  */
+import { BUILD } from "../base/build.ts";
 import { ALL, type Members, TRAPPED } from "./trapped-globals.ts";
 
 export class NondeterminismError extends Error {
@@ -33,7 +37,7 @@ const world = globalThis as unknown as Holder;
 for (const name of ["ReadStream", "WriteStream", "FileReadStream", "FileWriteStream", "Utf8Stream"])
   holderAt(`node:fs.${name}`);
 /** Computed once, because the runtime's globals do not change. */
-const SITES: readonly Site[] = [...TRAPPED.flatMap(sitesAt), dateSite()];
+const SITES: readonly Site[] = BUILD === "aot" ? [] : [...TRAPPED.flatMap(sitesAt), dateSite()];
 
 /** Names of everything that is trapped, for tests. */
 export const trappedNames = (): readonly string[] =>

@@ -35,6 +35,8 @@ export interface BunLoggerOptions {
   readonly format?: "auto" | "human" | "json";
   /** Default: on a terminal, unless the environment has `NO_COLOR`. */
   readonly colors?: boolean;
+  /** Added to the first line that is written. */
+  readonly firstFields?: LogFields;
   /** Takes whole lines with their line end. Default: stderr. */
   readonly write?: (line: string) => void;
 }
@@ -56,9 +58,18 @@ export function writeToStandardError(line: string): void {
 export function createBunLogger(options: BunLoggerOptions = {}): Logger {
   const write = options.write ?? writeToStandardError;
   const format = formatterOf(options);
+  let { firstFields } = options;
+  const out = (record: LogRecord): void => {
+    const added = firstFields && {
+      ...record,
+      properties: { ...record.properties, ...firstFields },
+    };
+    firstFields = undefined;
+    write(`${format(added ?? record)}\n`);
+  };
   configureSync({
     reset: true,
-    sinks: { out: (record: LogRecord) => write(`${format(record)}\n`) },
+    sinks: { out },
     loggers: [
       { category: CATEGORY, sinks: ["out"], lowestLevel: LEVELS[options.level ?? "info"] },
       { category: ["logtape", "meta"], sinks: ["out"], lowestLevel: "error" },

@@ -3,6 +3,7 @@
  * itself: the process becomes the same program once more (`execve`), with the same process id,
  * files and parent, some 20 ms later. The user's own values are kept (docs/decisions/load.md#compiler-settings).
  */
+import { BUILD, type Build } from "../../base/build.ts";
 import { messageOf } from "../../base/errors.ts";
 import { isExecutable } from "../../bun/own-files.ts";
 import { note } from "../console/terminal.ts";
@@ -15,7 +16,7 @@ type Settings = Readonly<Record<string, string>>;
  */
 const TRIED_VERSIONS: readonly string[] = ["1.4.5", "1.5.0"];
 
-const SETTINGS: Settings = {
+const FOR_MEMORY: Settings = {
   // Freed memory goes back to the system after ten seconds, not at once to be fetched again for the next request.
   MIMALLOC_PURGE_DELAY: "10000",
   // So do the free parts of pages that are in use.
@@ -26,6 +27,9 @@ const SETTINGS: Settings = {
   BUN_JSC_percentCPUPerMBForFullTimer: "0",
   // A thread that prepares memory ahead takes 8 % of two cores.
   BUN_JSC_useWarmUpMarkedBlocks: "false",
+};
+
+const FOR_THE_JIT: Settings = {
   // The two cheap tiers of the compilers begin sooner, because a node under load leaves the interpreter anyway.
   BUN_JSC_thresholdForJITAfterWarmUp: "100",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
@@ -33,8 +37,9 @@ const SETTINGS: Settings = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "400000",
 };
 
-export function runtimeSettingsOf(bunVersion: string): Settings {
-  return TRIED_VERSIONS.includes(bunVersion) ? SETTINGS : {};
+export function runtimeSettingsOf(bunVersion: string, build: Build = BUILD): Settings {
+  if (!TRIED_VERSIONS.includes(bunVersion)) return {};
+  return build === "aot" ? FOR_MEMORY : { ...FOR_MEMORY, ...FOR_THE_JIT };
 }
 
 export const RUNTIME_SETTINGS: Settings = runtimeSettingsOf(Bun.version);

@@ -8,6 +8,7 @@
  *   4. end the Redis connections; not ready, no new work, let what is inside end, stop listening, close the store
  */
 
+import { BUILD } from "../../base/build.ts";
 import { type HutchError, messageOf } from "../../base/errors.ts";
 import { createBunLogger } from "../../bun/logger/logger.ts";
 import { OtlpTracer } from "../../bun/tracer/otlp-tracer.ts";
@@ -43,7 +44,7 @@ export async function serve(options: Options): Promise<void> {
   const isQuiet = isWelcome && origins.logLevel === "default";
   const config: Config = isQuiet ? { ...wanted, logLevel: "warn" } : wanted;
   warnings.forEach(note);
-  const logger = createBunLogger({ level: config.logLevel, format: config.logFormat });
+  const logger = loggerOf(config);
   const security = new ClientSecurity(config, logger);
   const tracer = tracerOf(config, logger);
   const ending = new Ending();
@@ -136,6 +137,10 @@ async function openNode(
     await peers.transport.close();
     throw error;
   }
+}
+
+function loggerOf({ logLevel: level, logFormat: format }: Config): Logger {
+  return createBunLogger({ level, format, firstFields: { build: BUILD } });
 }
 
 /** The longest time for which an unresponsive trace collector may delay shutdown. */
