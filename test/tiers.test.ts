@@ -2,22 +2,65 @@
 import { expect, test } from "bun:test";
 import { nightlySteps, skippedTestsIn, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
-import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
+import { batchesOf, isCompiled, RUN_ALONE } from "../scripts/test-run/batches.ts";
+import { buildOf, ON_THE_JIT } from "../scripts/test-run/builds.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
-import { isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
+import { BUDGET_SECONDS, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
+import { readTimings } from "../scripts/test-run/timings.ts";
 import { pageText, ROOT } from "./harness/pages.ts";
 import { EXCUSES, skipPolicy } from "./harness/excuses.ts";
 
 const files = testFiles(ROOT);
+const recorded = readTimings();
 
 test("every test file is in exactly one tier of scripts/test-run/tiers.ts", () => {
   expect(files.length).toBeGreaterThan(500);
-  expect(files.filter((file) => tierOf(file) === undefined)).toEqual([]);
-  expect(tierOf("test/new-folder/new.test.ts")).toBeUndefined();
+  expect(files.filter((file) => tierOf(file, recorded) === undefined)).toEqual([]);
+  expect(tierOf("test/new-folder/new.test.ts", recorded)).toBeUndefined();
+});
+
+test("every test file has a recorded time; `bun run test --measure FILE` adds one", () => {
+  expect(files.filter((file) => !recorded.has(file))).toEqual([]);
+});
+
+test.each(["core", "system"])("the recorded times of the %s tier are within its budget", (tier) => {
+  const own = files.filter((file) => tierOf(file, recorded) === tier);
+  const seconds = own.reduce((sum, file) => sum + (recorded.get(file)?.seconds ?? 0), 0);
+  expect(seconds).toBeLessThanOrEqual(BUDGET_SECONDS[tier]);
+});
+
+test("a slow test of a module moves to the system tier, and a listed file stays", () => {
+  const tierAt = (file, seconds) => tierOf(file, new Map([[file, { seconds }]]));
+  expect([1, 9].map((seconds) => tierAt("test/ring/a.test.ts", seconds))).toEqual([
+    "core",
+    "system",
+  ]);
+  expect([tierAt("test/tidy.test.ts", 9), tierAt("test/e2e/a.test.ts", 0)]).toEqual([
+    "core",
+    "system",
+  ]);
+});
+
+test("system tests get the compiled build, unless they are listed or a variable decides", () => {
+  const [plain, listed] = ["test/e2e/rest/a.test.ts", "test/released/rolling.test.ts"];
+  expect([buildOf(plain, "system"), buildOf(listed, "system"), buildOf(plain, "core")]).toEqual([
+    "aot",
+    "jit",
+    "jit",
+  ]);
+  expect([buildOf(plain, "system", "jit"), buildOf(listed, "system", "aot")]).toEqual([
+    "jit",
+    "aot",
+  ]);
+  expect(() => buildOf(plain, "system", "fast")).toThrow("want jit or aot");
+  expect(batchesOf([plain, listed], new Map(), (file) => buildOf(file, "system"))).toMatchObject([
+    { files: [plain], build: "aot" },
+    { files: [listed], build: "jit" },
+  ]);
 });
 
 test("every entry of a tier names a test file", () => {
-  const entries = Object.values(TIERS).flat();
+  const entries = [...Object.values(TIERS).flat(), ...ON_THE_JIT];
   expect(entries.filter((entry) => !files.some((file) => isEntryOf(entry, file)))).toEqual([]);
 });
 
@@ -42,14 +85,18 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
   ]);
 });
 
-test("simulations share no batch with other files, and count with their CPU time", () => {
-  const simulation = "test/simulator/a";
-  expect(
-    batchesOf(["a", simulation, "z"], new Map([[simulation, { seconds: 90, cpuSeconds: 5 }]])),
-  ).toEqual([
-    { files: [simulation], seconds: 5, isWaiting: false },
-    { files: ["a", "z"], seconds: 2, isWaiting: false },
+test("simulations share one batch of their own, which is compiled if it is long", () => {
+  const simulations = ["test/simulator/a", "test/simulator/b"];
+  const batchesAt = (seconds, build) => {
+    const timings = new Map(simulations.map((file) => [file, { seconds, cpuSeconds: 1 }]));
+    return batchesOf(["a", ...simulations, "z"], timings, () => build);
+  };
+  expect(batchesAt(90, "aot")).toEqual([
+    { files: simulations, seconds: 180, isWaiting: false, build: "aot" },
+    { files: ["a", "z"], seconds: 2, isWaiting: false, build: "aot" },
   ]);
+  const cases = [batchesAt(90, "aot"), batchesAt(90, "jit"), batchesAt(5, "aot")];
+  expect(cases.map(([first]) => isCompiled(first))).toEqual([true, false, false]);
 });
 
 test("a file that runs alone exists, and has the last batch for itself", () => {

@@ -1,17 +1,20 @@
 /**
  * `bun run sim:long`: fresh seeds for an hour, in two processes. Half of the time is divided among all scenes
- * (`test/planted/scenes.ts`), each of which finishes at least one seed. The other half goes to `hutch sim`, which gets
- * all further options.
+ * (`test/planted/scenes.ts`), each of which finishes at least one seed. The other half goes to `hutch sim`, which is
+ * compiled ahead of time for it, and gets all further options.
  *
  *   bun run sim:long --for 8h --keep-going --shrink
  */
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { parseDurationMs } from "../../src/base/text/spellings.ts";
 import { hunt } from "../../test/planted/hunt.ts";
 import { loadScenes } from "../../test/planted/scenes.ts";
+import { buildExecutable } from "../builds/build-executable.ts";
 import { inParallel } from "../in-parallel.ts";
 
 const SEEDS_END = 2 ** 30;
+const COMPILED = join(import.meta.dir, "..", "..", "build", "sim", "hutch");
 
 const given = process.argv.slice(2);
 const { values } = parseArgs({
@@ -55,7 +58,9 @@ if (isOver()) process.exit(1);
 
 // The last of two equal options counts.
 const options = [...given, "--for", `${Math.ceil(totalMs / 2000)}s`, "--jobs", `${jobs}`];
-const sim = Bun.spawn([process.execPath, "run", "--silent", "hutch", "sim", ...options], {
+await buildExecutable({ outfile: COMPILED, isAot: true });
+const sim = Bun.spawn([COMPILED, "sim", ...options], {
+  env: { ...process.env, BUN_BE_BUN: undefined, _HUTCH: "./hutch" },
   stdio: ["inherit", "inherit", "inherit"],
 });
 process.exit((await sim.exited) || Number(isBroken));

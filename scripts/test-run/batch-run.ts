@@ -6,14 +6,17 @@
  */
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isSimulated } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 
 /** The limit of a test that names no other. A busy machine is no failure. */
 const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
+/** The same for a batch that gets only the time which the others leave idle. */
+const BACKGROUND_MS_MAX = 75 * 60_000;
 
-/** A line of `meter.ts`. `file` is the one that begins, or "" at the end. */
+/** A line of `meter.ts`. `file` is the one whose test has ended, or "" at the start. */
 export interface Reading extends Timing {
   readonly file: string;
 }
@@ -36,16 +39,19 @@ export interface BatchOptions {
   readonly isMeasured: boolean;
   /** The process has the lowest priority, and each test may take the time of the whole batch. */
   readonly isBackground: boolean;
+  /** The files and all that they import are compiled ahead of time. */
+  readonly isCompiled: boolean;
 }
 
 export async function runBatch(files: readonly string[], options: BatchOptions): Promise<Results> {
-  const { directory, scratch, environment, isMeasured, isBackground } = options;
-  const timeoutMs = isBackground ? BATCH_MS_MAX : TEST_MS_MAX;
+  const { directory, scratch, environment, isMeasured, isBackground, isCompiled } = options;
+  const timeoutMs = isBackground ? BACKGROUND_MS_MAX : TEST_MS_MAX;
   const [report, log, meter] = [`${scratch}.xml`, `${scratch}.log`, `${scratch}.meter`];
   const command = [
     ...(isBackground ? ["nice", "-n", "19"] : []),
     ...[process.execPath, "test", `--timeout=${timeoutMs}`, "--only-failures"],
     ...["--reporter=junit", "--reporter-junit-suites=flat", `--reporter-outfile=${report}`],
+    ...(isCompiled ? ["--aot", "--define", "IS_AOT:true"] : []),
     ...(isMeasured ? ["--preload", join(import.meta.dir, "meter.ts")] : []),
     // Without the dot a path is a name filter, which could match other files.
     ...files.map((file) => `./${file}`),
@@ -61,7 +67,7 @@ export async function runBatch(files: readonly string[], options: BatchOptions):
       TEST_TIMEOUT_MS: `${timeoutMs}`,
     },
     stdio: ["ignore", descriptor, descriptor],
-    timeout: BATCH_MS_MAX,
+    timeout: isBackground ? BACKGROUND_MS_MAX : BATCH_MS_MAX,
     killSignal: "SIGKILL",
   });
   closeSync(descriptor);
@@ -115,9 +121,15 @@ function timingsIn(text: string): Results["timings"] {
     .split("\n")
     .filter(Boolean)
     .map((line) => JSON.parse(line));
-  return readings.slice(1).map((end, index) => {
-    const { file, seconds, cpuSeconds } = readings[index]!;
-    return [file, { seconds: end.seconds - seconds, cpuSeconds: end.cpuSeconds - cpuSeconds }];
+  const lastOnes = readings.filter(({ file }, index) => file !== readings[index + 1]?.file);
+  return lastOnes.slice(1).map(({ file, seconds, cpuSeconds }, index) => {
+    const before = lastOnes[index]!;
+    // A simulation waits for nothing but a core.
+    const cpu = cpuSeconds - before.cpuSeconds;
+    return [
+      file,
+      { seconds: isSimulated([file]) ? cpu : seconds - before.seconds, cpuSeconds: cpu },
+    ];
   });
 }
 

@@ -5,10 +5,12 @@
  * Invariant: the batches follow from the files and the committed timings alone. A file therefore has the
  * same predecessors in its process on every machine and in every run.
  */
+import type { Build } from "../../src/base/build.ts";
 import { type Timings, UNMEASURED } from "./timings.ts";
 
 /** Longer batches share more, and leave a core idle for longer at the end of a run. */
 const BATCH_SECONDS_MAX = 40;
+const COMPILED_SECONDS_MIN = 120;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
@@ -31,6 +33,8 @@ export interface Batch {
   readonly isWaiting: boolean;
   /** It has one file, which runs when everything else has ended. */
   readonly isAlone?: true;
+  /** The executable that its tests start. Simulations start none, and are themselves compiled or not. */
+  readonly build?: Build;
 }
 
 /** Such files run in virtual time, so they give the same result with any share of a core. */
@@ -39,7 +43,11 @@ export function isSimulated(files: readonly string[]): boolean {
 }
 
 /** Returns the batches, the longest first, and then those that run alone. */
-export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
+export function batchesOf(
+  files: readonly string[],
+  timings: Timings,
+  buildOf?: (file: string) => Build,
+): Batch[] {
   const singles = files.toSorted().map((file): Batch => {
     const { seconds, cpuSeconds } = timings.get(file) ?? UNMEASURED;
     const isMostlyIdle =
@@ -48,15 +56,16 @@ export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
       !file.startsWith(BROWSER_TESTS);
     return {
       files: [file],
-      // A simulation may have been measured at a low priority.
-      seconds: isSimulated([file]) ? cpuSeconds : seconds,
+      seconds,
       isWaiting: isMostlyIdle && !isSimulated([file]),
       ...(RUN_ALONE.includes(file) && { isAlone: true }),
+      ...(buildOf !== undefined && { build: buildOf(file) }),
     };
   });
   const shared = singles.filter(({ isAlone }) => !isAlone);
-  const groups = Map.groupBy(shared, (batch) =>
-    isSimulated(batch.files) ? "simulated" : batch.isWaiting,
+  const groups = Map.groupBy(
+    shared,
+    ({ files: own, isWaiting, build }) => `${isSimulated(own)} ${isWaiting} ${build}`,
   );
   return [
     ...[...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds),
@@ -64,12 +73,18 @@ export function batchesOf(files: readonly string[], timings: Timings): Batch[] {
   ];
 }
 
-/** Merges neighbours, which mostly test the same code. */
+/** Compiling takes over a minute, which only many simulations repay. */
+export function isCompiled({ files, seconds, build }: Batch): boolean {
+  return isSimulated(files) && build === "aot" && seconds >= COMPILED_SECONDS_MIN;
+}
+
+/** Merges neighbours, which mostly test the same code. Simulations share one compilation, or one warm-up of the JIT. */
 function merged(singles: readonly Batch[]): Batch[] {
   const batches: Batch[] = [];
   for (const next of singles) {
     const last = batches.at(-1);
-    if (last === undefined || last.seconds + next.seconds > BATCH_SECONDS_MAX) batches.push(next);
+    const secondsMax = isSimulated(next.files) ? Infinity : BATCH_SECONDS_MAX;
+    if (last === undefined || last.seconds + next.seconds > secondsMax) batches.push(next);
     else {
       const files = [...last.files, ...next.files];
       batches[batches.length - 1] = { ...last, files, seconds: last.seconds + next.seconds };

@@ -1,8 +1,8 @@
 /**
- * Preloaded by `--measure`: appends a `Reading` to the file `TEST_METER` before each test file is
- * loaded, and one after the last. The difference of two readings is the cost of a file with its hooks.
+ * Preloaded by `--measure`: appends a `Reading` to the file `TEST_METER` at the start, and after each test. The
+ * difference between the last readings of two files is the cost of the second one, with its loading and its hooks.
  */
-import { afterAll } from "bun:test";
+import { afterEach } from "bun:test";
 import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import type { Reading } from "./batch-run.ts";
@@ -19,12 +19,5 @@ function record(file: string): void {
   appendFileSync(process.env["TEST_METER"]!, `${JSON.stringify(reading)}\n`);
 }
 
-Bun.plugin({
-  name: "meter",
-  setup: (build) =>
-    void build.onLoad({ filter: /\.test\.tsx?$/ }, ({ path }) => {
-      record(relative(process.cwd(), path));
-      return { contents: readFileSync(path, "utf8"), loader: path.endsWith("x") ? "tsx" : "ts" };
-    }),
-});
-afterAll(() => record(""));
+record("");
+afterEach(() => record(relative(process.cwd(), Bun.main)));

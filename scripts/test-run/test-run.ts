@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Results, runBatch } from "./batch-run.ts";
-import { type Batch, isSimulated } from "./batches.ts";
+import { type Batch, isCompiled, isSimulated } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.ts";
 
@@ -33,9 +33,13 @@ export interface TestRun {
   readonly isMeasured: boolean;
   /** A skip that this does not accept counts as a failure. */
   readonly skips: SkipPolicy;
-  /** Builds what the tests share into `folder`, and returns the variables that tell them of it. */
-  readonly prepare?: (folder: string) => Promise<Readonly<Record<string, string>>>;
+  /** Builds what the tests share into `folder`, and returns the variables that tell a batch of it. */
+  readonly prepare?: (folder: string) => Promise<VariablesOf>;
+  /** Printed before the closing line. */
+  readonly remark?: string;
 }
+
+export type VariablesOf = (batch: Batch) => Readonly<Record<string, string>>;
 
 export interface Outcome {
   readonly exitCode: number;
@@ -56,7 +60,7 @@ export async function runTests(run: TestRun): Promise<Outcome> {
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
-  return progress.close();
+  return progress.close(run.remark);
 }
 
 async function runChecks({ directory, hasChecks }: TestRun, progress: Progress): Promise<void> {
@@ -82,37 +86,44 @@ async function runBatches(
   const fail = (failure: string, output = ""): void =>
     progress.add("tests", { ...NOTHING, failed: [failure], output });
   if (batches.length === 0) return fail("no test file was selected");
-  let shared: Readonly<Record<string, string>> | undefined;
+  let variablesOf: VariablesOf | undefined;
   try {
-    shared = await run.prepare?.(folder);
+    variablesOf = await run.prepare?.(folder);
   } catch (thrown) {
     return fail("the build of the program that the tests start", Bun.inspect(thrown));
   }
-  const waiting = batches.filter(({ isWaiting, isAlone }) => isWaiting && !isAlone);
-  const computing = batches.filter(({ isWaiting, isAlone }) => !isWaiting && !isAlone);
+  const {
+    alone = [],
+    simulations = [],
+    waiting = [],
+    computing = [],
+  } = Object.groupBy(batches, kindOf);
   const lanes = laneCount(availableParallelism()) + 1;
   const runLane = async (lane: number, next: () => Batch | undefined): Promise<void> => {
-    const environment = { ...shared, TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
     for (let batch = next(); batch !== undefined; batch = next()) {
+      const environment = { ...variablesOf?.(batch), TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
-      const isBackground = lane === 0 && isSimulated(batch.files);
+      const isBackground = isSimulated(batch.files);
       const options = { directory, scratch, environment, isMeasured, isBackground };
-      const results = await runBatch(batch.files, options);
+      const results = await runBatch(batch.files, { ...options, isCompiled: isCompiled(batch) });
       progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
-  };
-  // The last one stays for a computing lane, because it could starve until all others have ended.
-  const shortestSimulation = (): Batch | undefined => {
-    const simulations = computing.filter(({ files }) => isSimulated(files));
-    if (simulations.length < 2) return undefined;
-    return computing.splice(computing.indexOf(simulations.at(-1)!), 1)[0];
   };
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
     runLane(lane, () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift()),
   );
-  await Promise.all([checks, ...sideBySide, runLane(0, shortestSimulation)]);
-  const alone = batches.filter(({ isAlone }) => isAlone);
+  await Promise.all([checks, ...sideBySide, runLane(0, () => simulations.shift())]);
   await runLane(0, () => alone.shift());
+}
+
+function kindOf({
+  files,
+  isAlone,
+  isWaiting,
+}: Batch): "alone" | "simulations" | "waiting" | "computing" {
+  if (isAlone) return "alone";
+  if (isSimulated(files)) return "simulations";
+  return isWaiting ? "waiting" : "computing";
 }
 
 function judged(results: Results, policy: SkipPolicy): Results {
@@ -156,7 +167,7 @@ class Progress {
     console.log(`${place}  ${isOk ? "ok    " : "FAILED"}  ${name}`);
   }
 
-  close(): Outcome {
+  close(remark?: string): Outcome {
     const passed = this.#results.reduce((sum, results) => sum + results.passed, 0);
     const skipped = this.#results.flatMap((results) => results.skipped).sort();
     const failed = this.#results.flatMap((results) => results.failed).sort();
@@ -170,6 +181,7 @@ class Progress {
       if (names.length > 0)
         console.log(`\n${heading}:\n${names.map((name) => `  ${name}`).join("\n")}`);
     console.log(`\nThe run took ${this.#elapsed()}.`);
+    if (remark !== undefined) console.log(remark);
     console.log(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
     const timings = new Map(this.#results.flatMap((results) => results.timings));
     return { exitCode: failed.length === 0 ? 0 : 1, timings };

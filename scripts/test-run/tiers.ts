@@ -8,20 +8,29 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Timings, UNMEASURED } from "./timings.ts";
 
 export type Tier = "core" | "system";
 
-/** Folders and files below `test`, without their suffix. The longest entry that matches a file gives its tier. */
-export const TIERS: Readonly<Record<Tier, readonly string[]>> = {
+/** A test of a module that takes longer is left to the system tier. */
+const CORE_SECONDS_MAX = 2;
+
+/** For the recorded times of a tier's files together: their sum when it was set, and a tenth. */
+export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 400, system: 5000 };
+
+/** Folders and files below `test`, without their suffix. The longest entry that matches a file decides. */
+export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
   core: [
+    // The rules of the source, the stored data of the releases, and the text of the pages.
+    ...["tidy", "tiers", "released/data", "released/kinds"],
+    ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
+    ...["e2e/cluster/cluster-demonstration", "e2e/commands/sim-seeds"],
+  ],
+  byTime: [
     ...["adapters/", "attacks/", "base/", "bun/", "causality/", "checkers/", "cli/", "client/"],
     ...["cluster/", "config/", "contract/", "fuzz/", "gossip/", "http/", "kernels/", "large/"],
     ...["merkle/", "ports/", "quorum/", "records/", "redis/", "ring/", "simulated-world/"],
-    ...["storage/", "strong/", "tidy", "tiers", "ui/"],
-    // Saved plans, the stored data of the releases, the text of the pages, and one real cluster.
-    ...["planted/plans", "simulator/runs/plans", "released/data", "released/kinds"],
-    ...["docs/contributing", "docs/page-words", "docs/pages", "docs/reference"],
-    "e2e/cluster/cluster-demonstration",
+    ...["storage/", "strong/", "ui/"],
   ],
   system: [
     ...["backup/", "bench/", "docs/", "e2e/", "nemesis/", "ops/", "planted/", "released/"],
@@ -44,14 +53,14 @@ export function isEntryOf(entry: string, file: string): boolean {
   return entry.endsWith("/") ? name.startsWith(entry) : name === entry;
 }
 
-export function tierOf(file: string): Tier | undefined {
-  const lengthIn = (tier: Tier): number =>
-    Math.max(
-      0,
-      ...TIERS[tier].filter((entry) => isEntryOf(entry, file)).map(({ length }) => length),
-    );
-  const [core, system] = [lengthIn("core"), lengthIn("system")];
-  return core === system ? undefined : core > system ? "core" : "system";
+export function tierOf(file: string, timings: Timings): Tier | undefined {
+  const lengthIn = (entries: readonly string[]): number =>
+    Math.max(0, ...entries.filter((entry) => isEntryOf(entry, file)).map(({ length }) => length));
+  const longest = Math.max(...Object.values(TIERS).map(lengthIn));
+  if (longest === 0) return undefined;
+  if (longest === lengthIn(TIERS.core)) return "core";
+  if (longest === lengthIn(TIERS.system)) return "system";
+  return (timings.get(file) ?? UNMEASURED).seconds <= CORE_SECONDS_MAX ? "core" : "system";
 }
 
 /** Does the file run more, or with other seeds, in the nightly tier? */

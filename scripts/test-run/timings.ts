@@ -1,10 +1,11 @@
 /**
  * How long each test file takes, as `bun run test:all --measure` has recorded it in `timings.json`.
  *
- * The table only decides how files are grouped and ordered, and which ones `bun run quick` takes. A
- * file that it lacks runs all the same.
+ * The table decides how files are grouped and ordered, and the tier of a module's tests. A file that it
+ * lacks still runs, but `test/tiers.test.ts` fails for it.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 export interface Timing {
   readonly seconds: number;
@@ -17,16 +18,17 @@ export type Timings = ReadonlyMap<string, Timing>;
 /** The assumption for a file that has not been measured. */
 export const UNMEASURED: Timing = { seconds: 1, cpuSeconds: 1 };
 
-export function readTimings(path: string): Timings {
-  if (!existsSync(path)) return new Map();
-  const rows: Record<string, [number, number]> = JSON.parse(readFileSync(path, "utf8"));
+const PATH = join(import.meta.dir, "timings.json");
+
+export function readTimings(): Timings {
+  const rows: Record<string, [number, number]> = JSON.parse(readFileSync(PATH, "utf8"));
   return new Map(
     Object.entries(rows).map(([file, [seconds, cpuSeconds]]) => [file, { seconds, cpuSeconds }]),
   );
 }
 
 /** Writes one line for each file, so that the table can be sorted and compared. */
-export function writeTimings(path: string, timings: Timings): void {
+export function writeTimings(timings: Timings): void {
   const tenths = (seconds: number): number => Math.round(seconds * 10) / 10;
   const rows = [...timings]
     .map(
@@ -34,5 +36,5 @@ export function writeTimings(path: string, timings: Timings): void {
         `  "${file}": [${tenths(seconds)}, ${tenths(cpuSeconds)}]`,
     )
     .sort();
-  writeFileSync(path, `{\n${rows.join(",\n")}\n}\n`);
+  writeFileSync(PATH, `{\n${rows.join(",\n")}\n}\n`);
 }

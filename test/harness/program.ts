@@ -1,6 +1,6 @@
 /**
- * The program that tests start as a process. `bun run test` makes the executable of it once, because a node starts in half the time then, a command in
- * a fraction, and thousands of them start; without that it is the source. It ends with the process that started it.
+ * The program that tests and drills start as a process: the executable that `TESTED_PROGRAM` names, or else the source.
+ * The runner sets that variable (`scripts/test-run/builds.ts`). The program ends with the process that started it.
  */
 import { join } from "node:path";
 

@@ -1,6 +1,6 @@
 /** The program as one file: in an empty directory, with nothing on its path and nobody's home, it does what the checkout does. */
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import manifest from "../../../package.json" with { type: "json" };
@@ -8,19 +8,16 @@ import { buildExecutable } from "../../../scripts/builds/build-executable.ts";
 import { licenceTexts } from "../../../scripts/builds/licences.ts";
 import { type NodeLine } from "../../harness/cluster-eyes.ts";
 import { freePort } from "../../harness/free-port.ts";
+import { executableOf } from "../../support/executables.ts";
 
 /** Whole programs start and stop here, on a machine that may be busy. */
 setDefaultTimeout(120_000);
 
 const root = mkdtempSync(join(tmpdir(), "hutch-executable-"));
-/** `bun run test` has made it. */
-const made = process.env["TESTED_PROGRAM"];
-const program = made ?? join(root, "program", "hutch");
+/** The build whose tests are running. */
+let program;
 const NOTHING = { PATH: "", HOME: "/nonexistent" };
 
-beforeAll(async () => {
-  if (made === undefined) await buildExecutable({ outfile: program });
-});
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 function start(directory: string, args: readonly string[]) {
@@ -74,13 +71,10 @@ async function withServing(
   }
 }
 
-test("the executable finds the files of its worker threads", () =>
-  withServing(emptyDirectory(), async (_, child) => {
-    child.kill("SIGTERM");
-    const log = await child.stderr.text();
-    expect(log).toContain("node_stopped");
-    expect(log).not.toContain("jobs_on_main_thread");
-  }));
+test("--aot builds only for this machine, and says so", async () => {
+  const options = { outfile: join(root, "other"), isAot: true, target: "bun-linux-arm64" };
+  await expect(buildExecutable(options)).rejects.toThrow("Cannot combine --aot with --target");
+});
 
 async function jobDone(url: string, kind: "flush" | "compact"): Promise<void> {
   const { id } = (await (await fetch(`${url}/v1/admin/${kind}`, { method: "POST" })).json()) as {
@@ -94,7 +88,29 @@ async function jobDone(url: string, kind: "flush" | "compact"): Promise<void> {
   }
 }
 
-describe("the executable", () => {
+describe.each(["jit", "aot"])("the %s executable", (build) => {
+  beforeAll(async () => {
+    program = await executableOf(build, root);
+  });
+
+  test("names its build in its first log line, and finds the files of its worker threads", () =>
+    withServing(emptyDirectory(), async (_, child) => {
+      child.kill("SIGTERM");
+      const log = await child.stderr.text();
+      const [first, ...others] = log.trimEnd().split("\n");
+      expect(JSON.parse(first).build).toBe(build);
+      expect(others.join()).not.toContain('"build"');
+      expect(log).toContain("node_stopped");
+      expect(log).not.toContain("jobs_on_main_thread");
+    }));
+
+  test("gives itself the settings for memory, and those of the JIT only if it has one", () =>
+    withServing(emptyDirectory(), async (_, child) => {
+      const environment = readFileSync(`/proc/${child.pid}/environ`, "utf8");
+      expect(environment).toContain("BUN_GC_TIMER_DISABLE=1");
+      expect(environment.includes("BUN_JSC_thresholdFor")).toBe(build === "jit");
+    }));
+
   test("says its version, and does not load what lies about where it is started", async () => {
     const directory = emptyDirectory();
     writeFileSync(join(directory, ".env"), "HUTCH_NODE_ID=from-dot-env\n");

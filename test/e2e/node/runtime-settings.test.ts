@@ -3,7 +3,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import manifest from "../../../package.json" with { type: "json" };
-import { RUNTIME_SETTINGS, runtimeSettingsOf } from "../../../src/cli/serve/runtime-settings.ts";
+import { runtimeSettingsOf } from "../../../src/cli/serve/runtime-settings.ts";
 import { NodeProcess, withDirectory } from "../../harness/node-process.ts";
 
 const environmentOf = (pid) =>
@@ -17,8 +17,10 @@ test("a node runs with them, as the process that was started, and what the user 
   await withDirectory(async (directory) => {
     const own = { MIMALLOC_PURGE_DELAY: "7" };
     const node = await NodeProcess.start(directory, { environment: own });
-    expect(environmentOf(node.child.pid)).toMatchObject({ ...RUNTIME_SETTINGS, ...own });
+    const environment = environmentOf(node.child.pid);
     expect(await node.end("SIGTERM")).toBe(0);
+    const { build } = JSON.parse((await node.log()).split("\n")[0]);
+    expect(environment).toMatchObject({ ...runtimeSettingsOf(Bun.version, build), ...own });
   });
 });
 
