@@ -58,25 +58,22 @@ export function writeToStandardError(line: string): void {
 export function createBunLogger(options: BunLoggerOptions = {}): Logger {
   const write = options.write ?? writeToStandardError;
   const format = formatterOf(options);
-  let { firstFields } = options;
-  const out = (record: LogRecord): void => {
-    const added = firstFields && {
-      ...record,
-      properties: { ...record.properties, ...firstFields },
-    };
-    firstFields = undefined;
-    write(`${format(added ?? record)}\n`);
-  };
   configureSync({
     reset: true,
-    sinks: { out },
+    sinks: { out: (record: LogRecord) => write(`${format(record)}\n`) },
     loggers: [
       { category: CATEGORY, sinks: ["out"], lowestLevel: LEVELS[options.level ?? "info"] },
       { category: ["logtape", "meta"], sinks: ["out"], lowestLevel: "error" },
     ],
   });
   const logger = getLogger(CATEGORY);
-  return loggerTo((level, event, fields = {}) => logger[level](event, fields));
+  let { firstFields } = options;
+  return loggerTo((level, event, fields = {}) => {
+    if (firstFields === undefined || !logger.isEnabledFor(LEVELS[level]))
+      return logger[level](event, fields);
+    logger.with(firstFields)[level](event, fields);
+    firstFields = undefined;
+  });
 }
 
 type Format = (record: LogRecord) => string;
