@@ -11,7 +11,7 @@
  * Prints a table of the bugs. The exit code is 1 where a bug was not found or a run without one is broken.
  */
 import { parseArgs } from "node:util";
-import { BUGS, type PlantedBug, type RunName } from "../../test/planted/bugs.ts";
+import { BUGS, type PlantedBug, type RunName, runOf } from "../../test/planted/bugs.ts";
 import { FEATURE_BUGS, FEATURE_SEEDS_MAX } from "../../test/planted/feature-bugs.ts";
 import { type Catch, hunt } from "../../test/planted/hunt.ts";
 import { bugOf } from "../../test/planted/planted-source.ts";
@@ -93,7 +93,7 @@ await inParallel(bugs, jobs, async (bug) => {
     ...common,
     seeds: seedsMax,
     bug: bug.name,
-    run: bug.foundBy,
+    run: runOf(bug),
     firstSeed,
   });
   caught.push({ bug, result });
@@ -109,7 +109,7 @@ for (const { bug, result } of caught)
 
 const missed = caught.filter(({ result }) => result.found === undefined);
 const found = caught.flatMap(({ bug, result }) =>
-  result.found ? [{ run: bug.foundBy, seed: result.found.seed }] : [],
+  result.found ? [{ run: runOf(bug), seed: result.found.seed }] : [],
 );
 const broken = [...brokenPlans, ...(await control(found))];
 console.log(

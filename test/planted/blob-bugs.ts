@@ -1,60 +1,105 @@
-/** Mistakes with the blobs of ordinary buckets. `firstSeed` selects the scenario of `blob.scenes.ts`. */
+/** Mistakes with the blobs of ordinary buckets. */
 import type { Edit, PlantedBug } from "./bugs.ts";
 
-function bug(name: string, what: string, firstSeed: number, edit: Edit): PlantedBug {
-  return { name, what, foundBy: "blobs", firstSeed, edits: [edit] };
+function bug(name: string, what: string, scenario: string, edit: Edit): PlantedBug {
+  return { name, what, foundBy: "blobs", scenario, edits: [edit] };
 }
 
 export const BLOB_BUGS: readonly PlantedBug[] = [
-  bug("blobs-beside-older-member", "Blobs begin before all members are upgraded.", 1, {
-    file: "cluster/local/node/local-node.ts",
-    find: 'allHave("blobs")',
-    replace: "allSpeak(1)",
-  }),
-  bug("blobs-with-table-version-1", "Table version 1 does not keep the format.", 2, {
-    file: "storage/table-set.ts",
-    find: " || options.tableVersion < SUMMARY_VERSION",
-    replace: "",
-  }),
-  bug("shrunk-values-uncounted", "The tombstone of a large value counts as any other put.", 3, {
-    file: "storage/reclaim/table-sample.ts",
-    find: "if (newerBytes === undefined) {",
-    replace: "if (newerBytes !== 0) {",
-  }),
-  bug("restart-forgets-shrunk-values", "A starting store assumes that no value is hidden.", 4, {
-    file: "storage/reclaim/table-sample.ts",
-    find: "const query = pointsIn(",
-    replace:
-      "if (table.createdMs < (this.firstMs ??= this.#tables.ports.clock.wallMs())) continue;\nconst query = pointsIn(",
-  }),
-  bug("small-blobs-pile-up", "Compaction never joins small blobs.", 5, {
+  bug(
+    "blobs-beside-older-member",
+    "Blobs begin before all members are upgraded.",
+    "blobsWaitForAnOlderMember",
+    {
+      file: "cluster/local/node/local-node.ts",
+      find: 'allHave("blobs")',
+      replace: "allSpeak(1)",
+    },
+  ),
+  bug(
+    "blobs-with-table-version-1",
+    "Table version 1 does not keep the format.",
+    "tableVersion1KeepsItsFormat",
+    {
+      file: "storage/table-set.ts",
+      find: " || options.tableVersion < SUMMARY_VERSION",
+      replace: "",
+    },
+  ),
+  bug(
+    "shrunk-values-uncounted",
+    "The tombstone of a large value counts as any other put.",
+    "expiredValuesReturnTheirSpace",
+    {
+      file: "storage/reclaim/table-sample.ts",
+      find: "if (newerBytes === undefined) {",
+      replace: "if (newerBytes !== 0) {",
+    },
+  ),
+  bug(
+    "restart-forgets-shrunk-values",
+    "A starting store assumes that no value is hidden.",
+    "spaceReturnsAfterARestart",
+    {
+      file: "storage/reclaim/table-sample.ts",
+      find: "const query = pointsIn(",
+      replace:
+        "if (table.createdMs < (this.firstMs ??= this.#tables.ports.clock.wallMs())) continue;\nconst query = pointsIn(",
+    },
+  ),
+  bug("small-blobs-pile-up", "Compaction never joins small blobs.", "smallBlobsAreJoined", {
     file: "storage/compaction/compactor.ts",
     find: "?? this.crowdedBlobs(compaction)",
     replace: "?? new Set()",
   }),
-  bug("hot-key-fills-blob", "Every version of a hot key is compressed into the blob.", 6, {
-    file: "storage/memory/memtable.ts",
-    find: "last !== 0 && this.firstOf(last) !== last",
-    replace: "false",
-  }),
-  bug("blobs-share-cache-keys", "The cache finds a value by its offset alone.", 6, {
-    file: "storage/blobs/blob-reader.ts",
-    find: "this.cacheKeys.get(blobId) ??",
-    replace: "this.cacheKeys.values().next().value ??",
-  }),
-  bug("full-disk-keeps-blob-garbage", "A full disk rewrites only sparse blobs.", 9, {
-    file: "storage/reclaim/reclaimer.ts",
-    find: "WHEN_FULL = 0.9",
-    replace: "WHEN_FULL = 0.5",
-  }),
-  bug("resting-store-keeps-garbage", "A store never counts as resting.", 7, {
-    file: "storage/reclaim/reclaimer.ts",
-    find: "spanMs < REST_MS",
-    replace: "true",
-  }),
-  bug("sample-ignores-blobs", "Only the files of the tables are sampled.", 8, {
-    file: "storage/reclaim/table-sample.ts",
-    find: "draw(dataBytesOf(metadata) - fileBytes)",
-    replace: "[]",
-  }),
+  bug(
+    "hot-key-fills-blob",
+    "Every version of a hot key is compressed into the blob.",
+    "aHotKeyStaysInTheMemtable",
+    {
+      file: "storage/memory/memtable.ts",
+      find: "last !== 0 && this.firstOf(last) !== last",
+      replace: "false",
+    },
+  ),
+  bug(
+    "blobs-share-cache-keys",
+    "The cache finds a value by its offset alone.",
+    "aHotKeyStaysInTheMemtable",
+    {
+      file: "storage/blobs/blob-reader.ts",
+      find: "this.cacheKeys.get(blobId) ??",
+      replace: "this.cacheKeys.values().next().value ??",
+    },
+  ),
+  bug(
+    "full-disk-keeps-blob-garbage",
+    "A full disk rewrites only sparse blobs.",
+    "aFullDiskRewritesDenseBlobs",
+    {
+      file: "storage/reclaim/reclaimer.ts",
+      find: "WHEN_FULL = 0.9",
+      replace: "WHEN_FULL = 0.5",
+    },
+  ),
+  bug(
+    "resting-store-keeps-garbage",
+    "A store never counts as resting.",
+    "anOldNodeShrinksAfterGrowth",
+    {
+      file: "storage/reclaim/reclaimer.ts",
+      find: "spanMs < REST_MS",
+      replace: "true",
+    },
+  ),
+  bug(
+    "sample-ignores-blobs",
+    "Only the files of the tables are sampled.",
+    "aDeletedPrefixReturnsItsSpace",
+    {
+      file: "storage/reclaim/table-sample.ts",
+      find: "draw(dataBytesOf(metadata) - fileBytes)",
+      replace: "[]",
+    },
+  ),
 ];

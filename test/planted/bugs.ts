@@ -77,8 +77,14 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
   /** Left out: the runs of `hutch sim`. */
   readonly foundBy?: RunName;
-  /** Where the search begins, for a run whose seed selects the scenario. The default is 1. */
+  /** The one scenario of that scene which finds it. If omitted, the search tries them in turn. */
+  readonly scenario?: string;
+  /** Where the search begins, for a bug that few seeds find. The default is 1. */
   readonly firstSeed?: number;
+}
+
+export function runOf({ foundBy, scenario }: PlantedBug): RunName | undefined {
+  return scenario === undefined ? foundBy : `${foundBy}: ${scenario}`;
 }
 
 /** What a store of one node promises, and what several promise together. */

@@ -93,7 +93,7 @@ export const CLOCKS: readonly PlantedBug[] = [
       "A node that half of the nodes have outvoted stays out when the rest returns.",
       [CHECK, "wasOutvoted && isTie === true", "false"],
     ),
-    firstSeed: 23,
+    scenario: "a node that half of the nodes have outvoted serves again in a tie",
   },
   bug("no-spot-checks", "Clocks are compared only after a step.", [
     CHECK,

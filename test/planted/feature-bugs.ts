@@ -23,9 +23,8 @@ const NAMES = {
 
 export const FEATURE_BUGS: readonly PlantedBug[] = Object.entries(NAMES).flatMap(
   ([feature, names]) =>
-    names.map((name) => ({
-      ...bugOf(name),
-      foundBy: `feature ${feature as FeatureName}`,
-      firstSeed: 1,
-    })),
+    names.map((name) => {
+      const { what, edits } = bugOf(name);
+      return { name, what, edits, foundBy: `feature ${feature}` };
+    }),
 );

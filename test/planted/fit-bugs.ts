@@ -8,14 +8,13 @@ const BUCKET_ADMIN = "cluster/whole-buckets/bucket-changes/bucket-admin.ts";
 
 type Row = readonly [name: string, what: string, file: string, find: string, replace: string];
 
-/** @param firstSeed the position of a scenario in `FIT_SCENARIOS` */
-function bugOf(firstSeed: number, ...[name, what, file, find, replace]: Row): PlantedBug {
-  return { name, what, foundBy: "changes that fit", firstSeed, edits: [{ file, find, replace }] };
+function bugOf(scenario: string, ...[name, what, file, find, replace]: Row): PlantedBug {
+  return { name, what, foundBy: "changes that fit", scenario, edits: [{ file, find, replace }] };
 }
 
 export const FIT: readonly PlantedBug[] = [
   bugOf(
-    1,
+    "a restore raises n only if that fits",
     "higher-n-unchecked",
     "A bucket gets more replicas than the disks can take.",
     BUCKET_ADMIN,
@@ -23,7 +22,7 @@ export const FIT: readonly PlantedBug[] = [
     "",
   ),
   bugOf(
-    2,
+    "only the bucket counts for a higher n, and as it is compressed",
     "bucket-counted-uncompressed",
     "A compressible bucket is refused although it fits.",
     BUCKET_BYTES,
@@ -31,7 +30,7 @@ export const FIT: readonly PlantedBug[] = [
     "Math.max(recordBytes,",
   ),
   bugOf(
-    4,
+    "the chunks of large values count",
     "chunks-not-counted",
     "The large values of a bucket take no space.",
     BUCKET_BYTES,
@@ -39,7 +38,7 @@ export const FIT: readonly PlantedBug[] = [
     "chunkBucketOf(bucket), []",
   ),
   bugOf(
-    5,
+    "a bucket that nodes cannot count is not empty",
     "uncounted-is-empty",
     "A bucket that no node has counted takes no space.",
     ESTIMATE,
@@ -47,7 +46,7 @@ export const FIT: readonly PlantedBug[] = [
     "false",
   ),
   bugOf(
-    6,
+    "full disks block no empty bucket, and no n that adds no replica",
     "tombstones-block-n",
     "The tombstones of an empty bucket block its change of n.",
     BUCKET_ADMIN,
@@ -55,7 +54,7 @@ export const FIT: readonly PlantedBug[] = [
     "shortage === undefined || (false && await",
   ),
   bugOf(
-    25,
+    "full members do not prevent the join that relieves them",
     "full-member-blocks-join",
     "A full member prevents the join that would relieve it.",
     ESTIMATE,
@@ -63,7 +62,7 @@ export const FIT: readonly PlantedBug[] = [
     "",
   ),
   bugOf(
-    11,
+    "a join waits until its node has room, and says why",
     "join-ignores-disk-space",
     "A node joins although its share cannot fit on its disk.",
     ADMISSION,
@@ -71,7 +70,7 @@ export const FIT: readonly PlantedBug[] = [
     "true",
   ),
   bugOf(
-    13,
+    "a join that waits holds up no change of n, other join or replacement",
     "waiting-join-stays-staged",
     "A join that waits holds up every change of n.",
     ADMISSION,
@@ -79,7 +78,7 @@ export const FIT: readonly PlantedBug[] = [
     "void 0",
   ),
   bugOf(
-    18,
+    "a node that dies after asking does not join",
     "dead-newcomer-joins",
     "A node that has died after asking becomes a member.",
     ESTIMATE,
@@ -87,7 +86,7 @@ export const FIT: readonly PlantedBug[] = [
     "false",
   ),
   bugOf(
-    20,
+    "of two new nodes with one name, one exits",
     "twins-both-join",
     "Two new nodes with one name both become members.",
     "ring/next-layout.ts",

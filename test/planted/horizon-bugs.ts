@@ -177,7 +177,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "memo-forgotten-without-horizon",
     what: "The memo of a removed counter is forgotten after gc-delay alone.",
     foundBy: "long outages",
-    firstSeed: 7,
+    scenario: "removedCount",
     edits: [
       {
         file: HORIZON,
@@ -190,7 +190,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "linked-memo-forgotten",
     what: "A linked bucket forgets its memos by the horizon of one cluster.",
     foundBy: "long outages",
-    firstSeed: 9,
+    scenario: "linkIsCut",
     edits: [
       {
         file: "cluster/local/replica/replica.ts",
@@ -203,7 +203,7 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     name: "chunks-freed-without-horizon",
     what: "The chunks of an upload are freed after gc-delay alone, while a hint holds its manifest.",
     foundBy: "long outages",
-    firstSeed: 3,
+    scenario: "manifestInHints",
     edits: [{ file: "cluster/keys/large/chunk-sweep.ts", find: " && isDelivered", replace: "" }],
   },
 ];

@@ -5,7 +5,7 @@
  *   --seed 1        the first seed       --step 2    from one seed to the next
  *   --seeds 100     how many at most     --all       does not end at the first broken run
  *   --words 40      tells the story of a broken run on standard error, with so many lines of the logs
- *   --run NAME      a scene (`scenes.ts`), or "feature NAME" for the plans of `hutch sim --features NAME`
+ *   --run NAME      a scene (`scenes.ts`), "SCENE: SCENARIO", or "feature NAME" for the plans of `hutch sim --features NAME`
  *   --for-ms 5000   starts no further seed after this much CPU time; the first one always runs
  */
 import { parseArgs } from "node:util";
@@ -18,7 +18,7 @@ import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
 import type { Verdict } from "../../src/simulator/verdict.ts";
 import type { HuntedRun } from "./hunt.ts";
-import { loadScenes } from "./scenes.ts";
+import { loadScenes, sceneOf } from "./scenes.ts";
 
 const { values } = parseArgs({
   options: {
@@ -46,7 +46,7 @@ async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told
   const feature = FEATURE_NAMES.find((name) => run === `feature ${name}`);
   if (feature !== undefined)
     return runPlan(drawComposedPlan(seed, { features: [feature] }), { words });
-  const scene = scenes.get(run);
+  const scene = sceneOf(scenes, run);
   if (scene === undefined)
     throw new Error(`Cannot run "${run}": want ${[...scenes.keys()].join(", ")}`);
   // A broken assertion is a finding of its seed.

@@ -6,7 +6,7 @@
  */
 import { messageOf } from "../../src/base/errors.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
-import { BUGS, type RunName } from "./bugs.ts";
+import { BUGS, runOf, type RunName } from "./bugs.ts";
 
 /** One run, as `hunt-child.ts` tells it. */
 export interface HuntedRun {
@@ -50,7 +50,8 @@ const ERROR_CHARACTERS_MAX = 2000;
 
 function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const { bug, words = 0 } = hunted;
-  const run = hunted.run ?? BUGS.find(({ name }) => name === bug)?.foundBy ?? "";
+  const planted = BUGS.find(({ name }) => name === bug);
+  const run = hunted.run ?? (planted && runOf(planted)) ?? "";
   const preload = bug === "" ? [] : ["--preload", `${FOLDER}/plant.ts`];
   const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);

@@ -4,10 +4,10 @@
  */
 import { describe, expect, test } from "bun:test";
 import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
-import { BUGS, type Edit } from "./bugs.ts";
+import { BUGS, type Edit, runOf } from "./bugs.ts";
 import { hunt } from "./hunt.ts";
 import { bugOf, planted } from "./planted-source.ts";
-import { loadScenes } from "./scenes.ts";
+import { loadScenes, sceneOf } from "./scenes.ts";
 
 describe("planted bugs", () => {
   test("have names of their own", () => {
@@ -33,10 +33,11 @@ const QUICK = [
   ["no-first-phase", "id-before-event", "joins-read-under-way"],
 ] as const;
 
-test("each bug names a scene or a workload that exists", async () => {
+test("each bug names a scene, a scenario or a workload that exists", async () => {
   const scenes = await loadScenes();
-  const names = new Set([...scenes.keys(), ...FEATURE_NAMES.map((name) => `feature ${name}`)]);
-  expect(BUGS.filter(({ foundBy }) => foundBy !== undefined && !names.has(foundBy))).toEqual([]);
+  const features = FEATURE_NAMES.map((name) => `feature ${name}`);
+  const exists = (run) => run === undefined || features.includes(run) || sceneOf(scenes, run);
+  expect(BUGS.map(runOf).filter((run) => !exists(run))).toEqual([]);
 });
 
 test("a search finishes its first seed, however short its time is", async () => {

@@ -10,10 +10,10 @@ const KEYS = "cli/backup/format/saved-keys.ts";
 function bug(
   name: string,
   what: string,
-  firstSeed: number,
+  scenario: string,
   [file, find, replace]: readonly [string, string, string],
 ): PlantedBug {
-  return { name, what, foundBy: "recovery points", firstSeed, edits: [{ file, find, replace }] };
+  return { name, what, foundBy: "recovery points", scenario, edits: [{ file, find, replace }] };
 }
 
 const withoutVersions = (when: string) =>
@@ -30,31 +30,31 @@ export const POINT_BUGS: readonly PlantedBug[] = [
   bug(
     "point-hides-touches",
     "A point leaves out a state whose version it has seen.",
-    3,
+    "late changes",
     withoutVersions("ageMs > 1000 && ageMs < this.#lifetimeMs"),
   ),
   bug(
     "point-hides-old-versions",
     "A point has the watches' filter for age.",
-    3,
+    "late changes",
     withoutVersions("ageMs > this.#lifetimeMs"),
   ),
-  bug("point-without-quorum", "A point passes over unreachable replicas.", 3, [
+  bug("point-without-quorum", "A point passes over unreachable replicas.", "late changes", [
     STATES,
     "round.hasQuorums(this.#heard, round.view.copiesOf(this.#bucket))",
     "this.#heard.size > 0",
   ]),
-  bug("point-over-lost-ranges", "A damaged replica counts for a point.", 1, [
+  bug("point-over-lost-ranges", "A damaged replica counts for a point.", "lost data", [
     ANSWERS,
     "if (scan.gap !== undefined) throw scan.gap;",
     "",
   ]),
-  bug("point-ends-with-first-page", "A point is committed while keys are left.", 1, [
+  bug("point-ends-with-first-page", "A point is committed while keys are left.", "lost data", [
     "cli/backup/save/changes-saver.ts",
     'return head.next !== "";',
     "return false;",
   ]),
-  bug("point-trusts-one-replica", "A late old version replaces a newer line.", 3, [
+  bug("point-trusts-one-replica", "A late old version replaces a newer line.", "late changes", [
     STATES,
     "await this.#completeQuorums(states);",
     "",
@@ -62,67 +62,88 @@ export const POINT_BUGS: readonly PlantedBug[] = [
   bug(
     "chain-marker-after-scan",
     "The first point starts from a marker taken after the backup.",
-    3,
+    "late changes",
     [
       "cli/backup/save/point-saver.ts",
       "(parent ?? chain.start).marker",
       '(parent ?? (await this.#begin(""))).marker',
     ],
   ),
-  bug("point-marker-after-scan", "The marker of a point is taken after its keys were read.", 3, [
-    "cli/backup/save/point-saver.ts",
-    "      marker,\n",
-    "      marker: (await this.#begin(marker)).marker,\n",
-  ]),
+  bug(
+    "point-marker-after-scan",
+    "The marker of a point is taken after its keys were read.",
+    "late changes",
+    [
+      "cli/backup/save/point-saver.ts",
+      "      marker,\n",
+      "      marker: (await this.#begin(marker)).marker,\n",
+    ],
+  ),
   bug(
     "point-misses-old-tombstone",
     "An imported tombstone is collected before the next point.",
-    3,
+    "late changes",
     [HOLD, "node.time.horizon.hold = this;", ""],
   ),
-  bug("point-hold-not-stored", "A restart ends the hold on tombstones.", 3, [
+  bug("point-hold-not-stored", "A restart ends the hold on tombstones.", "late changes", [
     HOLD,
     "stored ?? Infinity",
     "0",
   ]),
-  bug("point-trusts-new-nodes", "A new node sends only the changes after its first point.", 8, [
-    `${POINTS}/recovery-points.ts`,
-    "earlier.get(node) ??",
-    "earlier.get(node) ?? reached.get(node) ??",
-  ]),
-  bug("point-after-collection", "A marker outlives the tombstones.", 2, [
+  bug(
+    "point-trusts-new-nodes",
+    "A new node sends only the changes after its first point.",
+    "every kind of bucket",
+    [
+      `${POINTS}/recovery-points.ts`,
+      "earlier.get(node) ??",
+      "earlier.get(node) ?? reached.get(node) ??",
+    ],
+  ),
+  bug("point-after-collection", "A marker outlives the tombstones.", "rollback", [
     `${POINTS}/recovery-points.ts`,
     "ageMs <= this.#lifetimeMs",
     "true",
   ]),
-  bug("point-after-rollback", "A chain goes on after a quorum has lost writes.", 2, [
+  bug("point-after-rollback", "A chain goes on after a quorum has lost writes.", "rollback", [
     "cluster/whole-buckets/watching/change-feed.ts",
     "await this.losses.expectHeldElsewhere(bucket, since.ms);",
     "",
   ]),
-  bug("point-lines-merged", "A restore merges all lines of a key.", 2, [
+  bug("point-lines-merged", "A restore merges all lines of a key.", "rollback", [
     "cli/backup/format/sorted-runs.ts",
     "compareBytes(run.key, lastKey) > 0",
     "true",
   ]),
-  bug("point-keeps-large-value", "A line replaces only one of the same kind of file.", 1, [
-    KEYS,
-    "if (file === undefined) return [];",
-    "if (file === undefined || kind !== run) return [];",
-  ]),
-  bug("point-revives-dropped-bucket", "A bucket that is used again gets its earlier keys.", 1, [
-    KEYS,
-    "names?.has(name) === false",
-    "false",
-  ]),
-  bug("point-chosen-by-start", "A restore takes a point that had only begun.", 3, [
+  bug(
+    "point-keeps-large-value",
+    "A line replaces only one of the same kind of file.",
+    "lost data",
+    [
+      KEYS,
+      "if (file === undefined) return [];",
+      "if (file === undefined || kind !== run) return [];",
+    ],
+  ),
+  bug(
+    "point-revives-dropped-bucket",
+    "A bucket that is used again gets its earlier keys.",
+    "lost data",
+    [KEYS, "names?.has(name) === false", "false"],
+  ),
+  bug("point-chosen-by-start", "A restore takes a point that had only begun.", "late changes", [
     "cli/backup/catalogue/chain.ts",
     "entry.atMs <= atMs",
     "entry.startedMs <= atMs",
   ]),
-  bug("point-covers-too-little", "A point that covers others begins at the last marker.", 3, [
-    "cli/backup/save/point-saver.ts",
-    "(parent ?? chain.start).marker",
-    "((await chain.intactPath()).at(-1) ?? chain.start).marker",
-  ]),
+  bug(
+    "point-covers-too-little",
+    "A point that covers others begins at the last marker.",
+    "late changes",
+    [
+      "cli/backup/save/point-saver.ts",
+      "(parent ?? chain.start).marker",
+      "((await chain.intactPath()).at(-1) ?? chain.start).marker",
+    ],
+  ),
 ];

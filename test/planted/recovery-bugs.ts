@@ -40,6 +40,7 @@ export const RECOVERY: readonly PlantedBug[] = [
     name: "comparison-skips-verdicts",
     what: "A reverted machine counts as intact, and serves before its old values are judged.",
     foundBy: "recovery",
+    scenario: "clock-step",
     firstSeed: 45,
     edits: [
       {

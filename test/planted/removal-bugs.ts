@@ -11,7 +11,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removes-two-hosts",
     what: "Any minority of the hosts may be removed.",
     foundBy: "automatic removal",
-    firstSeed: 3,
+    scenario: "two hosts stay, also if they return one by one",
     edits: [
       {
         file: CONDITIONS,
@@ -24,7 +24,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removal-before-settling",
     what: "The last host to return from a network partition is overdue at once.",
     foundBy: "automatic removal",
-    firstSeed: 3,
+    scenario: "two hosts stay, also if they return one by one",
     edits: [
       {
         file: "cluster/membership/layout/outage.ts",
@@ -37,7 +37,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "countdown-counts-pause",
     what: "The time in which a process was paused counts as downtime.",
     foundBy: "automatic removal",
-    firstSeed: 5,
+    scenario: "a pause of all processes adds no time",
     edits: [
       { file: REMOVAL, find: "events.paused.on(() => this.#countAgain());", replace: "" },
       // With a short delay, the calls that follow a pause take as long as the countdown.
@@ -48,14 +48,14 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "fastest-clock-removes",
     what: "The first host whose time is up decides.",
     foundBy: "automatic removal",
-    firstSeed: 6,
+    scenario: "one fast clock decides nothing",
     edits: [{ file: CONDITIONS, find: "[Math.floor(votes.length / 2)]", replace: "[0]" }],
   },
   {
     name: "wrong-clock-removed",
     what: "A member that refuses links because of its clock counts as dead.",
     foundBy: "automatic removal",
-    firstSeed: 7,
+    scenario: "a node with a wrong clock stays",
     edits: [
       {
         file: REMOVAL,
@@ -68,14 +68,14 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "one-silent-call-removes",
     what: "A member with a wrong clock is overdue as soon as it misses one call.",
     foundBy: "automatic removal",
-    firstSeed: 7,
+    scenario: "a node with a wrong clock stays",
     edits: [{ file: REMOVAL, find: "Math.max(silenceLeftMs, ", replace: "Math.max(0, " }],
   },
   {
     name: "removal-ignores-bucket-n",
     what: "Only the default replication factor is checked.",
     foundBy: "automatic removal",
-    firstSeed: 8,
+    scenario: "a bucket without a majority blocks",
     edits: [
       {
         file: CONDITIONS,
@@ -88,42 +88,42 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removal-fills-disks",
     what: "Any free disk space counts as enough.",
     foundBy: "automatic removal",
-    firstSeed: 9,
+    scenario: "a lack of disk space blocks until it ends",
     edits: [{ file: CONDITIONS, find: "SPACE_FACTOR = 2", replace: "SPACE_FACTOR = 0" }],
   },
   {
     name: "removal-drops-staged",
     what: "A removal discards the changes that an operator has staged.",
     foundBy: "automatic removal",
-    firstSeed: 10,
+    scenario: "a staged change blocks, and a cache does not",
     edits: [{ file: CONDITIONS, find: "staged.size > 0", replace: "false" }],
   },
   {
     name: "removal-without-consent",
     what: "A member without the setting is outvoted.",
     foundBy: "automatic removal",
-    firstSeed: 11,
+    scenario: "a node without the setting blocks",
     edits: [{ file: CONDITIONS, find: "report.leftMs === undefined", replace: "false" }],
   },
   {
     name: "removal-not-confirmed",
     what: "The proposer does not check again during the vote.",
     foundBy: "automatic removal",
-    firstSeed: 12,
+    scenario: "a node that returns early in the vote stays",
     edits: [{ file: REMOVAL, find: "propose(proposal, confirm)", replace: "propose(proposal)" }],
   },
   {
     name: "removal-left-open",
     what: "An accepted removal waits for the next layout change.",
     foundBy: "automatic removal",
-    firstSeed: 13,
+    scenario: "an interrupted vote is completed",
     edits: [{ file: REMOVAL, find: "await this.#completeInterrupted();", replace: "" }],
   },
   {
     name: "removal-underreplicates",
     what: "The nodes are counted before the removal.",
     foundBy: "automatic removal",
-    firstSeed: 14,
+    scenario: "nodes that die one by one go until three are left",
     edits: [
       { file: CONDITIONS, find: "remaining.length < most", replace: "members.length < most" },
     ],
@@ -132,7 +132,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removal-narrows-zones",
     what: "The zones are counted before the removal.",
     foundBy: "automatic removal",
-    firstSeed: 15,
+    scenario: "the last node of a third rack stays",
     edits: [{ file: CONDITIONS, find: "zoneLevels(remaining)", replace: "zoneLevels(members)" }],
   },
   {
@@ -145,7 +145,7 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "own-host-renews-lease",
     what: "A node of the same host renews the lease.",
     foundBy: "automatic removal",
-    firstSeed: 16,
+    scenario: "a host that is cut off loses no write",
     edits: [
       {
         file: LEASE,
@@ -158,21 +158,21 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "lease-at-start",
     what: "A process begins with a lease.",
     foundBy: "automatic removal",
-    firstSeed: 17,
+    scenario: "a node that is cut off loses no write",
     edits: [{ file: LEASE, find: "#untilMs = -Infinity;", replace: "#untilMs = Infinity;" }],
   },
   {
     name: "unremovable-node-refuses",
     what: "A node refuses writes although no removal is possible.",
     foundBy: "automatic removal",
-    firstSeed: 19,
+    scenario: "a node that cannot be removed stays writable",
     edits: [{ file: LEASE, find: " || !this.#isRemovable) return;", replace: ") return;" }],
   },
   {
     name: "removal-waits-for-leave",
     what: "The removal of a node waits for the end of its leave.",
     foundBy: "automatic removal",
-    firstSeed: 22,
+    scenario: "a node that dies while it leaves is removed",
     edits: [
       { file: CONDITIONS, find: "view.down.some((id) => !view.isStaying(id))", replace: "false" },
     ],
@@ -181,21 +181,21 @@ export const REMOVALS: readonly PlantedBug[] = [
     name: "removal-by-newest-layout",
     what: "A host is removed although the last layout that it has acknowledged lets it write alone.",
     foundBy: "automatic removal",
-    firstSeed: 24,
+    scenario: "one of three nodes stays if it has missed a fourth",
     edits: [{ file: MISSED, find: "version >= acked", replace: "version > acked" }],
   },
   {
     name: "forgotten-layout-permits-removal",
     what: "After a restart, the retired layouts count as if they had permitted the removal.",
     foundBy: "automatic removal",
-    firstSeed: 24,
+    scenario: "one of three nodes stays if it has missed a fourth",
     edits: [{ file: MISSED, find: "state.absences.has(member)", replace: "false" }],
   },
   {
     name: "removal-by-newest-factors",
     what: "A host is removed although the buckets that it knows let it write alone.",
     foundBy: "automatic removal",
-    firstSeed: 26,
+    scenario: "a node stays if it has missed a lower replication factor",
     edits: [{ file: MISSED, find: "untilMs > sinceMs", replace: "untilMs === Infinity" }],
   },
 ];

@@ -7,13 +7,41 @@ import { join } from "node:path";
 /** Returns what is wrong, or "" if nothing is. It may also throw. `words` is the number of log lines to keep. */
 export type Scene = (seed: number, words: number) => string | Promise<string>;
 
+/** The scenarios of a scene that has several, by their names. */
+export type Scenarios = Readonly<Record<string, Scene>>;
+
 /** By the names that planted bugs and `hunt-child.ts --run` use. */
-export type Scenes = Readonly<Record<string, Scene>>;
+export type Scenes = Readonly<Record<string, Scene | Scenarios>>;
+
+type Throwing = (seed: number) => unknown;
+
+/** For scenarios that throw what is wrong. A function without a title goes by its own name. */
+export function scenariosOf(all: readonly (Throwing | readonly [string, Throwing])[]): Scenarios {
+  return Object.fromEntries(
+    all.map((own) => {
+      const [name, run] = typeof own === "function" ? [own.name, own] : own;
+      return [name, (seed: number) => (run(seed), "")];
+    }),
+  );
+}
+
+/** `run` is "SCENE" or "SCENE: SCENARIO". With the first, consecutive seeds run all scenarios in turn. */
+export function sceneOf(
+  scenes: ReadonlyMap<string, Scene | Scenarios>,
+  run: string,
+): Scene | undefined {
+  const [, name = run, scenario] = /^(.*?): (.*)$/.exec(run) ?? [];
+  const scene = scenes.get(name);
+  if (typeof scene !== "object") return scenario === undefined ? scene : undefined;
+  if (scenario !== undefined) return scene[scenario];
+  const all = Object.values(scene);
+  return (seed, words) => all[seed % all.length]!(seed, words);
+}
 
 const TESTS = join(import.meta.dir, "..");
 
-export async function loadScenes(): Promise<ReadonlyMap<string, Scene>> {
-  const all = new Map<string, Scene>();
+export async function loadScenes(): Promise<ReadonlyMap<string, Scene | Scenarios>> {
+  const all = new Map<string, Scene | Scenarios>();
   for (const file of [...new Bun.Glob("**/*.scenes.ts").scanSync(TESTS)].sort()) {
     const { NAMED_SCENES }: { NAMED_SCENES?: Scenes } = await import(join(TESTS, file));
     if (NAMED_SCENES === undefined) throw new Error(`test/${file} exports no NAMED_SCENES`);

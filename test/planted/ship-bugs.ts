@@ -97,6 +97,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
     name: "tree-saved-before-table",
     what: "A Merkle tree is saved while a table is written, and is believed after a crash.",
     foundBy: "shipping",
+    scenario: "receiver",
     firstSeed: 7,
     edits: [
       {
@@ -110,18 +111,15 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
 
 type Row = readonly [name: string, what: string, file: string, find: string, replace: string];
 
-function bugOf(
-  [name, what, file, find, replace]: Row,
-  foundBy: RunName,
-  firstSeed = 1,
-): PlantedBug {
-  return { name, what, foundBy, firstSeed, edits: [{ file, find, replace }] };
+function bugOf([name, what, file, find, replace]: Row, foundBy: RunName): PlantedBug {
+  return { name, what, foundBy, edits: [{ file, find, replace }] };
 }
 
 const inRanges = (...row: Row): PlantedBug => bugOf(row, "ingestion");
-/** @param scenario its position in `MOVING_SCENARIOS` */
-const moving = (scenario: number, ...row: Row): PlantedBug =>
-  bugOf(row, "moving replicas", scenario);
+const moving = (scenario: string, ...row: Row): PlantedBug => ({
+  ...bugOf(row, "moving replicas"),
+  scenario,
+});
 
 const IN_RANGES: readonly PlantedBug[] = [
   inRanges(
@@ -191,7 +189,7 @@ const IN_RANGES: readonly PlantedBug[] = [
 
 const MOVING: readonly PlantedBug[] = [
   moving(
-    2,
+    "TTLs, expiry events, strong keys, counters and another n all go into tables",
     "shipped-expiry-not-indexed",
     "A new replica announces no expiry of a shipped record.",
     UNPACK,
@@ -199,7 +197,7 @@ const MOVING: readonly PlantedBug[] = [
     "false",
   ),
   moving(
-    0,
+    "old values that no sender vouches for are shipped without a vote on each",
     "no-leaf-confirmed",
     "Each old value of a replaced sender costs a vote.",
     VERDICTS,
@@ -207,7 +205,7 @@ const MOVING: readonly PlantedBug[] = [
     "confirmed[leaf] = 0;",
   ),
   moving(
-    1,
+    "an old value that only its sender has is not shipped past the vote",
     "unequal-leaf-confirmed",
     "A sender vouches for a leaf in which the other replicas differ.",
     VERDICTS,
@@ -215,7 +213,7 @@ const MOVING: readonly PlantedBug[] = [
     "voters.length >= needed",
   ),
   moving(
-    1,
+    "an old value that only its sender has is not shipped past the vote",
     "shipped-without-verdict",
     "A worker takes an old value that no replica vouches for.",
     UNPACK,
@@ -223,7 +221,7 @@ const MOVING: readonly PlantedBug[] = [
     "",
   ),
   moving(
-    2,
+    "TTLs, expiry events, strong keys, counters and another n all go into tables",
     "shipped-never-trimmed",
     "Shipped values get no entry in the index by expiry.",
     UNPACK,
@@ -231,7 +229,7 @@ const MOVING: readonly PlantedBug[] = [
     "if (false)",
   ),
   moving(
-    3,
+    "the format is raised before a table with CRDTs",
     "crdts-before-format",
     "A table with CRDTs is stored under format 1.",
     SHIPPED,
@@ -239,7 +237,7 @@ const MOVING: readonly PlantedBug[] = [
     "if (false)",
   ),
   moving(
-    4,
+    "siblings in a last-write-wins bucket take the ordinary merge",
     "shipped-lww-siblings",
     "A table takes siblings that a merge would have collapsed.",
     UNPACK,
@@ -247,7 +245,7 @@ const MOVING: readonly PlantedBug[] = [
     "false",
   ),
   moving(
-    5,
+    "shipping does not wait for hints, and the handover does",
     "shipping-awaits-hints",
     "Shipping begins only when the hints are delivered.",
     HANDOVER,
@@ -255,7 +253,7 @@ const MOVING: readonly PlantedBug[] = [
     "const isShipped = (await this.areHintsDelivered()) && await",
   ),
   moving(
-    5,
+    "shipping does not wait for hints, and the handover does",
     "hints-for-removed-node",
     "Each write during a replacement stores a hint for the lost node.",
     "cluster/keys/replicated/replication-plan.ts",
@@ -263,7 +261,7 @@ const MOVING: readonly PlantedBug[] = [
     "true",
   ),
   moving(
-    6,
+    "hints that hold up a handover have no rate",
     "handover-hints-throttled",
     "Hints that hold up a handover keep their low rate.",
     "cluster/repair/handoff/hint-sender.ts",
@@ -271,7 +269,7 @@ const MOVING: readonly PlantedBug[] = [
     "this.isAwaited",
   ),
   moving(
-    7,
+    "a limit holds, and can be lifted while the transfer runs",
     "transfer-limit-ignored",
     "Pages are sent without regard to the operator's limit.",
     "cluster/peers/pacing/transfer-pace.ts",
@@ -279,7 +277,7 @@ const MOVING: readonly PlantedBug[] = [
     "return 0;",
   ),
   moving(
-    8,
+    "a tombstone is not collected while a table of its partition is pending",
     "collected-under-pending-table",
     "A tombstone is collected before a shipped value has met it.",
     "cluster/repair/tombstones/collect-answers.ts",
@@ -287,7 +285,7 @@ const MOVING: readonly PlantedBug[] = [
     "false",
   ),
   moving(
-    10,
+    "a worker names a damaged table, and hides what survives in a lost range",
     "lost-range-shipped",
     "A worker sends the older values that survive in a lost range.",
     "storage/range/range-parts.ts",
@@ -295,7 +293,7 @@ const MOVING: readonly PlantedBug[] = [
     "lostRanges: []",
   ),
   moving(
-    11,
+    "tables are written side by side, and a compaction waits for no later one",
     "tables-starve-compaction",
     "Further tables overtake a compaction that waits.",
     "base/concurrency/one-by-one.ts",
@@ -303,7 +301,7 @@ const MOVING: readonly PlantedBug[] = [
     "last !== undefined &&",
   ),
   moving(
-    12,
+    "a former replica frees its space without a delete entry",
     "range-drop-keeps-actor",
     "A node keeps its actor after it has dropped partitions by range.",
     HANDOVER,
@@ -311,7 +309,7 @@ const MOVING: readonly PlantedBug[] = [
     "",
   ),
   moving(
-    13,
+    "a returning member fetches what it has missed, and compares no leaf",
     "outage-dated-by-its-loss",
     "An outage is taken to begin when its hints expire.",
     "cluster/local/hints/hint-needs-repair.ts",
@@ -319,7 +317,7 @@ const MOVING: readonly PlantedBug[] = [
     "Infinity",
   ),
   moving(
-    14,
+    "the Merkle exchange finds what that pass has left out",
     "missed-writes-decide",
     "A returning member serves without the Merkle exchange.",
     "cluster/repair/anti-entropy/anti-entropy.ts",
@@ -327,7 +325,7 @@ const MOVING: readonly PlantedBug[] = [
     "if (missedSinceMs !== undefined || (await this.repairTree(tree, options)))",
   ),
   moving(
-    15,
+    "a shipment ends although the limit pauses it for longer than a receiver waits",
     "limited-sender-is-silent",
     "A sender that waits for the limit lets its shipment lapse.",
     "cluster/membership/shipping/ship-sender.ts",
@@ -335,7 +333,7 @@ const MOVING: readonly PlantedBug[] = [
     "undefined",
   ),
   moving(
-    16,
+    "a change is refused if its data cannot fit",
     "leave-ignores-disk-space",
     "A node leaves although its data cannot fit on the others.",
     "cluster/membership/layout/space-estimate.ts",

@@ -1,4 +1,4 @@
-/** Mistakes in the stages of the request path. `firstSeed` selects the scenario of `shared-turns-scenarios.ts`. */
+/** Mistakes in the stages of the request path. */
 import type { PlantedBug } from "./bugs.ts";
 
 export const STAGES: readonly PlantedBug[] = [
@@ -6,7 +6,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "taint-in-a-microtask",
     what: "A rollback inside `apply` taints the actor only when the write's promise rejects.",
     foundBy: "shared turns",
-    firstSeed: 1,
+    scenario: "rollbackInsideApply",
     edits: [
       {
         file: "cluster/local/replica/record-writer.ts",
@@ -19,7 +19,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shared-batch-taints-nothing",
     what: "A shared batch forgets that it has a dot of this replica.",
     foundBy: "shared turns",
-    firstSeed: 2,
+    scenario: "rollbackAtCommit",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -32,7 +32,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "sent-before-applied",
     what: "The writes of a turn are sent before their last batch is applied.",
     foundBy: "shared turns",
-    firstSeed: 3,
+    scenario: "applyThrows",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -45,7 +45,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-batch-is-sent",
     what: "A coordinator replicates a write whose shared batch the store has refused.",
     foundBy: "shared turns",
-    firstSeed: 3,
+    scenario: "applyThrows",
     edits: [
       {
         file: "cluster/keys/replicated/coordinate-put.ts",
@@ -58,7 +58,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-batch-taints",
     what: "A batch of which nothing was written or sent costs the replica its actor.",
     foundBy: "shared turns",
-    firstSeed: 3,
+    scenario: "applyThrows",
     edits: [
       {
         file: "cluster/local/replica/record-writer.ts",
@@ -71,7 +71,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "open-batch-outlives-rollback",
     what: "An open batch is applied although the states on which it rests were rolled back.",
     foundBy: "shared turns",
-    firstSeed: 4,
+    scenario: "rollbackUnderOpenBatch",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -84,7 +84,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-merge-stays-in-batch",
     what: "A record joins the shared batch before its side entry can refuse the merge.",
     foundBy: "shared turns",
-    firstSeed: 5,
+    scenario: "refusalAmongOthers",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -98,7 +98,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "fsync-always-shares-a-batch",
     what: "The writes of a turn share a batch, and so a sync, under `fsync=always`.",
     foundBy: "shared turns",
-    firstSeed: 6,
+    scenario: "syncsOfOneTurn",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -111,7 +111,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shared-batch-unbounded",
     what: "A shared batch takes any number of records.",
     foundBy: "shared turns",
-    firstSeed: 6,
+    scenario: "syncsOfOneTurn",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -124,7 +124,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "turn-ignores-pause",
     what: "A turn begins without asking the pause guard.",
     foundBy: "shared turns",
-    firstSeed: 7,
+    scenario: "pauseAfterListing",
     edits: [
       {
         file: "base/concurrency/stages.ts",
@@ -137,7 +137,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "closed-link-is-served",
     what: "A link that this node closes still serves the messages that it has listed.",
     foundBy: "shared turns",
-    firstSeed: 8,
+    scenario: "pauseAfterFrame",
     edits: [
       {
         file: "cluster/peers/peer-server-link.ts",
@@ -150,7 +150,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "fence-checked-at-listing",
     what: "The fence is checked when a write is listed instead of when it enters the gate.",
     foundBy: "shared turns",
-    firstSeed: 9,
+    scenario: "fenceAfterListing",
     edits: [
       {
         file: "cluster/keys/request/request-gate.ts",
@@ -169,7 +169,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-write-stays-in-gate",
     what: "A write that fails never leaves the gate.",
     foundBy: "shared turns",
-    firstSeed: 9,
+    scenario: "fenceAfterListing",
     edits: [
       {
         file: "cluster/interface/clients/write-entry.ts",
@@ -182,7 +182,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "stop-refuses-listed-writes",
     what: "A node that stops closes its gate on the writes that it has already received.",
     foundBy: "shared turns",
-    firstSeed: 10,
+    scenario: "stopAfterListing",
     edits: [
       {
         file: "base/concurrency/stages.ts",
@@ -195,7 +195,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "ownership-checked-at-listing",
     what: "A merge checks that this node is a replica when it is listed instead of when it is decided.",
     foundBy: "shared turns",
-    firstSeed: 11,
+    scenario: "ownershipLostBeforeMerge",
     edits: [
       {
         file: "cluster/local/node/take-state.ts",
@@ -214,7 +214,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "replica-sets-outlive-view",
     what: "The kept replica sets are renewed only with the read layout.",
     foundBy: "shared turns",
-    firstSeed: 12,
+    scenario: "replicaSetsFollowView",
     edits: [
       {
         file: "cluster/local/view/replica-sets.ts",
@@ -227,7 +227,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shortcut-skips-provenance",
     what: "A state whose bytes supersede the stored ones passes no provenance gate.",
     foundBy: "shared turns",
-    firstSeed: 13,
+    scenario: "shortcutKeepsProvenance",
     edits: [
       {
         file: "cluster/local/replica/replica.ts",
@@ -240,7 +240,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shortcut-drops-side-entry",
     what: "A merge that stores the incoming bytes over a record leaves out its side entry.",
     foundBy: "shared turns",
-    firstSeed: 14,
+    scenario: "shortcutKeepsSideEntries",
     edits: [
       {
         file: "cluster/local/replica/replica.ts",
@@ -253,7 +253,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "short-reply-stays-empty",
     what: "The forwarding node does not put the omitted value back.",
     foundBy: "shared turns",
-    firstSeed: 15,
+    scenario: "shortReplyGivesSameResponse",
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
@@ -266,7 +266,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "short-reply-with-siblings",
     what: "The reply omits the values of a record with siblings.",
     foundBy: "shared turns",
-    firstSeed: 15,
+    scenario: "shortReplyGivesSameResponse",
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
@@ -279,7 +279,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "short-reply-reaches-link",
     what: "A linked cluster is sent the record of a short reply, without its value.",
     foundBy: "shared turns",
-    firstSeed: 16,
+    scenario: "shortReplyInLinkedBucket",
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
@@ -292,7 +292,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "short-reply-to-older-node",
     what: "A node of an older protocol version is sent the short reply.",
     foundBy: "shared turns",
-    firstSeed: 17,
+    scenario: "fullReplyToOlderProtocol",
     edits: [
       {
         file: "cluster/keys/request/forwarded-reply.ts",
@@ -305,7 +305,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "key-twice-in-shared-batch",
     what: "A key is read again while its last change is still in the open batch.",
     foundBy: "shared turns",
-    firstSeed: 5,
+    scenario: "refusalAmongOthers",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -318,7 +318,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "long-value-overtakes-batch",
     what: "A write with a batch of its own does not wait for the open batch to be applied.",
     foundBy: "shared turns",
-    firstSeed: 5,
+    scenario: "refusalAmongOthers",
     edits: [
       {
         file: "cluster/local/replica/shared-batch.ts",
@@ -331,7 +331,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shared-batch-keeps-scratch",
     what: "A record in a shared batch is a view of the buffer in which the next one is encoded.",
     foundBy: "shared turns",
-    firstSeed: 5,
+    scenario: "refusalAmongOthers",
     edits: [
       {
         file: "cluster/local/replica/replica.ts",
@@ -344,7 +344,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "ceiling-outlives-rollback",
     what: "The clock's ceiling counts as stored until the promise of its batch rejects.",
     foundBy: "shared turns",
-    firstSeed: 18,
+    scenario: "ceilingAfterRollback",
     edits: [
       {
         file: "cluster/local/replica/record-writer.ts",
@@ -357,7 +357,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "term-ends-in-a-microtask",
     what: "A leader decides once more in its term after a rollback.",
     foundBy: "shared turns",
-    firstSeed: 19,
+    scenario: "strongRollbackInsideApply",
     edits: [
       {
         file: "cluster/keys/strong/leader.ts",
@@ -370,7 +370,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "listed-merge-survives-pause",
     what: "A merge that was listed before a pause is applied after it.",
     foundBy: "shared turns",
-    firstSeed: 20,
+    scenario: "pauseBeforeMerge",
     edits: [
       {
         file: "cluster/local/node/take-state.ts",
@@ -383,7 +383,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "strong-write-keeps-deadline",
     what: "A strong write that has ended stays among the deadlines until its time is over.",
     foundBy: "shared turns",
-    firstSeed: 21,
+    scenario: "strongWritesShareBatches",
     edits: [
       {
         file: "cluster/keys/strong/routed-write.ts",
@@ -396,7 +396,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "leader-reads-behind-batch",
     what: "A leader decides on a key whose last version is still in the open batch.",
     foundBy: "shared turns",
-    firstSeed: 22,
+    scenario: "strongWritesOfOneKey",
     edits: [
       {
         file: "cluster/keys/strong/leader-write.ts",
@@ -414,7 +414,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-version-is-sent",
     what: "A leader sends a version whose shared batch the store has refused.",
     foundBy: "shared turns",
-    firstSeed: 23,
+    scenario: "leaderRefusesBatch",
     edits: [
       {
         file: "cluster/keys/strong/leader.ts",
@@ -427,7 +427,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "refused-version-is-accepted",
     what: "A replica says yes to a version whose shared batch the store has refused.",
     foundBy: "shared turns",
-    firstSeed: 24,
+    scenario: "replicaRefusesBatch",
     edits: [
       {
         file: "cluster/keys/strong/strong-copy.ts",
@@ -441,7 +441,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "replica-reads-behind-batch",
     what: "A replica compares a version with a copy that the open batch has replaced.",
     foundBy: "shared turns",
-    firstSeed: 25,
+    scenario: "versionsOutOfOrder",
     edits: [
       {
         file: "cluster/keys/strong/strong-copy.ts",
@@ -459,7 +459,7 @@ export const STAGES: readonly PlantedBug[] = [
     name: "shared-version-drops-promise",
     what: "A version of a later term joins the shared batch, without the promise that it implies.",
     foundBy: "shared turns",
-    firstSeed: 26,
+    scenario: "laterTermAmongVersions",
     edits: [
       {
         file: "cluster/keys/strong/strong-copy.ts",

@@ -1,4 +1,4 @@
-/** Mistakes in the trimming of expired values. `firstSeed` selects the scenario of `trimming.scenes.ts`. */
+/** Mistakes in the trimming of expired values. */
 import type { PlantedBug } from "./bugs.ts";
 
 const TRIMMER = "cluster/repair/tombstones/trimmer.ts";
@@ -8,20 +8,25 @@ const EXPIRED = "causality/expired.ts";
 const bug = (
   name: string,
   what: string,
-  firstSeed: number,
+  scenario: string,
   ...edits: PlantedBug["edits"]
-): PlantedBug => ({ name, what, foundBy: "trimming", firstSeed, edits });
+): PlantedBug => ({ name, what, foundBy: "trimming", scenario, edits });
 
 export const TRIMMING: readonly PlantedBug[] = [
-  bug("hints-keep-expired-payloads", "A hint gets no entry in the index of expiries.", 1, {
-    file: "cluster/local/hints/hint-store.ts",
-    find: "indexExpiry(batch, key, before?.record, hint.record);",
-    replace: "",
-  }),
+  bug(
+    "hints-keep-expired-payloads",
+    "A hint gets no entry in the index of expiries.",
+    "withAMemberDown",
+    {
+      file: "cluster/local/hints/hint-store.ts",
+      find: "indexExpiry(batch, key, before?.record, hint.record);",
+      replace: "",
+    },
+  ),
   bug(
     "merge-keeps-own-payload",
     "A replica keeps its value against the tombstone of the same dot.",
-    2,
+    "afterARestart",
     {
       file: "causality/siblings.ts",
       find: "rankOf(y.payload) > rankOf(x.payload) ? y : x",
@@ -31,13 +36,13 @@ export const TRIMMING: readonly PlantedBug[] = [
   bug(
     "trimmed-at-a-new-time",
     "The tombstone has the time of the expiry, and beats a concurrent write.",
-    3,
+    "besideConcurrentWrites",
     { file: EXPIRED, find: "tombstone(payload.hlc)", replace: "tombstone(payload.hlc + 2 ** 23)" },
   ),
   bug(
     "crdt-parts-trimmed",
     "The parts of a CRDT are trimmed, although a concurrent update extends their life.",
-    3,
+    "besideConcurrentWrites",
     {
       file: EXPIRED,
       find: 'if (payload.piece === "part") return [];',
@@ -45,28 +50,38 @@ export const TRIMMING: readonly PlantedBug[] = [
     },
     { file: EXPIRED, find: ' || first.piece === "part"', replace: "" },
   ),
-  bug("trimmed-by-the-wall-clock", "The wall clock alone decides that a value has expired.", 4, {
-    file: TRIMMER,
-    find: "unprovenMs(payload) <= 0",
-    replace: "true",
-  }),
+  bug(
+    "trimmed-by-the-wall-clock",
+    "The wall clock alone decides that a value has expired.",
+    "withAClockAhead",
+    {
+      file: TRIMMER,
+      find: "unprovenMs(payload) <= 0",
+      replace: "true",
+    },
+  ),
   bug(
     "trimmed-beside-a-release",
     "A value is trimmed while a member cannot merge its tombstone.",
-    5,
+    "besideAnOlderMember",
     { file: SWEEP, find: 'versions.allHave("trimming")', replace: "true" },
   ),
   bug(
     "linked-value-trimmed",
     "A value is trimmed although a linked cluster may not merge its tombstone.",
-    6,
+    "inALinkedBucket",
     { file: TRIMMER, find: "isLinked(place) ||", replace: "" },
   ),
-  bug("trimming-drops-the-mark", "The tombstone of a strong key forgets its idempotency keys.", 7, {
-    file: EXPIRED,
-    find: "isMarked(payload) ?",
-    replace: "false ?",
-  }),
+  bug(
+    "trimming-drops-the-mark",
+    "The tombstone of a strong key forgets its idempotency keys.",
+    "ofStrongAndLargeValues",
+    {
+      file: EXPIRED,
+      find: "isMarked(payload) ?",
+      replace: "false ?",
+    },
+  ),
   {
     name: "live-values-trimmed",
     what: "A value with an expiry is trimmed at once. The plans of `hutch sim` find that too.",

@@ -7,14 +7,14 @@ const MOVED = "cluster/whole-buckets/watching/moved-records.ts";
 function bug(
   name: string,
   what: string,
-  firstSeed: number,
+  scenario: string,
   [file, find, replace]: readonly [string, string, string],
 ): PlantedBug {
-  return { name, what, foundBy: "watches", firstSeed, edits: [{ file, find, replace }] };
+  return { name, what, foundBy: "watches", scenario, edits: [{ file, find, replace }] };
 }
 
 export const WATCH_BUGS: readonly PlantedBug[] = [
-  bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", 9, [
+  bug("expiry-waits-for-trimming", "Only a trimmed value has an expiry event.", "leave", [
     "cluster/repair/tombstones/expiry-sweep.ts",
     "changed.length > changedCount",
     "true",
@@ -22,32 +22,32 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
   bug(
     "expiry-keeps-its-etag",
     "The feed names an expired key by the state that the reader knows.",
-    3,
+    "power loss",
     [FEED, "hasExpired ? expiredEtag(etag) : etag", "etag"],
   ),
   bug(
     "expiry-as-old-as-its-write",
     "The expiry of a key that was written before gc-delay is not reported.",
-    7,
+    "none",
     [FEED, "hasExpired ? eventMs : 0", "0"],
   ),
   bug(
     "expiry-lost-to-slow-clock",
     "A watch drops an expiry that its own clock has not reached.",
-    5,
+    "slow clock",
     ["cluster/whole-buckets/watching/watch.ts", "isReportedExpired && leftMs", "false && leftMs"],
   ),
-  bug("delete-hides-expiry", "A newer concurrent delete hides the expiry of its sibling.", 0, [
+  bug("delete-hides-expiry", "A newer concurrent delete hides the expiry of its sibling.", "none", [
     "cluster/local/replica/key-state.ts",
     'this.conflictMode === "lww"',
     "true",
   ]),
-  bug("large-values-left-out", "A watch drops the values that do not fit into a round.", 0, [
+  bug("large-values-left-out", "A watch drops the values that do not fit into a round.", "none", [
     "cluster/whole-buckets/watching/watch.ts",
     "pending.endRound(again, unreadable)",
     "pending.endRound([], unreadable)",
   ]),
-  bug("joins-narrow-poll", "A watch joins without widening the prefix of the polls.", 0, [
+  bug("joins-narrow-poll", "A watch joins without widening the prefix of the polls.", "none", [
     "cluster/whole-buckets/watching/bucket-feed.ts",
     "commonPrefix([this, watcher])",
     "this.prefix",
@@ -55,14 +55,14 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
   bug(
     "delivery-hides-change",
     "A state that one watch has received is hidden from one that joins later.",
-    0,
+    "none",
     [
       "cluster/whole-buckets/watching/watcher.ts",
       "this.id = ++nodes.lastWatchId;",
       "this.id = since === undefined ? ++nodes.lastWatchId : nodes.lastWatchId;",
     ],
   ),
-  bug("moved-keys-repeated", "A new replica reports all that it receives.", 1, [
+  bug("moved-keys-repeated", "A new replica reports all that it receives.", "join", [
     MOVED,
     "sequence <= move.endSequence &&",
     "false &&",
@@ -70,7 +70,7 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
   bug(
     "moved-keys-always-left-out",
     "A new replica leaves out its records for a reader that was away, and although no replica stays.",
-    9,
+    "leave",
     [MOVED, "!former.includes(id) && 2 * staying.length > former.length", "true"],
   ),
 ];

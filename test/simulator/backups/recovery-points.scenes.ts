@@ -33,7 +33,7 @@ const BUCKETS = {
   crdt: { strict: true },
   large: { valueBytesMax: 32 * 1024 * 1024, strict: true },
 };
-/** Every fourth seed also takes these, and values in chunks, through all faults. */
+/** One variant also takes these, and values in chunks, through all faults. */
 const MORE_BUCKETS = {
   sloppy: {},
   resized: { n: 5, strict: true },
@@ -49,10 +49,12 @@ const BYTES_TYPE = { "Content-Type": "application/octet-stream" };
 
 class Violation extends Error {}
 
+const VARIANTS = ["every kind of bucket", "lost data", "rollback", "late changes"] as const;
+
 /** What is wrong, "" for nothing. */
-export function runPoints(seed: number): string {
+export function runPoints(seed: number, variant = VARIANTS[seed % VARIANTS.length]): string {
   try {
-    new PointsRun(seed).run();
+    new PointsRun(seed, variant).run();
     return "";
   } catch (thrown) {
     if (thrown instanceof Violation) return thrown.message;
@@ -76,9 +78,10 @@ class PointsRun {
   #count = 0;
   #isSaving = false;
 
-  constructor(seed) {
-    this.#variant = seed % 4;
-    this.#buckets = this.#variant === 0 ? { ...BUCKETS, ...MORE_BUCKETS } : BUCKETS;
+  constructor(seed, variant) {
+    this.#variant = variant;
+    this.#buckets =
+      this.#variant === "every kind of bucket" ? { ...BUCKETS, ...MORE_BUCKETS } : BUCKETS;
     this.#prng = new Prng(`points/${seed}`);
     const clocks = Array.from({ length: 8 }, () => ({}));
     this.#cluster = new SimCluster(`points/${seed}`, { nodes: 3, flags: FLAGS, clocks }).form();
@@ -101,16 +104,21 @@ class PointsRun {
     this.#change();
     this.#until(this.#chain.saveFull());
     const faults = [this.#crash, this.#partition, this.#layoutChanges];
-    const traps = [
-      [this.#newReplicas, this.#newProperties, this.#expiry, this.#collection],
-      [this.#largeValues, this.#droppedBucket, this.#lostRanges],
-      [this.#collectionAndOldMarker],
-      [this.#touches, this.#oldVersions, this.#staleReplica, this.#writeBehindScan],
-    ];
+    const traps = {
+      "every kind of bucket": [
+        this.#newReplicas,
+        this.#newProperties,
+        this.#expiry,
+        this.#collection,
+      ],
+      "lost data": [this.#largeValues, this.#droppedBucket, this.#lostRanges],
+      rollback: [this.#collectionAndOldMarker],
+      "late changes": [this.#touches, this.#oldVersions, this.#staleReplica, this.#writeBehindScan],
+    };
     const scenes = [...faults, ...traps[this.#variant]];
     while (scenes.length > 0) scenes.splice(this.#prng.below(scenes.length), 1)[0].call(this);
     // It comes last, because strong keys need all replicas after it.
-    if (this.#variant === 2) this.#rollback();
+    if (this.#variant === "rollback") this.#rollback();
     this.#check(this.#prng.pick(this.#points), "again");
   }
 
@@ -407,7 +415,11 @@ class PointsRun {
 
   /** Each point restores them all, so they are few. The simulated full backup cannot have any. */
   #isChunked(path) {
-    return this.#variant === 0 && this.#points.length > 0 && /^large.*\/(a|again)$/.test(path);
+    return (
+      this.#variant === "every kind of bucket" &&
+      this.#points.length > 0 &&
+      /^large.*\/(a|again)$/.test(path)
+    );
   }
 
   #write(method, path, body?, query = "") {
@@ -543,5 +555,7 @@ function shownIn(answer) {
 }
 
 export const NAMED_SCENES: Scenes = {
-  "recovery points": (seed) => runPoints(seed),
+  "recovery points": Object.fromEntries(
+    VARIANTS.map((variant) => [variant, (seed: number) => runPoints(seed, variant)]),
+  ),
 };

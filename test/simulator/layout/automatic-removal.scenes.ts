@@ -1,5 +1,5 @@
 /**
- * Clusters with `remove-dead-after`. The seed selects a scenario, and draws its victims and times. Each scenario says
+ * Clusters with `remove-dead-after`. The seed draws a scenario's victims and times. Each scenario says
  * which members must be removed at which point, and ends with three replicas of every acknowledged key.
  */
 import { Prng } from "../../../src/base/prng.ts";
@@ -478,7 +478,6 @@ const PASSING_OVER = { passOverAfterMs: "5s" };
 
 type Scenario = readonly [name: string, shape: SimClusterOptions, play: (run: RemovalRun) => void];
 
-/** Planted bugs name their scenario by its place, which counts from 1. */
 export const REMOVAL_SCENARIOS: readonly Scenario[] = [
   ["all nodes of a dead host go together", { nodes: 8, nodesPerHost: 2 }, deadHost],
   ["a node that was cut off exits with its data", { nodes: 4 }, oneCutOff],
@@ -537,13 +536,15 @@ export const REMOVAL_SCENARIOS: readonly Scenario[] = [
 ];
 
 /** Throws if an expectation fails. */
-export function runRemoval(seed: number, place: number = seed): string {
-  const [, shape, play] = REMOVAL_SCENARIOS.at((place - 1) % REMOVAL_SCENARIOS.length)!;
+export function runRemoval(seed: number, title: string): string {
+  const [, shape, play] = REMOVAL_SCENARIOS.find(([own]) => own === title)!;
   const run = new RemovalRun(seed, shape);
   play(run);
   return run.cluster.failures.join("; ");
 }
 
 export const NAMED_SCENES: Scenes = {
-  "automatic removal": (seed) => runRemoval(seed),
+  "automatic removal": Object.fromEntries(
+    REMOVAL_SCENARIOS.map(([title]) => [title, (seed: number) => runRemoval(seed, title)]),
+  ),
 };

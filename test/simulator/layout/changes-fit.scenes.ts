@@ -6,7 +6,7 @@ import { HutchError } from "../../../src/base/errors.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { sendJson } from "./stop-checks.scenes.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const KIB = 1024;
 const WAIT_MS_MAX = 60_000;
@@ -486,13 +486,6 @@ export const FIT_SCENARIOS = {
   "full members do not prevent the join that relieves them": joinRelieves,
 };
 
-/** The seed also selects the scenario. */
-export function runFit(seed: number): string {
-  const scenarios = Object.values(FIT_SCENARIOS);
-  scenarios[seed % scenarios.length]!(seed);
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "changes that fit": (seed) => runFit(seed),
+  "changes that fit": scenariosOf(Object.entries(FIT_SCENARIOS)),
 };

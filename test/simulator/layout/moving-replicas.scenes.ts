@@ -15,7 +15,7 @@ import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { RANGE_JOBS, boundsOf } from "../../support/range-jobs.ts";
 import { sendJson } from "./stop-checks.scenes.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const KEYS = 96;
 const VALUE = "x".repeat(1100);
@@ -403,13 +403,6 @@ export const MOVING_SCENARIOS = {
   "a change is refused if its data cannot fit": dataMustFit,
 };
 
-/** The seed also selects the scenario. */
-export function runMoving(seed: number): string {
-  const scenarios = Object.values(MOVING_SCENARIOS);
-  scenarios[seed % scenarios.length]!(seed);
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "moving replicas": (seed) => runMoving(seed),
+  "moving replicas": scenariosOf(Object.entries(MOVING_SCENARIOS)),
 };

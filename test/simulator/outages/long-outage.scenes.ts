@@ -39,14 +39,10 @@ const SCENARIOS = [
   linkIsCut,
   freedInTime,
 ];
-/** This scenario costs as much as all others together. */
-const MANY_BYTES_EVERY = 50;
 
-/** Returns what is wrong, "" for nothing. Consecutive seeds run different scenarios. */
-export function runLongOutages(seed: number): string {
+/** Returns what is wrong, "" for nothing. */
+function runLongOutage(seed: number, scenario: (typeof SCENARIOS)[number]): string {
   const prng = new Prng(`long outages/${seed}`);
-  const isHeavy = seed % MANY_BYTES_EVERY === MANY_BYTES_EVERY - 1;
-  const scenario = isHeavy ? manyBytesOnFallbacks : SCENARIOS[seed % SCENARIOS.length]!;
   const variant = {
     seed,
     isReranked: prng.chance(0.5),
@@ -435,5 +431,9 @@ export function freedInTime({ seed }: Variant): number {
 }
 
 export const NAMED_SCENES: Scenes = {
-  "long outages": (seed) => runLongOutages(seed),
+  "long outages": Object.fromEntries(
+    SCENARIOS.map((scenario) => [scenario.name, (seed: number) => runLongOutage(seed, scenario)]),
+  ),
+  // It costs as much as all others together.
+  "many bytes on fallbacks": (seed) => runLongOutage(seed, manyBytesOnFallbacks),
 };

@@ -11,7 +11,7 @@ import { ClockedCluster, DAY_MS, HOUR_MS, SESSION, ensure } from "../../support/
 import { listen } from "../../support/listen.ts";
 import { GC_DELAY_MS, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
 import { CLUSTER_KEY } from "../time/wrong-clock-scenarios.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const ALL = { "X-Consistency": "ALL" };
 const ONE = { "X-Consistency": "ONE" };
@@ -283,7 +283,6 @@ function clocksApart(seed: number): void {
   ensure(finding.includes("18.0 seconds"), `the finding is "${finding}"`);
 }
 
-/** The planted bugs name these by their positions. */
 export const SECOND_FAULT_SCENARIOS: readonly [string, (seed: number) => unknown][] = [
   ["a node restarts beside one that cannot be called", restartBesideFaulty],
   [
@@ -313,12 +312,6 @@ export const SECOND_FAULT_SCENARIOS: readonly [string, (seed: number) => unknown
   ["a node restarts beside a faulty machine with two of four replicas", twoOfFourAreFaulty],
 ];
 
-/** Consecutive seeds run all scenarios in turn. Throws what is wrong. */
-export function runSecondFaults(seed: number): string {
-  SECOND_FAULT_SCENARIOS[seed % SECOND_FAULT_SCENARIOS.length]![1](seed);
-  return "";
-}
-
 export const NAMED_SCENES: Scenes = {
-  "second faults": (seed) => runSecondFaults(seed),
+  "second faults": scenariosOf(SECOND_FAULT_SCENARIOS),
 };

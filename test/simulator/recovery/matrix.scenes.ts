@@ -151,5 +151,7 @@ class RowRun {
 }
 
 export const NAMED_SCENES: Scenes = {
-  recovery: (seed) => runRecovery(seed),
+  recovery: Object.fromEntries(
+    rowsOf(0).map((row) => [nameOf(row), (seed: number) => runRow({ ...row, seed }).join("\n")]),
+  ),
 };

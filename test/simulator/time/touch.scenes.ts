@@ -1,5 +1,4 @@
-/** Scenarios with touches, in each kind of bucket. The seed selects one, and draws its nodes and delays. */
-import { messageOf } from "../../../src/base/errors.ts";
+/** Scenarios with touches, in each kind of bucket. The seed draws their nodes and delays. */
 import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import type { SimCluster } from "../../../src/simulator/cluster.ts";
@@ -13,7 +12,7 @@ import {
   OutageCluster,
   expectStatus,
 } from "../../support/outage-cluster.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 /** Long enough to be trimmed. */
 const PAGE = "session ".repeat(300);
@@ -380,17 +379,6 @@ export const TOUCH_SCENARIOS = [
   holdsBesideADistantUpdate,
 ];
 
-/** Returns what is wrong, or "". */
-export function runTouch(seed: number): string {
-  const scenario = TOUCH_SCENARIOS[seed % TOUCH_SCENARIOS.length]!;
-  try {
-    scenario(seed);
-    return "";
-  } catch (thrown) {
-    return `${scenario.name}: ${messageOf(thrown)}`;
-  }
-}
-
 export const NAMED_SCENES: Scenes = {
-  touch: (seed) => runTouch(seed),
+  touch: scenariosOf(TOUCH_SCENARIOS),
 };

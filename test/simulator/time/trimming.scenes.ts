@@ -1,12 +1,11 @@
 /** Scenarios in which expired values are trimmed. `gc-delay` is an hour, so no tombstone is collected in them. */
-import { messageOf } from "../../../src/base/errors.ts";
 import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { contentsOf } from "../../../src/simulator/contents.ts";
 import { announceRelease } from "../../support/announce-release.ts";
 import { MIB, NOTICE_MS, OutageCluster } from "../../support/outage-cluster.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const PAGE = "expired ".repeat(300);
 const LIVE = "lasting ".repeat(300);
@@ -205,17 +204,6 @@ export const TRIMMING_SCENARIOS = [
   inALinkedBucket,
 ];
 
-/** Returns what is wrong, or "". The seed selects the scenario. */
-export function runTrimming(seed: number): string {
-  const scenario = TRIMMING_SCENARIOS[seed % TRIMMING_SCENARIOS.length]!;
-  try {
-    scenario(seed);
-    return "";
-  } catch (thrown) {
-    return `${scenario.name}: ${messageOf(thrown)}`;
-  }
-}
-
 export const NAMED_SCENES: Scenes = {
-  trimming: (seed) => runTrimming(seed),
+  trimming: scenariosOf(TRIMMING_SCENARIOS),
 };

@@ -15,7 +15,7 @@ import {
   ensure,
 } from "../../support/clocked-cluster.ts";
 import { CLUSTER_KEY, WRONG_CLOCK_SCENARIOS } from "./wrong-clock-scenarios.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const ROUNDS = 4;
 const WRITES = 24;
@@ -26,12 +26,6 @@ const OFFSETS_MS = [HOUR_MS, 5 * HOUR_MS, 2 * DAY_MS, 400 * DAY_MS];
 /** What is wrong, "" for nothing. */
 export function runWrongClocks(seed: number): string {
   return problemOf(() => drawWrongClocks(seed));
-}
-
-/** Consecutive seeds run all scenarios in turn. */
-export function runClockScenario(seed: number): string {
-  const scenarios = Object.values(WRONG_CLOCK_SCENARIOS);
-  return problemOf(scenarios[seed % scenarios.length]!);
 }
 
 function problemOf(run: () => void): string {
@@ -95,5 +89,5 @@ export function drawWrongClocks(seed: number): void {
 
 export const NAMED_SCENES: Scenes = {
   "wrong clocks": (seed) => runWrongClocks(seed),
-  "clock scenarios": (seed) => runClockScenario(seed),
+  "clock scenarios": scenariosOf(Object.entries(WRONG_CLOCK_SCENARIOS)),
 };

@@ -1,12 +1,11 @@
 /** Scenarios with large values in ordinary buckets. No tombstone is collected in them. */
-import { messageOf } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { filesOf } from "../../../src/storage/file-names.ts";
 import { BLOB_FORMAT } from "../../../src/storage/levels/manifest-edit.ts";
 import { announceRelease } from "../../support/announce-release.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const LARGE_BYTES = 20_000;
 const FLAGS = {
@@ -220,17 +219,6 @@ export const BLOB_SCENARIOS = [
   aDeletedPrefixReturnsItsSpace,
 ];
 
-/** Returns what is wrong, or "". The seed selects the scenario. */
-export function runBlobs(seed: number): string {
-  const scenario = BLOB_SCENARIOS[seed % BLOB_SCENARIOS.length]!;
-  try {
-    scenario(seed);
-    return "";
-  } catch (thrown) {
-    return `${scenario.name}: ${messageOf(thrown)}`;
-  }
-}
-
 export const NAMED_SCENES: Scenes = {
-  blobs: (seed) => runBlobs(seed),
+  blobs: scenariosOf(BLOB_SCENARIOS),
 };

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { BLOB_SCENARIOS, runBlobs } from "./blob.scenes.ts";
+import { BLOB_SCENARIOS } from "./blob.scenes.ts";
 
-test.each(BLOB_SCENARIOS.map(({ name }, seed) => [name, seed] as const))(
-  "large values in an ordinary bucket: %s",
-  (_, seed) => expect(runBlobs(seed)).toBe(""),
-);
+for (const [seed, scenario] of BLOB_SCENARIOS.entries())
+  test(`large values in an ordinary bucket: ${scenario.name}`, () => {
+    expect(() => scenario(seed)).not.toThrow();
+  });

@@ -493,7 +493,6 @@ function pauseBeforeMerge(seed: number): void {
   });
 }
 
-/** Append only: the `firstSeed` of a planted bug is a position in this list, counted from 1. */
 export const TURN_SCENARIOS = [
   rollbackInsideApply,
   rollbackAtCommit,

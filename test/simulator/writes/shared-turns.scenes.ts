@@ -215,10 +215,11 @@ export function burstsOfOneKey(seed: number): void {
   cluster.expectTreesMatch();
 }
 
-/** The seed also selects one directed scenario. Returns what is wrong, "" for nothing. */
-export const runSharedTurns = (seed: number): string =>
-  firstFailure([TURN_SCENARIOS.at((seed - 1) % TURN_SCENARIOS.length)!, burstsOfOneKey], seed);
-
 export const NAMED_SCENES: Scenes = {
-  "shared turns": (seed) => runSharedTurns(seed),
+  "shared turns": Object.fromEntries(
+    TURN_SCENARIOS.map((scenario) => [
+      scenario.name,
+      (seed: number) => firstFailure([scenario, burstsOfOneKey], seed),
+    ]),
+  ),
 };

@@ -45,8 +45,8 @@ const FLAGS = {
 };
 
 /** What is wrong, "" for nothing. */
-export function runShipping(seed: number): string {
-  return new ShipRun(seed, FAULTS[seed % FAULTS.length]!).run();
+export function runShipping(seed: number, fault = FAULTS[seed % FAULTS.length]!): string {
+  return new ShipRun(seed, fault).run();
 }
 
 export class ShipRun {
@@ -224,5 +224,7 @@ export class ShipRun {
 }
 
 export const NAMED_SCENES: Scenes = {
-  shipping: (seed) => runShipping(seed),
+  shipping: Object.fromEntries(
+    FAULTS.map((fault) => [fault, (seed: number) => runShipping(seed, fault)]),
+  ),
 };

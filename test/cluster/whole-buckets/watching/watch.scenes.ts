@@ -64,9 +64,8 @@ export class Reader {
 }
 
 /** Returns what is wrong, or "" for nothing. */
-export function runWatches(seed: number): string {
+export function runWatches(seed: number, upset = UPSETS[seed % UPSETS.length]): string {
   const prng = new Prng(`watches/${seed}`);
-  const upset = UPSETS[seed % UPSETS.length];
   // Further replicas would hide a miss of the one that moves, or whose clock leads.
   const hasOneReplica = upset === "only replica moves" || upset === "slow clock";
   const properties = hasOneReplica ? { n: 1 } : BUCKETS[seed % BUCKETS.length];
@@ -223,5 +222,7 @@ function repeatsOf({ events }: Reader): string {
 }
 
 export const NAMED_SCENES: Scenes = {
-  watches: (seed) => runWatches(seed),
+  watches: Object.fromEntries(
+    UPSETS.map((upset) => [upset, (seed: number) => runWatches(seed, upset)]),
+  ),
 };
