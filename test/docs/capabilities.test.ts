@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { CAPABILITIES } from "../../src/cluster/peers/capabilities.ts";
+import { CAPABILITIES, type RequiredCapability } from "../../src/cluster/peers/capabilities.ts";
 
 /** By the highest version of their protocol. */
-const RELEASES = {
+const RELEASES: Record<number, string> = {
   5: "the second release",
   6: "the third release",
   7: "0.2.0",
@@ -12,12 +12,29 @@ const RELEASES = {
   11: "0.6.0",
 };
 
-test("the manual lists what older members refuse, as the table of capabilities has it", async () => {
-  const required = Object.values(CAPABILITIES).filter((each) => "refused" in each);
-  const byRelease = Map.groupBy(required, ({ version }) => RELEASES[Math.max(5, version)]);
-  const lines = [...byRelease].map(
-    ([release, all]) => `- **${release}:** ${all.map(({ refused }) => refused).join(", ")}`,
-  );
+/** The manual's term for each. The type checker asks for that of a new capability. */
+const FEATURES: Record<RequiredCapability, string> = {
+  crdts: "`PATCH` of a key",
+  strong: "strong buckets",
+  caches: "caches",
+  largeValues: "large values",
+  links: "linked buckets",
+  quotas: "quotas",
+  touches: "touches",
+  expiryEvents: "expiry events",
+  recoveryPoints: "recovery points",
+  groups: "grouped buckets",
+};
+
+test("the manual names the release that each feature needs on all nodes", async () => {
   const page = await Bun.file(`${import.meta.dir}/../../docs/upgrading.md`).text();
-  expect(page.replace(" (`PATCH`)", "")).toContain(`\n\n${lines.join("\n")}\n\n`);
+  const rows = [...page.matchAll(/^\| \[(.+?)\]\(.+?\) +\| ([^|]+?) +\|$/gm)];
+  const needed = Object.entries(CAPABILITIES)
+    .filter(([, capability]) => "refused" in capability)
+    .map(([name, { version }]) => [
+      FEATURES[name as RequiredCapability],
+      RELEASES[Math.max(5, version)],
+    ]);
+  const listed = rows.map(([, feature, release]) => [feature, release]);
+  expect(Object.fromEntries(listed)).toEqual(Object.fromEntries(needed));
 });

@@ -1,6 +1,6 @@
 /**
  * What a peer can do, by the first protocol version that has it. `refused` is the action that fails beside an older
- * member, for the error message and for docs/upgrading.md. Without it, nodes fall back to what the older one knows.
+ * member, for the error message. Without it, nodes fall back to what the older one knows.
  */
 export const CAPABILITIES = {
   crdts: { version: 2, refused: "change the key" },
