@@ -178,6 +178,7 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             Blob: "readonly",
             Request: "readonly",
             Response: "readonly",
+            TextDecoder: "readonly",
           },
         }),
       );

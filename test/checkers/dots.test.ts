@@ -1,8 +1,7 @@
 /** Dots and clocks that break their promises, and the same that keep them. */
 import { describe, expect, test } from "bun:test";
-import { type Actor, actorAt } from "../../src/causality/actor.ts";
-import { type Payload, tombstone, plainValue } from "../../src/causality/payload.ts";
-import { recordOf } from "../../src/causality/record.ts";
+import { type Actor } from "../../src/causality/actor.ts";
+import { type Payload, tombstone } from "../../src/causality/payload.ts";
 import { DotBook, checkClocks, checkDots, nameDots } from "../../src/checkers/dots.ts";
 import type { Operation, Seen, Violation } from "../../src/checkers/history.ts";
 import { A, B, Story, seen, version } from "../support/story.ts";
@@ -220,24 +219,4 @@ describe("clocks", () => {
     expect(check([before, after], { dot: "00000000000000aa00000002.8" })).toEqual([]);
     expect(check([before, after])).toEqual(["S6"]);
   });
-});
-
-test("a value may become a tombstone of its dot only with its own timestamp and expiry", () => {
-  const violationsOf = (valueExpiry: number, hlc: number, expiresAtMs: number) => {
-    const book = new DotBook();
-    const value = { ...plainValue(7, Uint8Array.of(65)), expiresAtMs: valueExpiry };
-    for (const payload of [value, { ...tombstone(hlc), expiresAtMs }])
-      book.noteRecord(
-        recordOf({ actor: actorAt(new Uint8Array(8), 0, 1), counter: 7, payload }),
-        "merge",
-      );
-    return book.violations.length;
-  };
-  expect(violationsOf(9, 7, 9)).toBe(0);
-  expect([
-    violationsOf(9, 7, 0),
-    violationsOf(9, 8, 9),
-    violationsOf(0, 7, 9),
-    violationsOf(9, 7, 5),
-  ]).toEqual([1, 1, 1, 1]);
 });

@@ -21,6 +21,7 @@ import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { FAILOVER_BUGS } from "./failover-bugs.ts";
+import { FALSE_ALARM_BUGS } from "./false-alarm-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
@@ -766,6 +767,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...ABSENCES,
   ...OLD_VALUES,
   ...HORIZON_BUGS,
+  ...FALSE_ALARM_BUGS,
   ...FAULTY_NODES,
   ...SECOND_FAULTS,
   ...RECOVERY,

@@ -26,9 +26,8 @@ export const CLOCKS: readonly PlantedBug[] = [
         "if (this.clocks.isDisputed) await this.clocks.compare();",
         "",
       ],
-      "strains",
     ),
-    firstSeed: 597512222,
+    scenario: "a node boots two hours ahead, and its catch-up reaches the deciding node",
   },
   bug(
     "disputed-clock-takes-requests",
@@ -82,11 +81,14 @@ export const CLOCKS: readonly PlantedBug[] = [
     "const verdict = this.#judge(sample.votesOf(readings), sample.voterCount);",
     "const verdict = this.#judge(sample.votesOf(readings), this.#node.view.planned.size);",
   ]),
-  bug("half-outvotes-no-clock", "A wrong clock serves while one of four nodes is down.", [
-    "cluster/local/clocks/majority-time.ts",
-    "(isHalf ? ",
-    "(false ? ",
-  ]),
+  {
+    ...bug("half-outvotes-no-clock", "A wrong clock serves while one of four nodes is down.", [
+      "cluster/local/clocks/majority-time.ts",
+      "(isHalf ? ",
+      "(false ? ",
+    ]),
+    scenario: "two of four nodes outvote a third while the fourth is down",
+  },
   {
     ...bug(
       "tie-keeps-verdict",

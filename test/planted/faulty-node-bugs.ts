@@ -50,8 +50,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "idle-links-unchecked",
     what: "An idle node behind a firewall keeps serving, and a healthy node waits for its hints.",
-    foundBy: "shapes",
-    firstSeed: 989417258,
+    foundBy: "idle firewall",
     edits: [
       {
         file: "cluster/membership/gossip-service.ts",

@@ -35,7 +35,6 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same([provenAfter(4, late).tailMs, provenAfter(5, late).tailMs], [0, 200]);
     same([provenAfter(1, lost).tailMs, provenAfter(2, lost).tailMs], [0, FAILING_TAIL_MS]);
   },
-  // Found by `hutch sim --seed 856770078 --distance 8ms`.
   "a quiet link forgets its lost calls"() {
     const quiet = (link, nowMs) => {
       if (nowMs < 2000) link.lost(nowMs);

@@ -211,6 +211,22 @@ export function runRestartBeside(seed: number | string, drops: readonly Firewall
   return missing.length > 0 ? `n1 serves without ${missing.join()}` : run.end();
 }
 
+/**
+ * In an idle cluster, a node cannot call, and only its link to a restarted node shows that. It has to try its other
+ * link and stop serving, or the restarted node waits 40 s for its hints.
+ */
+export function runIdleFirewall(seed: number): string {
+  const flags = { preset: "lan", repairIntervalMs: "90d" };
+  const cluster = new SimCluster(`idle/${seed}`, { nodes: 3, flags }).form();
+  cluster.world.run(5000);
+  raiseFirewall(cluster.world.network, "n3", ["n1", "n2"], ["calls out"]);
+  cluster.crash(0);
+  cluster.restart(0);
+  cluster.world.run(NOTICE_MS);
+  const serving = cluster.names.filter((_, index) => cluster.isServing(index)).join();
+  return serving === "n1,n2" ? "" : `the serving nodes are ${serving}, want n1,n2`;
+}
+
 /** As Kubernetes does it: each node restarts on a new address, when the one before has reported ready. */
 export function runLateDns(seed: number | string, isWriting = true): string {
   const run = new FaultyNodeRun(seed, 3);
@@ -271,5 +287,6 @@ export function runFaultyNode(seed: number): string {
 }
 
 export const NAMED_SCENES: Scenes = {
+  "idle firewall": (seed) => runIdleFirewall(seed),
   "faulty node": (seed) => runFaultyNode(seed),
 };

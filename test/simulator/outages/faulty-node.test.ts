@@ -8,6 +8,7 @@ import { cut, formed, joinWithout } from "../layout/absent.scenes.ts";
 import {
   FaultyNodeRun,
   runFirewall,
+  runIdleFirewall,
   runLateDns,
   runMoves,
   runRestartBeside,
@@ -50,6 +51,9 @@ test.each(sliced(HOLDER_FAULTS, HOLDER_FAULTS.slice(0, 2)))(
   "a node that restarts catches up without a node that holds its hints and loses %p",
   (drops) => expect(runRestartBeside(1, drops)).toBe(""),
 );
+
+test("an idle node that cannot call stops serving, and a restarted one does not wait for it", () =>
+  expect(runIdleFirewall(1)).toBe(""));
 
 test("nodes that move one after the other find each other", () =>
   expect(runMoves(1, 1000)).toBe(""));

@@ -156,16 +156,24 @@ function hintsBeforeAcknowledgement(seed: number): void {
     const state = encodeState(newValue(local));
     cluster.world.runUntil(local.data.hints.add(id, internalKey, state, undefined));
   }
+  // The sender keeps its hints too, so the final reads alone would not show that a successor has taken them.
+  let droppedCount = 0;
   for (const index of [0, 1, 2, 3].filter((one) => one !== lost && one !== holder)) {
     const { handover } = cluster.clusterOf(index).ring;
     const drop = handover.dropLeftOver.bind(handover);
-    handover.dropLeftOver = (version) => cluster.sleep(WAIT_MS).then(() => drop(version));
+    handover.dropLeftOver = async (version) => {
+      await cluster.sleep(WAIT_MS);
+      droppedCount += countAt(cluster, index);
+      return drop(version);
+    };
   }
   cluster.world.runUntil(new SimOperator(cluster).remove(lost, { force: true }));
   const isOver = () => !local.view.isChanging && local.data.hints.heldFor(id).count === 0;
   cluster.waitFor("the removal is over", isOver, 6 * WAIT_MS);
   if (keys.some((key) => get(cluster, holder, key).text !== "value"))
     throw new Error("a hinted write is lost");
+  if (droppedCount > 0)
+    throw new Error(`successors store ${droppedCount} hints and then drop them`);
 }
 
 export const RARE_SCENARIOS = [

@@ -51,19 +51,13 @@ describe("every invariant holds:", () => {
     for (const seed of freshSeeds(1)) held(seed, { changes: [], counters: 3 });
   });
 
-  test.each([
-    ["a removed table is lost only when its node stops using the map", 370796397],
-    ["only a read shows the second dot of a write that two nodes have coordinated", 370796468],
-    ["a node that leaves restarts behind a network partition", 904045356],
-    ["expired siblings are trimmed, and keep their dots", 404585331],
-  ])("%s", (_, seed) => void held(seed, { hasScans: false }));
+  test.each([["a node that leaves restarts behind a network partition", 904045356]])(
+    "%s",
+    (_, seed) => void held(seed, { hasScans: false }),
+  );
 
   test("a node boots with a wrong clock while one of its links is cut", () => {
     expect(runPlan(drawStrainedPlan(967174993, { distanceMs: 8 })).story).toBe("");
-  });
-
-  test("a node does not stand aside again for a stall that is long over", () => {
-    expect(runPlan(drawStrainedPlan(856770078, { distanceMs: 8 })).story).toBe("");
   });
 
   test("seven nodes in three racks", () => {

@@ -52,14 +52,8 @@ test.each(freshSeeds(sliced(6, 1)))("every invariant holds under the strain of s
 );
 
 const KEPT_SEEDS = [
-  15, // The only replica of a key is removed by force, and runs on.
   169708897, // A node restarts before the first horizon, while a session's write is cut off.
-  247553874, // A replacement gets the hints for the only replica before it has acknowledged its layout.
-  348345233, // The only replica serves a read after its forced removal.
   572713467, // The third copy of a write is an old hint for a full replica.
-  834708008, // A node boots with a wrong clock, and still counts a member that has left.
-  989417249, // All three disks are lost, one of them behind its cache.
-  989417258, // An idle node has not noticed that its firewall stops all of its calls.
 ];
 
 test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 1))])(
@@ -67,27 +61,3 @@ test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 1))])(
   (seed) =>
     expect(runPlan(drawShapedPlan(seed, { hasScans: !KEPT_SEEDS.includes(seed) })).story).toBe(""),
 );
-
-test("a node whose wrong clock only one member has heard at its start stores no wrong expiry", () => {
-  expect(runPlan(drawStrainedPlan(597512222, { hasScans: false })).story).toBe("");
-});
-
-test("a client brings back the context of an only replica that was removed by force", () => {
-  expect(runPlan(drawStrainedPlan(691412231, { hasScans: false })).story).toBe("");
-});
-
-test("the write that brings back such a context is lost with a later disk", () => {
-  expect(runPlan(drawStrainedPlan(150646576, { distanceMs: 20 })).story).toBe("");
-});
-
-test("a hinted delete reaches the only replica after that has pushed to a new node", () => {
-  expect(runPlan(drawStrainedPlan(394269457, { distanceMs: 20 })).story).toBe("");
-});
-
-test("the only replica is destroyed after its join, while the former one drops its copy", () => {
-  expect(runPlan(drawStrainedPlan(268994891, { distanceMs: 4 })).story).toBe("");
-});
-
-test("a sync fails during the shutdown of a node that has left", () => {
-  expect(runPlan(drawStrainedPlan(537374637, { distanceMs: 4 })).story).toBe("");
-});

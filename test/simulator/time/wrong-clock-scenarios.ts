@@ -1,6 +1,7 @@
 /** Clusters in which some clocks are wrong. Each scenario throws what it finds. */
 import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
 import { HLC_STEPS_PER_MS } from "../../../src/causality/hlc.ts";
+import { raiseFirewall } from "../../../src/simulator/firewall.ts";
 import {
   ClockedCluster,
   DAY_MS,
@@ -226,6 +227,23 @@ function hearsDecidingNodeLate(): void {
     cluster.run(10);
   }
   expectOutOfService(cluster, 2, "behind");
+}
+
+/** Gossip shows the deciding node all the time, and the catch-up is the first to reach it with a call. */
+function callsDecidingNodeLate(): void {
+  const cluster = new ClockedCluster("called late");
+  const { sim } = cluster;
+  sim.world.runUntil(sim.stop(2));
+  const heal = raiseFirewall(sim.world.network, "n3", ["n2"], ["calls in", "calls out"]);
+  cluster.boot([2], 2 * HOUR_MS);
+  cluster.run(300);
+  ensure(cluster.logged(2, "clocks_differ"), "the comparison at the start has a verdict");
+  heal();
+  for (let waitedMs = 0; waitedMs < 10_000 && !cluster.logged(2, "clock_wrong"); waitedMs += 5) {
+    ensure(!sim.isServing(2), "a node that has reached all others serves with a wrong clock");
+    cluster.run(5);
+  }
+  expectOutOfService(cluster, 2, "ahead");
 }
 
 /** The same seed has had a read that was admitted just before the deciding node was heard. */
@@ -454,6 +472,7 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node with a wrong clock dates its hints by the majority's time": hintsOnWrongNode,
   "a node that half of the nodes have outvoted serves again in a tie": tieReturns,
   "a node boots an hour behind, and hears the deciding node late": hearsDecidingNodeLate,
+  "a node boots two hours ahead, and its catch-up reaches the deciding node": callsDecidingNodeLate,
   "a dispute about the clock begins during a read": disputeBeginsDuringRead,
   "a node is outvoted during an export": outvotedDuringExport,
 };

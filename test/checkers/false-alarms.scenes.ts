@@ -1,0 +1,125 @@
+/** Valid histories that look like violations. Each lies beside a similar one that the checkers must reject. */
+import { deepStrictEqual as same } from "node:assert";
+import { actorAt } from "../../src/causality/actor.ts";
+import { plainValue, tombstone } from "../../src/causality/payload.ts";
+import { recordOf } from "../../src/causality/record.ts";
+import { DotBook } from "../../src/checkers/dots.ts";
+import type { Seen } from "../../src/checkers/history.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { judgeHistory } from "../../src/simulator/features/judge-history.ts";
+import type { Scenes } from "../planted/scenes.ts";
+import { A, B, PLAIN, Story, seen, version } from "../support/story.ts";
+
+const X = [version(`${A}.1`, "x")];
+const [NONE, KNOWS_X, KNOWS_BOTH] = [seen({}), seen({ [A]: 1 }), seen({ [A]: 1, [B]: 2 })];
+
+/** The invariants that `hutch sim` reports for the history. */
+function verdictOn({ history }: Story, losses: readonly object[], book = new DotBook()): string[] {
+  const { violations } = judgeHistory({
+    plan: { faults: [], changes: [], buckets: [] },
+    cluster: new SimCluster("judged", { nodes: 2 }),
+    history,
+    book,
+    changes: { losses: { all: losses }, departures: [] },
+    troubles: { wasTrouble: () => true },
+    waits: [],
+    looks: [],
+    finals: [],
+    scans: [],
+    pages: [],
+    isScripted: true,
+  });
+  return [...new Set(violations.map(({ invariant }) => invariant))];
+}
+
+/** A response of that node, from as many replicas as the quorum needs. */
+function via(node: string, startMs: number, count = 1) {
+  const attempt = { node, startMs, endMs: startMs + 10, status: 200, code: "", detail: "" };
+  return { startMs, attempts: [attempt], ok: count, primary: count };
+}
+
+/** n1 is removed by force, and runs on for ten seconds. By then, the other disks have `known`. */
+function removal(removedMs: number, known: Seen) {
+  return { node: 0, atMs: 10_000, untilMs: 10_000, removedMs, known: new Map([["b/k", known]]) };
+}
+
+/** n1 is the only replica of a value, and its successor n2 responds with 404 at 150 ms. */
+function missingAtSuccessor(): Story {
+  const story = new Story({ ...PLAIN, n: 1 });
+  story.put("x", `${A}.1`, KNOWS_X, via("n1", 0));
+  story.get(X, KNOWS_X, via("n1", 20));
+  story.get([], NONE, via("n2", 150));
+  return story;
+}
+
+/** A client then reads the value from `source`, and writes to n2 with its context. */
+function broughtBackFrom(source: string): Story {
+  const story = missingAtSuccessor();
+  story.get(X, KNOWS_X, via(source, 200));
+  story.put("y", `${B}.2`, KNOWS_BOTH, { ...via("n2", 250), given: KNOWS_X });
+  return story;
+}
+
+export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
+  "a forced removal gives up a disk when it is issued"() {
+    const removedAt = (ms: number) => verdictOn(missingAtSuccessor(), [removal(ms, NONE)]);
+    same([removedAt(100), removedAt(200)], [[], ["no step back"]]);
+  },
+
+  "the only replica is no quorum after its forced removal"() {
+    const missedBy = (node: string, n: number, quorum: number) => {
+      const story = new Story({ ...PLAIN, n });
+      story.put("y", `${B}.2`, seen({ [B]: 2 }), via("n2", 150, quorum));
+      story.get([], NONE, via(node, 200, quorum));
+      return verdictOn(story, [removal(100, KNOWS_BOTH)]);
+    };
+    same(missedBy("n1", 1, 1), []);
+    same([missedBy("n2", 1, 1), missedBy("n1", 3, 2)], [["quorum read"], ["quorum read"]]);
+  },
+
+  "a context from a removed replica proves nothing about an earlier read"() {
+    const losses = [removal(100, KNOWS_BOTH)];
+    same(verdictOn(broughtBackFrom("n1"), losses), []);
+    same(verdictOn(broughtBackFrom("n2"), losses), ["quorum read", "no step back"]);
+  },
+
+  "a write has brought its context back although a later disk loss takes it"() {
+    const later = { node: 1, atMs: 20_000, untilMs: 20_000, known: new Map() };
+    const losses = [removal(100, KNOWS_BOTH), later];
+    same(verdictOn(broughtBackFrom("n1"), losses), []);
+    same(verdictOn(broughtBackFrom("n2"), losses), ["no step back"]);
+  },
+
+  "only a read shows the second dot of a write that two nodes have coordinated"() {
+    const secondDotShows = (value: string) => {
+      const [story, book] = [new Story(), new DotBook()];
+      book.note(`${A}.1`, "x", "merge");
+      story.put("other", "", NONE, { outcome: "info" });
+      story.put("x", `${B}.2`, KNOWS_BOTH, { given: NONE });
+      story.get([version(`${B}.2`, value)], seen({ [B]: 2 }));
+      return verdictOn(story, [], book);
+    };
+    same([secondDotShows("x"), secondDotShows("other")], [[], ["quorum read"]]);
+  },
+
+  "a value may become a tombstone of its dot only with its own timestamp and expiry"() {
+    const violationCount = (valueExpiryMs: number, hlc: number, expiresAtMs: number) => {
+      const book = new DotBook();
+      const actor = actorAt(new Uint8Array(8), 0, 1);
+      const value = { ...plainValue(7, Uint8Array.of(65)), expiresAtMs: valueExpiryMs };
+      for (const payload of [value, { ...tombstone(hlc), expiresAtMs }])
+        book.noteRecord(recordOf({ actor, counter: 7, payload }), "merge");
+      return book.violations.length;
+    };
+    same(violationCount(9, 7, 9), 0);
+    same([violationCount(9, 7, 0), violationCount(9, 8, 9)], [1, 1]);
+    same([violationCount(0, 7, 9), violationCount(9, 7, 5)], [1, 1]);
+  },
+};
+
+export const NAMED_SCENES: Scenes = {
+  "false alarms": () => {
+    for (const scene of Object.values(FALSE_ALARMS)) scene();
+    return "";
+  },
+};

@@ -1,0 +1,88 @@
+/** Mistakes in the checkers and in their evidence, by which `hutch sim` reports a sound cluster as broken. */
+import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
+
+const historyBug = bugsFoundBy("false alarms");
+const recordBug = bugsFoundBy("loss records", "simulator/");
+const AMNESTY = "checkers/amnesty";
+const DOTS = "checkers/dots";
+
+export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
+  historyBug(
+    "removed-disk-counts-until-exit",
+    "The disk of a node that was removed by force counts until its process exits.",
+    AMNESTY,
+    "removedMs <= byMs &&\n        mayHaveHeld",
+    "atMs <= byMs &&\n        mayHaveHeld",
+  ),
+  historyBug(
+    "removed-replica-is-a-quorum",
+    "The response of an only replica counts as a quorum after its forced removal.",
+    "simulator/features/judge-history",
+    "  discountRemoved(evidence);\n",
+    "",
+  ),
+  historyBug(
+    "returned-context-blames-read",
+    "A context that a client brings back from a removed node makes an earlier 404 a violation.",
+    AMNESTY,
+    " || byMs < this.broughtBackMs(place, dot, removedMs)",
+    "",
+  ),
+  historyBug(
+    "forgiven-write-brings-nothing",
+    "A write that a later disk loss has taken no longer explains the context that it brought back.",
+    AMNESTY,
+    " || this.forgiven.has(own)",
+    "",
+  ),
+  historyBug(
+    "reads-name-no-dot",
+    "A write with two dots is named by its first, if only a read has shown the second.",
+    DOTS,
+    "value !== undefined && book.meaningOf(dot) === undefined",
+    "false",
+  ),
+  historyBug(
+    "trimmed-value-is-another",
+    "The tombstone of a trimmed value counts as a second value of its dot.",
+    DOTS,
+    "isTombstone && piece === undefined && expiresAtMs !== 0",
+    "false",
+  ),
+  recordBug(
+    "mapped-table-lost-at-once",
+    "The loss of a table ends when its file is removed, although the node still reads the map.",
+    "disk-losses",
+    ", ...inUse()]",
+    "]",
+  ),
+  recordBug(
+    "destroyed-table-survives",
+    "A destroyed table counts as a surviving copy while a cache shows it.",
+    "disk-losses",
+    "this.#destroyed.set(index, entries);",
+    "",
+  ),
+  recordBug(
+    "dropped-copy-survives",
+    "The copy that a former replica is about to drop counts as a surviving one.",
+    "contents",
+    "isBeingDropped(cluster, index, key)",
+    "false",
+  ),
+  recordBug(
+    "removal-dated-at-exit",
+    "A forced removal is recorded with the time at which the node exits.",
+    "disk-losses",
+    "Math.min(askedMs, loss.atMs)",
+    "loss.atMs",
+  ),
+  recordBug(
+    "last-shutdown-breaks-the-run",
+    "An injected disk error in the shutdown of a node that has left counts as a failure.",
+    "cluster",
+    "this.failed(index, life, thrown, true);",
+    "this.failures.push(`${this.names[index]}: ${messageOf(thrown)}`);",
+  ),
+];

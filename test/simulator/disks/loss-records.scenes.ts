@@ -1,0 +1,112 @@
+/**
+ * The simulator's record of a failed disk, from which the checkers decide which writes may be gone. A record that shows
+ * too little blames a sound cluster, and one that shows too much hides a lost write.
+ */
+import { deepStrictEqual as same, ok } from "node:assert";
+import { Prng } from "../../../src/base/prng.ts";
+import { DiskError } from "../../../src/ports/disk.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { recordsAt } from "../../../src/simulator/contents.ts";
+import { tablesOf } from "../../../src/simulator/damage.ts";
+import { DiskLosses, type Loss } from "../../../src/simulator/disk-losses.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
+import { Troubles } from "../../../src/simulator/troubles.ts";
+import { WriteBatch } from "../../../src/storage/store.ts";
+import type { Scenes } from "../../planted/scenes.ts";
+import { post, put } from "../../support/sim-requests.ts";
+
+const FLAGS = { repairIntervalMs: "90d" };
+const WAIT_MS = 30_000;
+
+/** Every table is removed, a node keeps running whenever it may, and the operator does not hesitate. */
+const CHOICES = Object.assign(new Prng(0), {
+  chance: (probability: number) => probability > 0.5,
+  pick: () => "missing",
+  between: () => 0,
+});
+
+function formed(nodes: number) {
+  const cluster = new SimCluster("loss records", { nodes, flags: FLAGS }).form();
+  return {
+    cluster,
+    losses: new DiskLosses(cluster, new Troubles(cluster), new SimOperator(cluster)),
+  };
+}
+
+/** Both of two nodes have "flushed" in a table and "logged" in the log. The tables of n1 are then removed. */
+function withRemovedTables() {
+  const { cluster, losses } = formed(2);
+  same(put(cluster, 0, "flushed", "v", { "X-Consistency": "ALL" }).status, 204);
+  ok(post(cluster, 0, "/v1/admin/flush").status < 300);
+  cluster.waitFor("n1 has a table", () => tablesOf(cluster, 0).length > 0, WAIT_MS);
+  cluster.world.run(500);
+  same(put(cluster, 0, "logged", "v", { "X-Consistency": "ALL" }).status, 204);
+  cluster.world.runUntil(losses.cause("damage", 0, CHOICES));
+  same([tablesOf(cluster, 0), [...recordsAt(cluster, 0)].length], [[], 2]);
+  return { cluster, losses };
+}
+
+const survivorsOf = ({ known }: Loss): string[] => [...known.keys()];
+
+export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
+  "a removed table is lost only when its node stops using the map"() {
+    const { cluster, losses } = withRemovedTables();
+    const loss = losses.all[0]!;
+    cluster.world.run(1000);
+    same(loss.untilMs, Infinity);
+    cluster.crash(0);
+    cluster.restart(0);
+    cluster.world.run(1000);
+    ok(loss.untilMs <= cluster.nowMs, "the loss outlasts the map");
+  },
+
+  "a destroyed table is no surviving copy, and the log beside it is one"() {
+    const { losses } = withRemovedTables();
+    void losses.cause("wipe", 1, CHOICES);
+    same(survivorsOf(losses.all[1]!), ["b/logged"]);
+  },
+
+  "a former replica's copy survives a disk only if it was not handed over"() {
+    const { cluster, losses } = formed(2);
+    const init = { method: "PUT", body: '{"n":1}' };
+    ok(cluster.request(0, "/v1/buckets/b", init).status < 300);
+    cluster.quiesce();
+    const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+    const [handedOver, stranded] = keys.filter((key) => cluster.ownersOf("b", key)[0] === 1);
+    for (const key of [handedOver!, stranded!]) same(put(cluster, 1, key, "v").status, 204);
+    const [former, owner] = [0, 1].map((index) => cluster.node(index).inside.store);
+    for (const [key, record] of [...recordsAt(cluster, 1)]) {
+      cluster.world.runUntil(former!.apply(new WriteBatch().put(key, record)));
+      if (Buffer.from(key).toString().endsWith(stranded!))
+        cluster.world.runUntil(owner!.apply(new WriteBatch().delete(key)));
+    }
+    void losses.cause("wipe", 1, CHOICES);
+    same(survivorsOf(losses.all[0]!), [`b/${stranded}`]);
+  },
+
+  "the disk of a running node is given up when its removal is forced"() {
+    const { cluster, losses } = formed(3);
+    const askedMs = cluster.nowMs;
+    cluster.world.runUntil(losses.cause("fence", 2, CHOICES));
+    const { removedMs, atMs } = losses.all[0]!;
+    same([removedMs, atMs > askedMs], [askedMs, true]);
+  },
+
+  "a disk error in the shutdown of a node that has left is a failure only without a fault"() {
+    const { cluster } = formed(5);
+    cluster.mayFail.add(2);
+    for (const index of [2, 3]) {
+      cluster.node(index).close = () => Promise.reject(new DiskError("io", "log", "sync failed"));
+      ok(cluster.world.runUntil(new SimOperator(cluster).leave(index)));
+      ok(cluster.world.runUntil(cluster.until(() => !cluster.isUp(index), WAIT_MS)));
+    }
+    same(cluster.failures, ["n4: sync failed"]);
+  },
+};
+
+export const NAMED_SCENES: Scenes = {
+  "loss records": () => {
+    for (const scene of Object.values(LOSS_RECORD_SCENES)) scene();
+    return "";
+  },
+};
