@@ -52,6 +52,16 @@ export const TOUCH: readonly PlantedBug[] = [
     },
   ),
   bug(
+    "late-touch-extends-again",
+    "A replica runs a forwarded touch that its forwarder has given up.",
+    "beginsNoTtlAfterItsResponse",
+    {
+      file: "cluster/keys/replicated/touch-state.ts",
+      find: "expectMintInTime(node.clock, write);",
+      replace: "",
+    },
+  ),
+  bug(
     "touches-do-not-wait",
     "Each of the simultaneous touches of a key writes.",
     "writesOnceForAPage",

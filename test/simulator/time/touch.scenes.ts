@@ -214,6 +214,24 @@ function holdsBesideADistantUpdate(seed: number): void {
   }
 }
 
+/** The first replica admits the touch only after the forwarding node has run it and responded. */
+function beginsNoTtlAfterItsResponse(seed: number): void {
+  const run = new TouchRun(seed, 3);
+  const { cluster } = run;
+  const place = run.place("plain", ([first]) => first === 0);
+  run.store(place, "1500ms", { "X-Consistency": "ALL" });
+  const { store } = cluster.node(0).inside;
+  const stall = cluster.machines[0]!.clock.sleep(900);
+  store.admit = () => stall;
+  void stall.then(() => Reflect.deleteProperty(store, "admit"));
+  const startMs = cluster.nowMs;
+  const promised = run.touch(1, place, "2", { "X-Timeout": "2s" }).headers.get("X-Expires-At");
+  check(cluster.nowMs < startMs + 900, "the touch has waited for the stalled replica");
+  cluster.world.run(1000);
+  const expiry = run.get(place).headers.get("X-Expires-At");
+  check(promised !== null && expiry === promised, `${place} expires at ${expiry}, not ${promised}`);
+}
+
 function keepsSiblingsAndCounts(seed: number): void {
   const run = new TouchRun(seed);
   run.makeBucket("both", { blindPut: "sibling", ttl: 60 });
@@ -377,6 +395,7 @@ export const TOUCH_SCENARIOS = [
   crossesALink,
   waitsForALinkedCluster,
   holdsBesideADistantUpdate,
+  beginsNoTtlAfterItsResponse,
 ];
 
 export const NAMED_SCENES: Scenes = {

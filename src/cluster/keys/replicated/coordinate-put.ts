@@ -23,10 +23,10 @@ import { CAPABILITIES } from "../../peers/capabilities.ts";
 import { EarlyResponses } from "../request/early-responses.ts";
 import { replyOf } from "../request/forwarded-reply.ts";
 import { countedForwarder, ageOfRead } from "./forwarding-replica.ts";
-import { unavailable } from "../request/errors.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
+  expectMintInTime,
   inTime,
   mayBeMintedTwice,
   mayCauseDoubt,
@@ -190,10 +190,9 @@ class LocalWrite implements Decision, Waiter<void> {
   /** Nothing has been sent yet, and another coordinator may have the write by now. */
   #expectStillCoordinator(): void {
     const { clock, cluster } = this.#node;
-    const { request, mintByMonoMs, mintByWallMs } = this.#write;
+    const { request } = this.#write;
     const set = this.#set;
-    if (clock.monoMs() >= mintByMonoMs || clock.wallMs() > mintByWallMs)
-      throw unavailable("write", 0, request.consistency.w);
+    expectMintInTime(clock, this.#write);
     if (set.holders.length > 1 && !mayBeMintedTwice(request))
       cluster.aside.expectLeaseKept(set.view.self, request, this.#wasAside);
   }

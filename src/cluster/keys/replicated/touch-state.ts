@@ -15,7 +15,12 @@ import { encodeState } from "../../local/replica/join-states.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { has } from "../../peers/capabilities.ts";
 import { ForwardedWrite } from "../request/forward-write.ts";
-import { type CoordinatedWrite, type PendingWrite, inTime } from "../request/pending-write.ts";
+import {
+  type CoordinatedWrite,
+  type PendingWrite,
+  expectMintInTime,
+  inTime,
+} from "../request/pending-write.ts";
 import { gatherQuorum } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
 import { spreadState } from "./import-state.ts";
@@ -57,7 +62,11 @@ export async function touchState(
   const { node } = shared;
   const { place, request } = write;
   const pause = admitted(node.store, "put");
-  if (pause !== undefined) await inTime(node, pause, write);
+  if (pause !== undefined) {
+    await inTime(node, pause, write);
+    // The forwarding node may have run the touch itself, and the TTL must not begin after its response.
+    expectMintInTime(node.clock, write);
+  }
   const nowMs = node.time.trusted.nowMsForWrite();
   const record = await extended(shared, write, nowMs);
   const state = node.data.answers.record(place, record, nowMs);

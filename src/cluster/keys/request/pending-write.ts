@@ -39,6 +39,12 @@ export function pendingWrite(
   return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
 }
 
+/** Throws if the forwarding node may have offered the write to another node by now. */
+export function expectMintInTime(clock: Clock, write: PendingWrite): void {
+  if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
+    throw unavailable("write", 0, write.request.consistency.w);
+}
+
 /** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */
 export function inTime<T>(
   { work }: NodeWith<"work">,
