@@ -18,6 +18,8 @@ export interface Loss extends DiskLoss, LostCopies {
   removedMs?: number;
   /** The disk stays in use after damage or a rollback, so the next loss may come before this one is repaired. */
   readonly isPartial: boolean;
+  /** The earlier partial losses of other nodes that were not healed when this one came. */
+  readonly unhealed: readonly Loss[];
 }
 
 export class DiskLosses {
@@ -39,16 +41,14 @@ export class DiskLosses {
 
   /** May both copies of a quorum write of that time be gone? One loss, or several that were each repaired, take one. */
   mayHaveTakenQuorum(sinceMs: number): boolean {
-    const later = this.all.filter(({ atMs }) => atMs >= sinceMs);
-    return later.some((loss) => followsPartial(loss, later));
+    return this.all.some(({ unhealed }) => unhealed.some(({ atMs }) => atMs >= sinceMs));
   }
 
   /** The time from which a quorum may miss an earlier write; `Infinity` if there is none. */
   get quorumsBrokenMs(): number {
-    const { all } = this;
-    return (
-      all.find((loss) => loss.isSilent === true || followsPartial(loss, all))?.atMs ?? Infinity
-    );
+    const breaks = ({ isSilent, unhealed }: Loss): boolean =>
+      isSilent === true || unhealed.length > 0;
+    return this.all.find(breaks)?.atMs ?? Infinity;
   }
 
   /** May a quorum read miss a quorum write of that time? A disk that was rolled back unnoticed still counts for it. */
@@ -181,9 +181,49 @@ export class DiskLosses {
     const { nowMs } = cluster;
     const held = heldAt(cluster, node);
     const known = knownWithout(cluster, node, this.#destroyed, held);
-    const loss = { node, atMs: nowMs, untilMs: nowMs, known, held, isPartial: false, ...how };
+    const unhealed = this.all.filter(
+      (first) => first.isPartial && first.node !== node && !this.#isHealed(first, { node, held }),
+    );
+    const loss = {
+      node,
+      atMs: nowMs,
+      untilMs: nowMs,
+      known,
+      held,
+      unhealed,
+      isPartial: false,
+      ...how,
+    };
     this.all.push(loss);
     return loss;
+  }
+
+  /**
+   * The first node serves without a lost range, and has again all versions that it shared with the second disk. A
+   * version that it has passed on, as a hint or in a move, has to be on two other nodes instead.
+   */
+  #isHealed(first: Loss, second: Pick<Loss, "node" | "held">): boolean {
+    const cluster = this.#cluster;
+    const others = cluster.present.filter((index) => index !== second.node);
+    if (first.untilMs > cluster.nowMs) return false;
+    if (others.includes(first.node) && !this.#isWhole(first.node)) return false;
+    const [before, beside] = [first.held ?? second.held, second.held ?? first.held];
+    if (before === undefined || beside === undefined) return false;
+    const disks = new Map(others.map((index) => [index, heldAt(cluster, index)]));
+    return [...before].every(([place, { vector }]) =>
+      [...vector].every(([actor, counter]) => {
+        const counterIn = (disk: Loss["held"]): number => disk?.get(place)?.vector.get(actor) ?? 0;
+        const shared = Math.min(counter, counterIn(beside));
+        const holders = others.filter((index) => counterIn(disks.get(index)) >= shared);
+        return holders.includes(first.node) || holders.length >= 2;
+      }),
+    );
+  }
+
+  #isWhole(index: number): boolean {
+    const cluster = this.#cluster;
+    if (!cluster.isStarted(index) || !cluster.isServing(index)) return false;
+    return cluster.node(index).inside.store.stats().lostRanges === 0;
   }
 
   /** No active layout includes the node, so no other node waits for it. */
@@ -195,9 +235,4 @@ export class DiskLosses {
       .flatMap((i) => cluster.clusterOf(i).view.layouts)
       .every(({ members }) => members.every((member) => member.name !== name));
   }
-}
-
-function followsPartial(loss: Loss, losses: readonly Loss[]): boolean {
-  const earlier = losses.slice(0, losses.indexOf(loss));
-  return earlier.some(({ isPartial, node }) => isPartial && node !== loss.node);
 }

@@ -158,7 +158,7 @@ export class Backups implements WorkloadRun {
     } else {
       const saved = await caller.call("GET", `/v1/backup/${SHARED.name}?key=${key}`);
       if (saved.status !== 200 || (await client.delete(entry))?.status !== 204) return;
-      [entry.storedMs, entry.endedMs, entry.isSingle] = [Infinity, Infinity, false];
+      [entry.storedMs, entry.deletedMs, entry.isSingle] = [Infinity, Infinity, false];
       const counts = await this.#restoreExactly(entry, span, JSON.parse(saved.text) as SavedLine);
       const hasQuorum = !entry.isExcused(stage.changes.losses, false);
       if (counts !== undefined && hasQuorum)

@@ -42,9 +42,7 @@ export class BucketChanges implements WorkloadRun, BucketActions {
 
   /** The default level is `STRONG` or a strict quorum. */
   check(): void {
-    const { entries, stage } = this.#client;
-    const judged = entries.filter((entry) => !entry.isExcused(stage.changes.losses, false));
-    this.#client.checkAll({}, judged);
+    this.#client.checkAll({});
   }
 
   /** A quorum of fewer than three replicas does not survive the loss of a disk. */

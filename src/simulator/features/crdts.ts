@@ -70,7 +70,7 @@ export class Crdts implements WorkloadRun {
       const { result } = JSON.parse(text) as { result: readonly string[] };
       for (const member of members) {
         const { name, sentMs, outcome } = member;
-        if (outcome === "info" || losses.mayHideQuorum(sentMs)) continue;
+        if (outcome === "info" || (outcome === "ok" && losses.mayHideQuorum(sentMs))) continue;
         if (outcome === "ok" && mayHaveRival(member, members, stage.skewMs)) continue;
         this.findings.judgedCount++;
         if (result.includes(name) === (outcome === "ok")) continue;

@@ -60,7 +60,7 @@ export class Expiry implements WorkloadRun {
     if (prng.chance(0.7)) return client.touch(entry, ttlMs);
     // The delete reads the key first.
     const touched = caller.sleep(prng.between(0, 6)).then(() => client.sendTouch(entry, ttlMs));
-    entry.endedMs = Infinity;
+    entry.expiredMs = Infinity;
     await Promise.all([client.delete(entry), touched]);
   }
 }

@@ -69,11 +69,17 @@ export class LargeValues implements WorkloadRun {
       cluster.waitFor("unused chunks are deleted", isSwept, 2 * gcDelayMs + SWEEP_MS_MAX);
     }
     const { entries, caller } = this.#client;
-    // The body of a value whose chunks were lost breaks off.
-    const kept = entries.filter((entry) => !entry.isExcused(changes.losses, true));
-    this.#client.checkAll(undefined, kept);
-    for (const key of mayHaveLost ? [] : REPLACED_KEYS)
-      this.#judgeReplaced(key, caller.insist("GET", `/v1/kv/${FILES}/${key}`));
+    // The body of a value whose chunks were lost breaks off, so its read need not succeed.
+    for (const entry of entries)
+      if (entry.isExcused(changes.losses, true)) cluster.world.runUntil(this.#client.read(entry));
+      else this.#client.checkAll(undefined, [entry]);
+    for (const key of REPLACED_KEYS) {
+      const path = `/v1/kv/${FILES}/${key}`;
+      const reply = mayHaveLost
+        ? cluster.world.runUntil(caller.call("GET", path))
+        : caller.insist("GET", path);
+      this.#judgeReplaced(key, reply);
+    }
   }
 
   async #writeOnce(key: string): Promise<void> {

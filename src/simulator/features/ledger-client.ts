@@ -87,7 +87,7 @@ export class LedgerClient {
     entry.written(isSloppy ? "info" : reply.outcome, reply.endMs);
     if (entry.storedMs === Infinity) return reply;
     entry.isSingle = this.hadOneCoordinator(reply.startMs);
-    if (ttlMs !== undefined) this.#expires(entry, reply.endMs + ttlMs);
+    if (ttlMs !== undefined) entry.expiredMs = this.#expiredMs(reply.endMs, ttlMs);
     return reply;
   }
 
@@ -99,9 +99,9 @@ export class LedgerClient {
 
   /** For a key that nothing else is deleting. */
   async touch(entry: Entry, ttlMs: number): Promise<void> {
-    const { endedMs } = entry;
+    const { expiredMs } = entry;
     // A touch that has failed may still arrive, and extend the life by any time.
-    entry.endedMs = Infinity;
+    entry.expiredMs = Infinity;
     const { status, startMs, endMs } = await this.sendTouch(entry, ttlMs);
     if (status === 404) this.judge(entry, [], { what: "a touch", fromMs: startMs, untilMs: endMs });
     if (status !== 204) return;
@@ -111,9 +111,7 @@ export class LedgerClient {
         entry.mayEndMs,
         startMs + TOUCHED_SHARE * ttlMs - this.stage.skewMs,
       );
-    if (!this.hadOneCoordinator(startMs)) return;
-    this.#expires(entry, endMs + ttlMs);
-    entry.endedMs = Math.max(entry.endedMs, endedMs);
+    entry.expiredMs = Math.max(expiredMs, this.#expiredMs(endMs, ttlMs));
   }
 
   async sendTouch(entry: Entry, ttlMs: number): Promise<Reply> {
@@ -123,9 +121,9 @@ export class LedgerClient {
     return reply;
   }
 
-  /** A second version could have been given out later, and live longer. */
-  #expires(entry: Entry, byMs: number): void {
-    if (entry.isSingle) entry.endedMs = byMs + this.stage.skewMs + EXPIRY_LAG_MS;
+  /** Every coordinator of a write begins to count its TTL before the acknowledgement. */
+  #expiredMs(acknowledgedMs: number, ttlMs: number): number {
+    return acknowledgedMs + ttlMs + this.stage.skewMs + EXPIRY_LAG_MS;
   }
 
   /** Deletes the versions that a read shows. Returns `undefined` if it shows none. */
@@ -167,15 +165,16 @@ export class LedgerClient {
     const { what, fromMs, untilMs, isOfAll = false } = observation;
     const fault = entry.faultOf(shown, fromMs, untilMs);
     if (!fault) return fault;
-    if (entry.isExcused(this.stage.changes.losses, isOfAll)) return undefined;
+    const { losses } = this.stage.changes;
+    if (entry.isExcused(losses, isOfAll) && entry.isEarlierState(shown, fromMs)) return undefined;
     return [`${what} ${fault}`, ...entry.story].join("\n  ");
   }
 
-  /** Reads its keys from all replicas. Call this when the cluster is quiescent. */
+  /** Reads its keys, by default from all replicas. Call this when the cluster is quiescent. */
   checkAll(headers: Call["headers"] = ALL, entries: readonly Entry[] = this.entries): void {
     for (const entry of entries) {
       const reply = this.caller.insist("GET", entry.path, { headers });
-      const period = { fromMs: reply.startMs, untilMs: reply.endMs, isOfAll: true };
+      const period = { fromMs: reply.startMs, untilMs: reply.endMs, isOfAll: headers === ALL };
       this.judge(entry, shownIn(reply), { what: "the last read", ...period });
     }
   }

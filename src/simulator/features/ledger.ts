@@ -22,7 +22,10 @@ export class Entry {
   readonly sentMs: number;
   storedMs = Infinity;
   mayEndMs = Infinity;
-  endedMs = Infinity;
+  deletedMs = Infinity;
+  /** Every version of the value has expired by then, on all disks. */
+  expiredMs = Infinity;
+  isRefused = false;
   /** No second coordinator can have given the value another version, which a delete may not have seen. */
   isSingle = false;
   /** The requests for the key, one line each. */
@@ -43,6 +46,10 @@ export class Entry {
     return `/v1/kv/${this.place}`;
   }
 
+  get endedMs(): number {
+    return this.isRefused ? -Infinity : Math.min(this.deletedMs, this.expiredMs);
+  }
+
   /** The key is certain to be there, and nothing is under way that could end it. */
   isLiveAt(nowMs: number): boolean {
     return this.storedMs <= nowMs && nowMs < this.mayEndMs;
@@ -50,7 +57,7 @@ export class Entry {
 
   written(outcome: Outcome, nowMs: number): void {
     if (outcome === "ok") this.storedMs = nowMs;
-    else if (outcome === "fail") this.endedMs = -Infinity;
+    else if (outcome === "fail") this.isRefused = true;
   }
 
   mayEnd(atMs: number): void {
@@ -59,24 +66,39 @@ export class Entry {
 
   /** A quorum has stored the deletion of all versions that it had. */
   deleted(nowMs: number): void {
-    if (this.isSingle) this.endedMs = Math.min(this.endedMs, nowMs);
+    if (this.isSingle) this.deletedMs = Math.min(this.deletedMs, nowMs);
   }
 
   /** Returns "" if a read in this period may show these values, and `undefined` if both states are possible. */
   faultOf(shown: Shown, fromMs: number, untilMs: number): string | undefined {
-    const other = shown.find((value) => value !== undefined && value !== this.value);
+    const other = this.#otherIn(shown);
     if (other !== undefined) return `has ${brief(other)} instead of ${brief(this.value)}`;
     if (this.storedMs <= fromMs && untilMs < this.mayEndMs)
       return shown.length > 0 ? "" : `lacks the write of ${this.storedMs.toFixed(0)}`;
     if (this.endedMs > fromMs) return undefined;
     if (shown.length === 0) return "";
-    return this.endedMs === -Infinity
+    return this.isRefused
       ? "has a write that was refused"
       : `has the key that ended at ${this.endedMs.toFixed(0)}`;
   }
 
-  /** @param isOfAll the read has asked every replica, so a single stale one hides nothing */
+  /** May a replica that has lost the write, a touch or the delete show these values at that time? */
+  isEarlierState(shown: Shown, atMs: number): boolean {
+    if (shown.length === 0) return true;
+    return this.#otherIn(shown) === undefined && atMs < this.expiredMs;
+  }
+
+  #otherIn(shown: Shown): string | undefined {
+    return shown.find((value) => value !== undefined && value !== this.value);
+  }
+
+  /**
+   * May lost disks have left the key in an earlier state?
+   *
+   * @param isOfAll the read has asked every replica, so a single stale one hides nothing
+   */
   isExcused(losses: DiskLosses, isOfAll: boolean): boolean {
+    if (this.isRefused) return false;
     return isOfAll ? losses.mayHaveTakenQuorum(this.sentMs) : losses.mayHideQuorum(this.sentMs);
   }
 }

@@ -278,9 +278,11 @@ function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): str
   const doubted = <Change extends Done>(done: Change): Change =>
     excuses.mayRepeat(done.startMs) ? { ...done, doubts: done.doubts + done.repeats } : done;
   for (const item of items) {
-    if (excuses.mayBeLost(item.startMs)) continue;
     const times = timesIn(value, item);
-    const [least, most] = boundsOf(doubted(item), removals.map(doubted));
+    // A lost disk may take the change or its removal, but adds nothing.
+    const [least, most] = excuses.mayBeLost(item.startMs)
+      ? [0, boundsOf(doubted(item), [])[1]]
+      : boundsOf(doubted(item), removals.map(doubted));
     if (times >= least && times <= most) continue;
     const name = item.member === "" ? `increment ${item.digit} of ${item.field}` : item.member;
     return `${name} of ${item.startMs.toFixed(0)} is there ${times} times, want ${least} to ${most}`;

@@ -113,13 +113,14 @@ export class StrongClients {
       .join("\n");
   }
 
-  /** @param untilMs a call that ends later counts as one of unknown outcome */
+  /** @param untilMs a call that ends later counts as one of unknown outcome, and may read any earlier value */
   violations(untilMs = Infinity): Violation[] {
     const registers = [...this.calls].flatMap(([key, calls]) => {
       const judged = calls
         .filter(({ startMs }) => startMs < untilMs)
         .map((call): RegisterCall => (call.endMs < untilMs ? call : unanswered(call)));
-      return checkRegister(judged, `${STRONG_BUCKET}/${key}`);
+      const place = `${STRONG_BUCKET}/${key}`;
+      return [...checkRegister(judged, place), ...unwrittenReads(calls, untilMs, place)];
     });
     const message = this.#judgeNumbers(untilMs);
     const key = `${STRONG_BUCKET}/${NUMBERS}`;
@@ -298,6 +299,25 @@ export class StrongClients {
     if (value !== undefined) this.#values.set(`${key} ${heard.headers.get("etag")}`, value);
     else if (heard.status === 404 && context !== null) this.#absentContexts.set(key, context);
   }
+}
+
+/** The reads from that time on whose value no write before their end can have stored. */
+function unwrittenReads(calls: readonly RegisterCall[], fromMs: number, key: string): Violation[] {
+  return calls.flatMap((read) => {
+    if (read.kind !== "read" || read.result === undefined || read.endMs < fromMs) return [];
+    if (calls.some((call) => call.startMs <= read.endMs && mayStore(call) === read.result))
+      return [];
+    const message = `#${read.id} has read "${read.result}", which no write has stored`;
+    return [{ invariant: "linearizable", message, key }];
+  });
+}
+
+/** The value that a call may have stored. */
+function mayStore(call: RegisterCall): string | undefined {
+  if (call.outcome === "fail") return undefined;
+  if (call.kind === "swap")
+    return call.hasSwapped || call.outcome === "info" ? call.arg : undefined;
+  return call.kind === "write" ? call.arg : undefined;
 }
 
 function unanswered(call: RegisterCall): RegisterCall {

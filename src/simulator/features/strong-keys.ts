@@ -2,7 +2,7 @@
  * The clients of a strong bucket (`strong-clients.ts`) as a workload.
  *
  * Invariant: each key is linearizable, and no two increments get the same number. That ends when a disk is rolled back
- * unnoticed, or when a majority may have lost its promises, so later calls are not judged.
+ * unnoticed, or when a majority may have lost its promises, so a later read may return any value that was written.
  */
 import type { PlannedFeature } from "../plan.ts";
 import { LedgerClient } from "./ledger-client.ts";
