@@ -11,7 +11,7 @@ import { parseArgs } from "node:util";
 import type { Build } from "../src/base/build.ts";
 import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
-import { batchesOf, isSimulated } from "./test-run/batches.ts";
+import { batchesOf } from "./test-run/batches.ts";
 import { buildOf } from "./test-run/builds.ts";
 import { runTests, type VariablesOf } from "./test-run/test-run.ts";
 import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
@@ -55,8 +55,7 @@ const batches = batchesOf(files, timings, (file) =>
 
 async function prepare(folder: string): Promise<VariablesOf> {
   const pathOf = (build: Build): string => join(folder, build, "hutch");
-  const started = batches.filter((batch) => !isSimulated(batch.files));
-  for (const build of new Set(started.flatMap((batch) => batch.build ?? [])))
+  for (const build of new Set(batches.flatMap((batch) => batch.build ?? [])))
     await buildExecutable({ outfile: pathOf(build), isAot: build === "aot" });
   return ({ build }) => ({
     // With the settings that a node gives itself, short simulations take a sixth less CPU time.

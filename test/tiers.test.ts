@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { nightlySteps, skippedTestsIn, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
-import { batchesOf, isCompiled, RUN_ALONE } from "../scripts/test-run/batches.ts";
+import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { buildOf, ON_THE_JIT } from "../scripts/test-run/builds.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
 import { BUDGET_SECONDS, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
@@ -85,18 +85,13 @@ test("batches hold each file once, keep waiting files apart, and begin with the 
   ]);
 });
 
-test("simulations share one batch of their own, which is compiled if it is long", () => {
+test("simulations share long batches of their own, and need no executable", () => {
   const simulations = ["test/simulator/a", "test/simulator/b"];
-  const batchesAt = (seconds, build) => {
-    const timings = new Map(simulations.map((file) => [file, { seconds, cpuSeconds: 1 }]));
-    return batchesOf(["a", ...simulations, "z"], timings, () => build);
-  };
-  expect(batchesAt(90, "aot")).toEqual([
-    { files: simulations, seconds: 180, isWaiting: false, build: "aot" },
+  const timings = new Map(simulations.map((file) => [file, { seconds: 60, cpuSeconds: 1 }]));
+  expect(batchesOf(["a", ...simulations, "z"], timings, () => "aot")).toEqual([
+    { files: simulations, seconds: 120, isWaiting: false },
     { files: ["a", "z"], seconds: 2, isWaiting: false, build: "aot" },
   ]);
-  const cases = [batchesAt(90, "aot"), batchesAt(90, "jit"), batchesAt(5, "aot")];
-  expect(cases.map(([first]) => isCompiled(first))).toEqual([true, false, false]);
 });
 
 test("a file that runs alone exists, and has the last batch for itself", () => {

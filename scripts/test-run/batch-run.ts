@@ -13,8 +13,6 @@ import type { Timing } from "./timings.ts";
 const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
-/** The same for a batch that gets only the time which the others leave idle. */
-const BACKGROUND_MS_MAX = 75 * 60_000;
 
 /** A line of `meter.ts`. `file` is the one whose test has ended, or "" at the start. */
 export interface Reading extends Timing {
@@ -39,19 +37,16 @@ export interface BatchOptions {
   readonly isMeasured: boolean;
   /** The process has the lowest priority, and each test may take the time of the whole batch. */
   readonly isBackground: boolean;
-  /** The files and all that they import are compiled ahead of time. */
-  readonly isCompiled: boolean;
 }
 
 export async function runBatch(files: readonly string[], options: BatchOptions): Promise<Results> {
-  const { directory, scratch, environment, isMeasured, isBackground, isCompiled } = options;
-  const timeoutMs = isBackground ? BACKGROUND_MS_MAX : TEST_MS_MAX;
+  const { directory, scratch, environment, isMeasured, isBackground } = options;
+  const timeoutMs = isBackground ? BATCH_MS_MAX : TEST_MS_MAX;
   const [report, log, meter] = [`${scratch}.xml`, `${scratch}.log`, `${scratch}.meter`];
   const command = [
     ...(isBackground ? ["nice", "-n", "19"] : []),
     ...[process.execPath, "test", `--timeout=${timeoutMs}`, "--only-failures"],
     ...["--reporter=junit", "--reporter-junit-suites=flat", `--reporter-outfile=${report}`],
-    ...(isCompiled ? ["--aot", "--define", "IS_AOT:true"] : []),
     ...(isMeasured ? ["--preload", join(import.meta.dir, "meter.ts")] : []),
     // Without the dot a path is a name filter, which could match other files.
     ...files.map((file) => `./${file}`),
@@ -67,7 +62,7 @@ export async function runBatch(files: readonly string[], options: BatchOptions):
       TEST_TIMEOUT_MS: `${timeoutMs}`,
     },
     stdio: ["ignore", descriptor, descriptor],
-    timeout: isBackground ? BACKGROUND_MS_MAX : BATCH_MS_MAX,
+    timeout: BATCH_MS_MAX,
     killSignal: "SIGKILL",
   });
   closeSync(descriptor);

@@ -10,7 +10,8 @@ import { type Timings, UNMEASURED } from "./timings.ts";
 
 /** Longer batches share more, and leave a core idle for longer at the end of a run. */
 const BATCH_SECONDS_MAX = 40;
-const COMPILED_SECONDS_MIN = 120;
+/** Each batch of simulations spends up to 10 s on warming up the JIT. */
+const SIMULATED_SECONDS_MAX = 150;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
@@ -33,7 +34,7 @@ export interface Batch {
   readonly isWaiting: boolean;
   /** It has one file, which runs when everything else has ended. */
   readonly isAlone?: true;
-  /** The executable that its tests start. Simulations start none, and are themselves compiled or not. */
+  /** The executable that its tests start. Simulations start none. */
   readonly build?: Build;
 }
 
@@ -59,7 +60,7 @@ export function batchesOf(
       seconds,
       isWaiting: isMostlyIdle && !isSimulated([file]),
       ...(RUN_ALONE.includes(file) && { isAlone: true }),
-      ...(buildOf !== undefined && { build: buildOf(file) }),
+      ...(buildOf !== undefined && !isSimulated([file]) && { build: buildOf(file) }),
     };
   });
   const shared = singles.filter(({ isAlone }) => !isAlone);
@@ -73,17 +74,12 @@ export function batchesOf(
   ];
 }
 
-/** Compiling takes over a minute, which only many simulations repay. */
-export function isCompiled({ files, seconds, build }: Batch): boolean {
-  return isSimulated(files) && build === "aot" && seconds >= COMPILED_SECONDS_MIN;
-}
-
-/** Merges neighbours, which mostly test the same code. Simulations share one compilation, or one warm-up of the JIT. */
+/** Merges neighbours, which mostly test the same code. */
 function merged(singles: readonly Batch[]): Batch[] {
   const batches: Batch[] = [];
   for (const next of singles) {
     const last = batches.at(-1);
-    const secondsMax = isSimulated(next.files) ? Infinity : BATCH_SECONDS_MAX;
+    const secondsMax = isSimulated(next.files) ? SIMULATED_SECONDS_MAX : BATCH_SECONDS_MAX;
     if (last === undefined || last.seconds + next.seconds > secondsMax) batches.push(next);
     else {
       const files = [...last.files, ...next.files];

@@ -13,8 +13,6 @@ export const ON_THE_JIT: readonly string[] = [
   ...["docs/readme", "docs/deploy", "e2e/install/", "ops/"],
   // A rolling upgrade, and a drill with kills.
   ...["released/rolling", "e2e/cluster/cluster-faults"],
-  // Only the source has the traps of the simulator, and the JIT is one of the things that must not change a run.
-  "simulator/runs/determinism",
   // The JIT and its profiles take memory.
   ...["e2e/node/memory", "e2e/node/level-memory", "e2e/redis/redis-memory"],
 ];

@@ -2,16 +2,17 @@
  * Runs checks and batches of tests side by side, prints a line for each that ends, and closes with what
  * was skipped, what failed, and the line `N passed, N failed, N skipped`.
  *
- * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes
- * take the batches that compute, the longest first. One more lane takes those that mostly wait. Another one
- * gives the idle time of the cores to simulations, at the lowest priority, and needs no ports. A batch that runs
- * alone follows the lanes and the checks. Every step runs even if another has failed, so that one run shows all errors.
+ * A lane runs one process after the other, with ports of its own (`test/harness/free-port.ts`). Most lanes take the
+ * batches that compute, the longest first, and then the simulations that are left. One more lane takes those that
+ * mostly wait. Another one gives the idle time of the cores to simulations, at the lowest priority, and needs no
+ * ports. A batch that runs alone follows the lanes and the checks. Every step runs even if another has failed, so that
+ * one run shows all errors.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Results, runBatch } from "./batch-run.ts";
-import { type Batch, isCompiled, isSimulated } from "./batches.ts";
+import { type Batch, isSimulated } from "./batches.ts";
 import type { Timing } from "./timings.ts";
 import { isExcused, refusal, type SkipPolicy } from "../../test/harness/excuses.ts";
 
@@ -103,16 +104,20 @@ async function runBatches(
     for (let batch = next(); batch !== undefined; batch = next()) {
       const environment = { ...variablesOf?.(batch), TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
-      const isBackground = isSimulated(batch.files);
+      const isBackground = lane === 0 && isSimulated(batch.files);
       const options = { directory, scratch, environment, isMeasured, isBackground };
-      const results = await runBatch(batch.files, { ...options, isCompiled: isCompiled(batch) });
+      const results = await runBatch(batch.files, options);
       progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
   };
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
-    runLane(lane, () => (lane === 0 ? undefined : computing.shift()) ?? waiting.shift()),
+    runLane(
+      lane,
+      () =>
+        (lane === 0 ? undefined : (computing.shift() ?? simulations.shift())) ?? waiting.shift(),
+    ),
   );
-  await Promise.all([checks, ...sideBySide, runLane(0, () => simulations.shift())]);
+  await Promise.all([checks, ...sideBySide, runLane(0, () => simulations.pop())]);
   await runLane(0, () => alone.shift());
 }
 

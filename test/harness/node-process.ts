@@ -266,6 +266,8 @@ export interface ClusterOptions {
   readonly environmentOf?: (index: number) => Readonly<Record<string, string>>;
   /** Whose program one node runs, asked whenever it starts; this one without it. */
   readonly checkoutOf?: (index: number) => string | undefined;
+  /** Modules that each process loads first. The nodes then run from the source. */
+  readonly preloads?: readonly string[];
   /** With `false` the nodes share the default rack. Otherwise each has its own. */
   readonly hasRacks?: boolean;
   /** With `false` a single node runs standalone. */
@@ -376,6 +378,7 @@ export class ClusterProcess {
       args: [...identity, ...place, ...own, ...args],
       environment: this.#options.environmentOf?.(index) ?? {},
       ...(checkout === undefined ? {} : { checkout }),
+      preloads: this.#options.preloads ?? [],
       tls,
       onSpawn: (spawned) => {
         this.#nodes[index] = spawned;

@@ -49,10 +49,8 @@ test("few finished requests survive a young collection in the middle of a load",
         }
       },
       {
-        environmentOf: (index) => ({
-          BUN_OPTIONS: `--preload=${PROBE}`,
-          REQUESTS_LEFT_FILE: reportOf(index),
-        }),
+        preloads: [PROBE],
+        environmentOf: (index) => ({ REQUESTS_LEFT_FILE: reportOf(index) }),
       },
     );
   }));
