@@ -24,7 +24,7 @@ const releases = RELEASES.filter((release) => existsSync(join(release, "operatio
 
 describe.each(releases)("release $name", ({ release }) => {
   const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
-  const { absent, collected, recovered, trimmed, touched, removed, points } = JSON.parse(
+  const { absent, collected, recovered, trimmed, touched, removed, points, scrubbed } = JSON.parse(
     textOf(release, "operations.json"),
   ) as Operations;
 
@@ -130,6 +130,16 @@ describe.each(releases)("release $name", ({ release }) => {
       expect(cluster.ask("n1", "/v1/cluster/findings").text).toContain(
         "n4 was removed automatically",
       );
+    });
+
+  if (scrubbed !== undefined)
+    test("the values in blobs count as verified since their last scrub", () => {
+      const cluster = new OpenedCluster(release, scrubbed.atMs);
+      cluster.start("scrubbed");
+      cluster.waitFor("scrubbed", "/readyz");
+      expect(readdirSync(join(release, "scrubbed"))).toContain("SCRUB");
+      const { verifiedSince } = cluster.inside("scrubbed").store.scrubProgress;
+      expect(verifiedSince).toBeWithin(scrubbed.askedMs, scrubbed.atMs);
     });
 
   if (points !== undefined) {

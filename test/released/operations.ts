@@ -10,6 +10,7 @@
  *   removed     three nodes that have removed a dead fourth by themselves, since `7176083`
  *   points      a chain with two recovery points, a backup of one bucket, and their node, since `94cccec`; the
  *               chain has a grouped bucket since `9848517`
+ *   scrubbed    a node that has scrubbed a value in a blob, since `b83a838`
  *   deploy      the folders of `hutch init`
  */
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -25,6 +26,7 @@ export const KEPT_KEYS = 20;
 export const EXPIRING_VALUE: string = "x".repeat(4096);
 export const EXPIRING_TTL_MS = 60_000;
 const DOOMED_KEYS = 300;
+const BLOB_VALUE_BYTES = 128 * 1024;
 const FIRST_PEER_PORT = 11_711;
 const WAIT_MS_MAX = 120_000;
 const SMALL_FILES = { "memtable-bytes": "16KiB", "disk-reserve": "1MiB" };
@@ -59,6 +61,8 @@ export interface Operations {
     readonly groupedKey?: string;
   };
   readonly touched?: { readonly atMs: number };
+  /** `askedMs` lies between the flush of the value and the start of the scrub. */
+  readonly scrubbed?: { readonly atMs: number; readonly askedMs: number };
 }
 
 export async function makeOperations(checkout: string, directory: string): Promise<void> {
@@ -72,6 +76,7 @@ export async function makeOperations(checkout: string, directory: string): Promi
     trimmed: await makeTrimmed(checkout, directory),
     touched: await makeTouched(checkout, directory),
     removed: await makeRemoved(checkout, join(directory, "removed")),
+    scrubbed: await makeScrubbed(checkout, directory),
   };
   writeFileSync(join(directory, "operations.json"), `${JSON.stringify(operations, null, 1)}\n`);
 }
@@ -140,6 +145,25 @@ async function makeTouched(
     await ask("PUT /v1/kv/sessions/a", { headers: ttl(1), body: "x" });
     await ask("POST /v1/touch/sessions/a", { headers: ttl(3) });
     return { atMs: Date.now() };
+  } finally {
+    await node.end("SIGKILL");
+  }
+}
+
+async function makeScrubbed(
+  checkout: string,
+  directory: string,
+): Promise<Required<Operations>["scrubbed"]> {
+  const args = ["--disk-reserve", SMALL_FILES["disk-reserve"]];
+  const node = await NodeProcess.start("scrubbed", { checkout, directory, args });
+  const maintain = (work: string): Promise<void> =>
+    run(checkout, directory, ["maintain", work, "--url", node.url]);
+  try {
+    await askWith(sendTo(node.url))("PUT /v1/kv/media/a", { body: "x".repeat(BLOB_VALUE_BYTES) });
+    await maintain("flush");
+    const askedMs = Date.now();
+    await maintain("scrub");
+    return { atMs: Date.now(), askedMs };
   } finally {
     await node.end("SIGKILL");
   }
