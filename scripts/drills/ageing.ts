@@ -6,7 +6,7 @@
  *                        tombstones writes for up to `gc-delay`, and the 30 s of rest begin after that.
  *   --seed 1             --logs DIR    keeps the logs of the nodes
  *
- * Exits with 1 if a write fails, an acknowledged write is lost, or a node at rest takes too much disk space.
+ * Exits with 1 if a write fails or is slow, an acknowledged write is lost, or a node at rest takes too much disk space.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";

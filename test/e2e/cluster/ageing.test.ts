@@ -1,7 +1,9 @@
-/** The short form of `bun run drill:ageing`, and controls which show that its checks of disk space can fail. */
+/** The short form of `bun run drill:ageing`, and controls which show that its checks can fail. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
 import { utf8 } from "../../../src/base/bytes.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import { BunClock } from "../../../src/bun/clock/clock.ts";
 import { BunDisk } from "../../../src/bun/disk/disk.ts";
 import { BunRandom } from "../../../src/bun/random.ts";
@@ -9,6 +11,7 @@ import { WriteBatch } from "../../../src/storage/store.ts";
 import { AgeingDrill } from "../../harness/drills/ageing/ageing-drill.ts";
 import { diskUseOf } from "../../harness/drills/ageing/disk-use.ts";
 import { SHORT } from "../../harness/drills/ageing/plans.ts";
+import { Requests } from "../../harness/drills/ageing/requests.ts";
 import { AT_REST, violationsOf } from "../../harness/drills/ageing/rest.ts";
 import { withDirectory } from "../../harness/node-process.ts";
 import { DEFAULT_STORE_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
@@ -17,22 +20,45 @@ const MIB = 1024 * 1024;
 /** A rest ends as soon as the space has returned, so only a failure or a very slow machine takes this long. */
 const REST_MS = 120_000;
 const DRILL_MS_MAX = 15 * 60_000;
+const STALLED_FLUSH = join(import.meta.dir, "stalled-flush.fixture.ts");
+
+function expectSoundAgeing(preloads: readonly string[] = []): Promise<void> {
+  return withDirectory(async (directory) => {
+    const notes: string[] = [];
+    const note = (line: string): void => void notes.push(line);
+    const options = { plan: SHORT, directory, seed: "e2e", restMs: REST_MS, note, preloads };
+    const drill = new AgeingDrill(options);
+    try {
+      expect(await drill.run(), notes.join("\n")).toEqual([]);
+    } finally {
+      await drill.stop();
+    }
+  });
+}
 
 test(
-  "an ageing cluster fails no write, loses none, and frees its dead bytes at each rest",
-  () =>
-    withDirectory(async (directory) => {
-      const notes: string[] = [];
-      const note = (line: string): void => void notes.push(line);
-      const drill = new AgeingDrill({ plan: SHORT, directory, seed: "e2e", restMs: REST_MS, note });
-      try {
-        expect(await drill.run(), notes.join("\n")).toEqual([]);
-      } finally {
-        await drill.stop();
-      }
-    }),
+  "an ageing cluster fails no write, holds none up, loses none, and frees its dead bytes at each rest",
+  () => expectSoundAgeing(),
   DRILL_MS_MAX,
 );
+
+test(
+  "a flush that holds up writes for a minute fails the drill",
+  () =>
+    expect(expectSoundAgeing([STALLED_FLUSH])).rejects.toThrow(/has taken more than|were repeated/),
+  DRILL_MS_MAX,
+);
+
+test("too many retries fail the drill, although each request succeeds in the end", async () => {
+  let count = 0;
+  const respond = (): Response =>
+    Response.json({ results: [{ status: ++count % 2 === 1 ? 504 : 204 }] });
+  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: respond });
+  const requests = new Requests(new Prng("retries"), 1);
+  requests.urls = [server.url.origin];
+  expect(await requests.batch([{}])).toEqual([{ status: 204 }]);
+  await expect(requests.batch([{}])).rejects.toThrow("More than 1 requests were repeated");
+});
 
 test.each([
   ["tables", 1000],

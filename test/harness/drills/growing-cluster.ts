@@ -25,11 +25,13 @@ interface Place {
 export class GrowingCluster {
   readonly directory: string;
   private readonly args: readonly string[];
+  private readonly preloads: readonly string[];
   private readonly places = new Map<string, Place>();
   private readonly ports = new Set<number>();
 
-  constructor(directory: string, args: readonly string[]) {
+  constructor(directory: string, args: readonly string[], preloads: readonly string[] = []) {
     this.directory = directory;
+    this.preloads = preloads;
     this.args = args;
   }
 
@@ -82,6 +84,7 @@ export class GrowingCluster {
     await NodeProcess.start(place.dataDir, {
       port: place.port,
       args: [...this.identity(place.name, seeds), ...args],
+      preloads: this.preloads,
       onSpawn: (node) => {
         place.node = node;
       },

@@ -6,7 +6,7 @@
  *   at the end   every key is read
  *
  * A violation is a refused or failed write, a lost or resurrected value, or disk space that stays in use. The drill goes on after
- * one. It throws if an operation of the calendar fails.
+ * one. It throws if an operation of the calendar fails, or requests are slow or repeated too often (`requests.ts`).
  */
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
@@ -31,6 +31,8 @@ export interface AgeingOptions {
   /** The time within which the disk space has to return. A rest ends as soon as it has. */
   readonly restMs: number;
   readonly note: (line: string) => void;
+  /** Modules that each node loads first. */
+  readonly preloads?: readonly string[];
 }
 
 /** Small files, and a calendar of seconds. Timeouts and probes are slow, so that a busy machine fails no write. */
@@ -41,6 +43,8 @@ const SETTINGS = [
   ...["--request-timeout", "30s", "--request-timeout-max", "30s", "--replica-timeout", "4s"],
   ...["--gossip-interval", "1s"],
 ];
+/** One stall of the machine can fail all requests in flight, which are up to 13. */
+const RETRIES_PER_MONTH_MAX = 15;
 const SETTLE_MS = 300_000;
 /** Files go a moment after the compaction that has replaced them. */
 const REMOVAL_MS = 2000;
@@ -90,11 +94,15 @@ export class AgeingDrill {
   };
 
   constructor(options: AgeingOptions) {
-    const { plan, directory, seed } = options;
+    const { plan, directory, seed, preloads } = options;
     const prng = new Prng(`ageing/${seed}`);
     this.#options = options;
-    this.#cluster = new GrowingCluster(directory, [...SETTINGS, "--gc-delay", plan.gcDelay]);
-    this.#requests = new Requests(prng.fork("nodes"));
+    this.#cluster = new GrowingCluster(
+      directory,
+      [...SETTINGS, "--gc-delay", plan.gcDelay],
+      preloads,
+    );
+    this.#requests = new Requests(prng.fork("nodes"), RETRIES_PER_MONTH_MAX * plan.months.length);
     this.#application = new Application(this.#requests);
     this.#overwrites = new Overwrites(this.#application, prng.fork("load"), 60 * plan.scale);
   }
@@ -108,9 +116,10 @@ export class AgeingDrill {
       await this.#rest(month);
     }
     await this.#application.verify("all");
-    const retries = [...this.#requests.retryCounts].map(([code, count]) => `${count} ${code}`);
+    const { retryCount, longestMs } = this.#requests;
     this.#options.note(
-      `${this.#application.acknowledgedCount} writes were acknowledged; retries: ${retries.join(", ") || "none"}`,
+      `${this.#application.acknowledgedCount} writes were acknowledged, ${retryCount} requests were repeated, ` +
+        `and the longest took ${Math.round(longestMs)} ms`,
     );
     return [...this.#application.violations, ...this.#violations];
   }
