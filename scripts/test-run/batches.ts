@@ -15,8 +15,8 @@ const SIMULATED_SECONDS_MAX = 150;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
-/** The CPU time of a browser is not measured, so these files only seem to wait. */
-const BROWSER_TESTS = "test/e2e/browser/";
+/** The CPU time of a browser, and of the children of `hutch sim`, is not measured, so these files only seem to wait. */
+const UNMETERED: readonly string[] = ["test/e2e/browser/", "test/e2e/commands/sim-"];
 /** These files keep the cores busy on purpose, or need them for themselves. */
 export const RUN_ALONE: readonly string[] = [
   "test/bench/soak.test.ts",
@@ -54,7 +54,7 @@ export function batchesOf(
     const isMostlyIdle =
       seconds >= WAITING_SECONDS_MIN &&
       cpuSeconds <= seconds * WAITING_SHARE_MAX &&
-      !file.startsWith(BROWSER_TESTS);
+      !UNMETERED.some((start) => file.startsWith(start));
     return {
       files: [file],
       seconds,
