@@ -1,5 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { utf8Text } from "../../src/base/bytes.ts";
+import { ANNOUNCED } from "../../src/cluster/local/node/announced-versions.ts";
+import { LIVES } from "../../src/cluster/membership/member-lives.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { Table } from "../../src/storage/table/table.ts";
 import { runColdPaths, runColdRaces } from "./cold-reads.scenes.ts";
@@ -9,8 +11,13 @@ test.each([1, 4] as const)("no request to %d nodes blocks on a cold disk", (node
   expect(runColdPaths(1, nodes)).toBe("");
 });
 
-test("a request from a node that gossip has not shown yet does not block, seed 773005874", () => {
-  expect(runColdPaths(773005874, 4)).toBe("");
+test("a node that meets a new member looks up no entry about it, which would block on a cold disk", () => {
+  const cluster = new SimCluster("new member", { nodes: 1 }).form();
+  using lookups = spyOn(cluster.clusterOf(0).local.store, "get");
+  cluster.add();
+  cluster.quiesce();
+  expect(cluster.clusterOf(0).view.planned.size).toBe(2);
+  expect(lookups.mock.calls.filter(([key]) => LIVES.has(key) || ANNOUNCED.has(key))).toEqual([]);
 });
 
 test.each([1, freshSeed()])(

@@ -11,6 +11,7 @@ import {
   lastChunks,
   lateMark,
   missedTicket,
+  staleTicket,
   onlyCopyOfKeys,
   readRequest,
 } from "./large.scenes.ts";
@@ -153,6 +154,10 @@ test("a node that has missed how many chunks there are deletes them all", () => 
   expect(missedTicket(1)).toBe("");
 });
 
+test("so does one whose copy of the ticket no repair brings up to date", () => {
+  expect(staleTicket(1)).toBe("");
+});
+
 test("the room of an old value comes back, though deletions that came after it are long forgotten", () => {
   const delays = { requestTimeoutMaxMs: "2s", hintTtlMs: "3s", driftMaxMs: "1s", gcDelayMs: "7s" };
   const { cluster, send, put } = filmCluster("old", 3, delays);
@@ -202,11 +207,7 @@ test("a disk that fills in the middle: 507, nothing is there, and the room comes
 });
 
 describe("every reader who reads to the end has one value as it was sent, and what nobody needs goes", () => {
-  /**
-   * 22: the sweep wrote over the ticket of an upload that was going on; 130: it went by a copy of the ticket that had missed the last version. Both left chunks
-   * for ever.
-   */
-  test.each([22, 130, ...freshSeeds(1)])("seed %d", (seed) => {
+  test.each(freshSeeds(2))("seed %d", (seed) => {
     expect(new LargeRun(seed).run()).toBe("");
   });
 });

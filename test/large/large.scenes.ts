@@ -306,7 +306,7 @@ function slowUpload(seed: number | string): string {
 }
 
 /** The node that sweeps keeps an early version of a ticket. A member runs a release, so no round repairs that. */
-function staleTicket(seed: number | string): string {
+export function staleTicket(seed: number | string): string {
   const cluster = withBucket(`stale/${seed}`, { repairIntervalMs: "1h" });
   announceRelease(cluster, 0);
   let makeStale = async (): Promise<void> => {};

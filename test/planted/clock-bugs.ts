@@ -29,11 +29,14 @@ export const CLOCKS: readonly PlantedBug[] = [
     ),
     scenario: "a node boots two hours ahead, and its catch-up reaches the deciding node",
   },
-  bug(
-    "disputed-clock-takes-requests",
-    "A node takes requests with a disputed clock, although a member that can decide has returned.",
-    [CHECK, "back.some(({ id }) => this.#mayDecide(id))", "false"],
-  ),
+  {
+    ...bug(
+      "disputed-clock-takes-requests",
+      "A node takes requests with a disputed clock, although a member that can decide has returned.",
+      [CHECK, "back.some(({ id }) => this.#mayDecide(id))", "false"],
+    ),
+    scenario: "a node serves an hour behind, and the deciding node returns",
+  },
   bug("disputed-clock-ends-a-read", "A read that is running goes on with a disputed clock.", [
     TRUSTED,
     "    this.expectNoVerdictDue();\n    return this.nowMs();",

@@ -22,6 +22,16 @@ export const DAMAGED_REPLICA_BUGS: readonly PlantedBug[] = [
     "this.#isInsisting && isPassedOn(thrown)",
     "this.#isInsisting",
   ),
+  {
+    ...bug(
+      "corruption-is-last-word",
+      "A write gets data-corrupt if no intact replica can coordinate it.",
+      "cluster/keys/replicated/choose-coordinator.ts",
+      "isHealing(thrown, set.owners.length)",
+      "isHealing(thrown, 1)",
+    ),
+    foundBy: "only a damaged replica",
+  },
   bug(
     "merge-needs-own-copy",
     "A touch or an import fails if the local copy is corrupt.",

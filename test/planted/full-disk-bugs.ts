@@ -74,6 +74,11 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "A fallback node keeps its hints until a full replica has room.",
     [SENDER, 'outcomes.includes("full")', "false"],
   ),
+  bug(
+    "hint-bypass-drops-third-copy",
+    "A hint of a live value is dropped when a majority of the replicas has it.",
+    [SENDER, "!this.mustStay(stored)", "true"],
+  ),
   {
     name: "hint-bypass-leaves-one-copy",
     what: "A hint of a live value is dropped when one replica has it.",

@@ -15,6 +15,26 @@ export const HORIZON_BUGS: readonly PlantedBug[] = [
     edits: [{ file: ANSWERS, find: "node.data.hints.oldest()", replace: "undefined" }],
   },
   {
+    name: "session-trusts-age",
+    what: "A session gives up a version after gc-delay, although the horizon has not passed it.",
+    foundBy: "session after the horizon",
+    edits: [
+      {
+        file: HORIZON,
+        find: "this.reachedMs || floorMs",
+        replace: "this.reachedMs ? agedMs : floorMs",
+      },
+    ],
+  },
+  {
+    name: "session-guesses-horizon",
+    what: "A node that knows no horizon yet lets a session give up a version after gc-delay.",
+    foundBy: "session without a horizon",
+    edits: [
+      { file: HORIZON, find: "this.reachedMs || floorMs", replace: "this.reachedMs || agedMs" },
+    ],
+  },
+  {
     name: "horizon-without-repair",
     what: "The horizon waits for hints only, and not for writes that have none.",
     foundBy: "horizon",

@@ -22,12 +22,12 @@ const ofScenes = (name: string, what: string, ...edits: Edit[]): PlantedBug => (
 });
 
 export const SCAN_BUGS: readonly PlantedBug[] = [
-  {
-    name: "scan-outlives-its-layout",
-    what: "A scan takes the silence of former replicas for absence.",
-    firstSeed: 513,
-    edits: [KEEPS_SOURCES, ANSWERS_FOR_ALL],
-  },
+  ofScenes(
+    "scan-outlives-its-layout",
+    "A scan takes the silence of former replicas for absence.",
+    KEEPS_SOURCES,
+    ANSWERS_FOR_ALL,
+  ),
   ofScenes("scan-keeps-former-replicas", "A scan fails when the layout changes.", KEEPS_SOURCES),
   ofScenes("scan-of-foreign-partition", "A node lists a partition that it lacks.", ANSWERS_FOR_ALL),
   ofScenes(

@@ -1,4 +1,4 @@
-/** Mistakes in how a large cluster spreads its layout state. */
+/** Mistakes in how a cluster spreads its layout state. */
 import type { PlantedBug } from "./bugs.ts";
 
 export const SPREAD: readonly PlantedBug[] = [
@@ -11,6 +11,18 @@ export const SPREAD: readonly PlantedBug[] = [
         file: "cluster/membership/layout/layout-summary.ts",
         find: "return [head.floor, trackers.ackedByAll(),",
         replace: "return [state.hash, head.floor, trackers.ackedByAll(),",
+      },
+    ],
+  },
+  {
+    name: "leaver-retires-unheard",
+    what: "A node that leaves records its removal before another node has its last acknowledgement.",
+    foundBy: "interrupted leave",
+    edits: [
+      {
+        file: "cluster/membership/layout/layout-manager.ts",
+        find: "retired.removed.has(self) && !(await this.isStateKnown())",
+        replace: "false",
       },
     ],
   },

@@ -113,6 +113,18 @@ export const STRONG: readonly PlantedBug[] = [
     ],
   },
   {
+    name: "refusal-by-later-clock",
+    what: "A failed condition shows a value as expired, although no majority has recorded that.",
+    foundBy: "strong scenarios",
+    edits: [
+      {
+        file: "cluster/keys/strong/strong-write.ts",
+        find: "this.stateOf(place, certain, 0)",
+        replace: "this.stateOf(place, certain)",
+      },
+    ],
+  },
+  {
     name: "retry-unknown",
     what: "A write without an Idempotency-Key is offered to a second node when the first does not answer.",
     foundBy: "strong scenarios",

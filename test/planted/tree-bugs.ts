@@ -1,9 +1,21 @@
-/** Mistakes in how Merkle trees survive a crash. */
+/** Mistakes in how Merkle trees begin, and survive a crash. */
 import type { PlantedBug } from "./bugs.ts";
 
 const JOURNAL = "cluster/repair/anti-entropy/merkle-journal.ts";
 
 export const TREES: readonly PlantedBug[] = [
+  {
+    name: "empty-partition-without-tree",
+    what: "A partition that a higher replication factor brings gets its trees only with its first record.",
+    foundBy: "more copies",
+    edits: [
+      {
+        file: "cluster/repair/anti-entropy/anti-entropy.ts",
+        find: "if (this.trees.bucketsChanged()) holdAll();",
+        replace: "this.trees.bucketsChanged();",
+      },
+    ],
+  },
   {
     name: "mapped-after-crash",
     what: "A start after a crash maps its SSTables before they are verified.",

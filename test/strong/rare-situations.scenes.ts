@@ -12,6 +12,7 @@ import {
   REPLICA_REPLY,
   STRONG_QUESTION,
 } from "../../src/cluster/keys/strong/strong-messages.ts";
+import { StrongReads } from "../../src/cluster/keys/strong/strong-reads.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
@@ -131,6 +132,24 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
       { method: "PUT", body: "two", headers: { "Idempotency-Key": "k" } },
       204,
     ),
+  "a refusal shows the committed value, although it expires before the response": (name) => {
+    const scene = new Scene(name);
+    scene.put(scene.leader, "brief", { "X-TTL": "1" });
+    const { certain } = StrongReads.prototype;
+    StrongReads.prototype.certain = async function (...args) {
+      const committed = await certain.apply(this, args);
+      await scene.cluster.sleep(1200);
+      return committed;
+    };
+    try {
+      const stale = { "If-Match": scene.first.headers.get("etag") };
+      const { status, text } = scene.put(scene.leader, "two", stale);
+      // Only a live value has an expiry.
+      return status === 412 && "expiresAt" in JSON.parse(text) ? "" : `HTTP ${status}: ${text}`;
+    } finally {
+      StrongReads.prototype.certain = certain;
+    }
+  },
   "a read waits only once for a leader that hangs": (name) =>
     besideHungLeader(name, { method: "GET" }, 404),
   "an owner stores nothing of a term below its promise": (name) => {

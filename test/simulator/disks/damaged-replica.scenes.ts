@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { tablesOf } from "../../../src/simulator/damage.ts";
 import { damageOf } from "../../support/disk-damage.ts";
-import { formed, get, post, put } from "../../support/sim-requests.ts";
+import { codeOf, formed, get, post, put } from "../../support/sim-requests.ts";
 import type { Scenes } from "../../planted/scenes.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at + 10}`);
@@ -87,6 +87,21 @@ export function runDamagedReplica(
   expect(answers.filter(({ status }) => status === 504).length).toBeLessThan(KEYS.length / 3);
 }
 
+/** The intact replicas are down. They will heal the corrupt one, so the client is told to retry. */
+export function onlyCorruptReplicaIsUp(seed: number): void {
+  const { cluster, disk } = damagedCluster(`damaged alone ${seed}`, {});
+  for (const index of cluster.present)
+    if (index !== DAMAGED) cluster.world.runUntil(cluster.stop(index));
+  cluster.world.run(1000);
+  const init = putting({ "X-Consistency": "ONE" });
+  const sent = KEYS.map((key) => cluster.send(DAMAGED, `/v1/kv/b/${key}`, init));
+  const refused = cluster.world.runUntil(Promise.all(sent)).filter(({ status }) => status !== 204);
+  cluster.world.run(1000);
+  expect([...disk.image.visible.keys()].join()).toContain(".corrupt");
+  expect([...new Set(refused.map(codeOf))]).toEqual(["503 unavailable"]);
+}
+
 export const NAMED_SCENES: Scenes = {
+  "only a damaged replica": (seed) => (onlyCorruptReplicaIsUp(seed), ""),
   "damaged replica": (seed) => (runDamagedReplica(seed), ""),
 };

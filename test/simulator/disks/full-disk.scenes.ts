@@ -143,6 +143,17 @@ export function hintsOfLiveValueStay(seed: number): void {
   if (run.cluster.hintCount() === 0) throw new Error("an acknowledged write has one copy");
 }
 
+/** One replica is full, so the third copy of a write is a hint, although the other two are a majority. */
+export function thirdCopyStays(seed: number): void {
+  const run = new SmallDisks(seed, 4);
+  const [roomy, , full] = run.cluster.ownersOf("lww", "k");
+  run.shrink((index) => (index === full ? 0.4 : ROOMY));
+  run.expect(204, "PUT kv/lww/k", { body: "v", headers: { "X-Consistency": "w=3" } }, roomy);
+  run.cluster.world.run(GC_DELAY_MS);
+  if (run.cluster.hintCount() === 0)
+    throw new Error("a write with three acknowledgements has two copies");
+}
+
 /** A large value is few entries among many, and one replica has missed the chunks of another. */
 export function largeValueIsDeleted(seed: number): void {
   const run = new SmallDisks(seed, 3, { diskReserveBytes: "1MiB" });
@@ -214,6 +225,7 @@ export const FULL_DISK_SCENARIOS = [
   deletesOfEveryKind,
   missedDelete,
   hintsOfLiveValueStay,
+  thirdCopyStays,
   horizonBesideFullNode,
   largeValueIsDeleted,
   writesGoOnBesideFullNode,

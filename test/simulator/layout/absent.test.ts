@@ -1,14 +1,15 @@
 import { expect, test } from "bun:test";
+import { Changes } from "../../../src/simulator/changes.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { drawOutagePlan } from "../../../src/simulator/draw-plan.ts";
+import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
-import { runAbsent, runAbsentScenarios } from "./absent.scenes.ts";
+import { changeOf } from "../../support/models/arbitrary-plan.ts";
+import { runAbsentScenarios } from "./absent.scenes.ts";
 
-test.each([1, 1003226605])(
-  "a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing, seed %d",
-  (seed) => {
-    expect(runAbsentScenarios(seed)).toBe("");
-  },
-);
+test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
+  expect(runAbsentScenarios(1)).toBe("");
+});
 
 test("a layout change completes while a member is away, and all checkers hold", () => {
   const plan = drawOutagePlan(4);
@@ -21,18 +22,19 @@ test("a layout change completes while a member is away, and all checkers hold", 
   expect(faults["change completed"]).toBeGreaterThan(0);
 });
 
-test("the next change completes after the returning member has caught up: seed 700044", () => {
-  const plan = drawOutagePlan(700044, false);
-  const changes = plan.changes.slice(0, 2);
-  const { violations, faults } = runPlan({ ...plan, durationMs: 9000, changes });
-  expect(violations).toEqual([]);
-  expect(faults["change completed"]).toBe(2);
+test("the next outage begins when the returning member has caught up, and its change completes too", () => {
+  const flags = { passOverAfterMs: "200ms" };
+  const cluster = new SimCluster("two outages", { nodes: 4, flags }).form();
+  const changes = new Changes(cluster, new Nemesis(cluster, { downAtOnceMax: 1 }).troubles);
+  const cutOff = cluster.cutOff.bind(cluster);
+  const absentCounts: number[] = [];
+  cluster.cutOff = (away) => {
+    const counts = cluster.present.map((i) => cluster.clusterOf(i).view.state.absences.size);
+    absentCounts.push(Math.max(...counts));
+    return cutOff(away);
+  };
+  const outage = { how: "cut off", nodes: 1, mustComplete: true, afterMs: 500 } as const;
+  const both = ["1", "2"].map((chance) => changeOf({ pauseMs: 0, chance, outage }));
+  cluster.world.runUntil(changes.run(both), 120_000);
+  expect([absentCounts, changes.outages.violations]).toEqual([[0, 0], []]);
 });
-
-const SEEDS: readonly [what: string, seed: number][] = [
-  ["replicas that all wait for an old hint serve again", 2620115],
-  ["a replacement completes although only one serving replica has an old value", 2610037],
-  ["a write that only a fallback node has held beyond gc-delay is quarantined", 2640012],
-];
-
-test.each(SEEDS)("%s: seed %d", (_, seed) => expect(runAbsent(seed)).toBe(""));

@@ -4,10 +4,8 @@ import { repairNow } from "../../../src/cluster/interface/admin/upkeep.ts";
 import { dropRecords } from "../../../src/cluster/membership/layout/handover.ts";
 import { bucketPrefix, internalKeyOf } from "../../../src/ring/partition.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { contentsOf } from "../../../src/simulator/contents.ts";
-import { drawStrainedPlan } from "../../../src/simulator/draw-strain.ts";
-import { runPlan } from "../../../src/simulator/run.ts";
 import { sliced } from "../../support/long-run.ts";
+import { emptyPartitionsGetTrees } from "./bucket-copies.scenes.ts";
 
 const BUCKET = "b";
 const KEYS = 24;
@@ -272,15 +270,5 @@ function expectConverged(cluster: SimCluster, work: SteadyWork, n: number): void
   expect(work.complaints).toEqual([]);
 }
 
-// This seed sets `n` without a layout version. Without the trees, the collection of tombstones never ended.
-test("a higher replication factor gives its new replicas trees, also of empty partitions", () => {
-  let found;
-  const script = (cluster: SimCluster) => {
-    cluster.world.run(1000);
-    const missing = cluster.present.flatMap((index) => contentsOf(cluster, index).treesNotReady);
-    found = { missing, layoutVersion: cluster.clusterOf(0).view.layout.version };
-    throw new Error("the rest of the run is not needed");
-  };
-  runPlan(drawStrainedPlan(437880313, { distanceMs: 8 }), { script });
-  expect(found).toEqual({ missing: [], layoutVersion: 1 });
-});
+test("a higher replication factor gives its new replicas trees, also of empty partitions", () =>
+  emptyPartitionsGetTrees(1));

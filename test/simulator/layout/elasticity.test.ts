@@ -390,8 +390,7 @@ describe("a node that is no member yet applies its own join", () => {
   });
 });
 
-// 37: a hint for a node that was leaving, of a key that it had owned in a retired layout only, held the leave up.
-test.each([37, ...freshSeeds(sliced(2, 1))])(
+test.each(freshSeeds(sliced(3, 1)))(
   "operators who do not wait for each other (seed %d)",
   (seed) => {
     expect(runHasty(seed)).toBe("");

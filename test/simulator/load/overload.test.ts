@@ -12,7 +12,7 @@ interface OpenApi {
   paths: Record<string, { get: { responses: { 503: { description: string } } } }>;
 }
 
-test.each([1024519956, ...freshSeeds(1)])(
+test.each(freshSeeds(1))(
   "at three times the capacity 80 %% of it succeeds, a quiet bucket is served, and all recovers: seed %d",
   (seed) => expect(runFlood(seed)).toBe(""),
 );

@@ -1,6 +1,5 @@
 /** While the members keep their disks, no outage loses an acknowledged write or brings back a deleted value. */
 import { expect, test } from "bun:test";
-import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { sliced } from "../../support/long-run.ts";
 import { clientOf, faultOf, planOf, stepOf } from "../../support/models/arbitrary-plan.ts";
@@ -58,12 +57,7 @@ test.each(sliced([1, 2, 3, 4, 5, 6], [2]))(
   (seed) => expect(() => freedInTime({ seed })).not.toThrow(),
 );
 
-test.each([93, 99])(
-  "a session does not go back behind a write on the other side of a long partition: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: true, hasScans: false })).story).toBe(""),
-);
-
-test("a long outage ends on time, whatever the order of simultaneous events (seed 600709344)", () => {
+test("a long outage ends on time, whatever the order of simultaneous events", () => {
   for (const chance of ["1", "2", "3"]) {
     const plan = planOf({
       chance,

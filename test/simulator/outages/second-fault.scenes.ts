@@ -189,7 +189,7 @@ function watch(sim: SimCluster, index: number, query = ""): () => string {
 }
 
 /** One watcher stays connected. Others resume from before the late write's arrival, once the horizon has passed it. */
-export function lateWriteIsWatched(seed: number): void {
+function lateWriteIsWatched(seed: number): void {
   const run = new OutageCluster("watched", 5, { seed });
   const { cluster } = run;
   const majority = cluster.ownersOf("plain", "late");

@@ -1,6 +1,7 @@
 /** Sessions that outlive what they have seen. */
 import { expect, test } from "bun:test";
 import { codeOf, expectNothingDead, formed, get, put, remove } from "../../support/sim-requests.ts";
+import { cutOffAfterHorizon, cutOffBeforeFirstHorizon } from "./sessions.scenes.ts";
 
 test("a session that has seen a deletion is answered after the deletion has been collected", () => {
   const cluster = formed("outlived");
@@ -50,3 +51,8 @@ test("what a session has seen a moment ago is not taken for collected", () => {
   cluster.world.run(2000);
   expect(codeOf(get(cluster, owners[1]!, "k", session)).startsWith("503 ")).toBe(true);
 });
+
+test("a write on the other side of a long network partition is not taken for collected", () =>
+  cutOffAfterHorizon(1));
+
+test("nor is it by a node that knows no horizon yet", () => cutOffBeforeFirstHorizon(1));

@@ -42,15 +42,6 @@ export const FEATURES: Record<string, Feature> = {
 /** Longer than the voters of a change of kind wait before they ask each other. */
 const WITNESS_AWAY_MS = 8000;
 
-/** One row, which the seed selects. Returns what is wrong, or "". */
-export function runRecovery(seed: number): string {
-  const rows = rowsOf(seed);
-  const row = rows[seed % rows.length]!;
-  return runRow(row)
-    .map((failure) => `${nameOf(row)}, ${failure}`)
-    .join("\n");
-}
-
 export function rowsOf(seed: number): Row[] {
   return Object.entries(CAUSES).flatMap(([cause, { needsWitness }]) =>
     (needsWitness === undefined ? [false, true] : [false]).map((isWitnessAway) => ({

@@ -5,7 +5,7 @@ import { LOSSES } from "../../../src/cluster/local/node/replica-state.ts";
 import { freshSeed } from "../../support/fresh-seeds.ts";
 import { sliced } from "../../support/long-run.ts";
 import { CAUSES } from "./causes.ts";
-import { FEATURES, nameOf, rowsOf, runRecovery, runRow } from "./matrix.scenes.ts";
+import { FEATURES, nameOf, rowsOf, runRow } from "./matrix.scenes.ts";
 import { OWN_CLUSTERS } from "./own-clusters.scenes.ts";
 
 const SEED = freshSeed();
@@ -28,19 +28,7 @@ for (const row of sliced(ROWS, ONE_PER_CAUSE))
     expect(runRow(row)).toEqual([]);
   });
 
-test("a write is rolled back although the victim is the first replica of few keys (seed 47459136)", () => {
-  expect(runRecovery(47459136)).toBe("");
-});
-
 for (const scenario of OWN_CLUSTERS)
   test(`in a cluster of its own: ${scenario.name} (seed ${SEED})`, () => {
     expect(() => scenario(SEED)).not.toThrow();
   });
-
-test("a read at ONE shows no deleted value of a reverted node while all replicas seem to be syncing (seed 20)", () => {
-  expect(runRecovery(20)).toBe("");
-});
-
-test("a snapshot has a stalled deletion as running (seed 478674184)", () => {
-  for (const scenario of OWN_CLUSTERS.slice(0, 2)) expect(() => scenario(478674184)).not.toThrow();
-});

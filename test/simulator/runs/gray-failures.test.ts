@@ -8,6 +8,8 @@ import { type Fault, GRAY_KINDS } from "../../../src/simulator/plan.ts";
 import { checkRecovered } from "../../../src/simulator/recovery.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { freshSeeds } from "../../support/fresh-seeds.ts";
+import { faultOf } from "../../support/models/arbitrary-plan.ts";
+import { fill } from "../../support/sim-requests.ts";
 import { runStrongBesideSlowLeader } from "../../strong/strong.scenes.ts";
 
 function struckBy(fault: Pick<Fault, "kind" | "forMs" | "delayMs">): SimCluster {
@@ -37,15 +39,28 @@ test("a flood makes its node refuse requests, and the node recovers", () => {
   expect(checkRecovered(cluster)).toEqual([]);
 });
 
-test.each([2720006])(
-  "a late response is excused while the work of a flood still stalls its node: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: false, hasScans: false })).story).toBe(""),
-);
+test("a flood disturbs its node until the work that it has charged has ended", () => {
+  const cluster = new SimCluster("long flood", { nodes: 3 }).form();
+  const nemesis = new Nemesis(cluster, { downAtOnceMax: 1 });
+  nemesis.schedule([faultOf({ kind: "flood", when: { atMs: 0 }, forMs: 200, delayMs: 1000 })]);
+  cluster.world.run(500);
+  const stalledMs = cluster.nowMs;
+  cluster.world.run(3000);
+  const wasDisturbed = (sinceMs: number) => nemesis.troubles.wasDisturbed(0, sinceMs);
+  expect([stalledMs, cluster.nowMs].map(wasDisturbed)).toEqual([true, false]);
+});
 
-test.each([2770025])(
-  "a write that only a healing replica could coordinate is refused as unavailable: seed %d",
-  (seed) => expect(runPlan(drawPlan(seed, { isLong: false, hasScans: false })).story).toBe(""),
-);
+test("a power loss at a later call of the disk does not come once the faults have ended", () => {
+  const cluster = new SimCluster("late power loss", { nodes: 3 }).form();
+  const nemesis = new Nemesis(cluster, { downAtOnceMax: 1 });
+  nemesis.schedule([faultOf({ kind: "torn", when: { atMs: 0 }, calls: 20 })]);
+  cluster.world.run(1);
+  expect([...nemesis.troubles.held]).toEqual([0]);
+  nemesis.end();
+  fill(cluster, 30);
+  cluster.world.run(500);
+  expect([cluster.isUp(0), nemesis.troubles.held.size]).toEqual([true, 0]);
+});
 
 test("a cut link parts two nodes, and no others", () => {
   const cluster = struckBy({ kind: "cut link", forMs: 60_000 });

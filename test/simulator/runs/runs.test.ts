@@ -1,10 +1,9 @@
 /**
  * Whole clusters over seeds: clients, changes and faults from a plan, and every invariant at the end (src/simulator/run.ts). The seeds are fresh ones: any change
- * of hutch makes another run of an old one, which tells no more than a new one. A run that once broke something is kept as a small plan (`plans.test.ts`).
+ * of hutch makes another run of an old one, which tells no more than a new one. A fault that one has found gets a scene and a planted bug.
  */
 import { describe, expect, test } from "bun:test";
 import { type DrawOptions, drawPlan } from "../../../src/simulator/draw-plan.ts";
-import { drawStrainedPlan } from "../../../src/simulator/draw-strain.ts";
 import { planSchema, readPlan, writePlan } from "../../../src/simulator/plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import type { Verdict } from "../../../src/simulator/verdict.ts";
@@ -49,15 +48,6 @@ describe("every invariant holds:", () => {
 
   test("counts: each has what was acknowledged, and nothing that nobody has asked for", () => {
     for (const seed of freshSeeds(1)) held(seed, { changes: [], counters: 3 });
-  });
-
-  test.each([["a node that leaves restarts behind a network partition", 904045356]])(
-    "%s",
-    (_, seed) => void held(seed, { hasScans: false }),
-  );
-
-  test("a node boots with a wrong clock while one of its links is cut", () => {
-    expect(runPlan(drawStrainedPlan(967174993, { distanceMs: 8 })).story).toBe("");
   });
 
   test("seven nodes in three racks", () => {

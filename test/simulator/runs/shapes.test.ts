@@ -51,13 +51,6 @@ test.each(freshSeeds(sliced(6, 1)))("every invariant holds under the strain of s
   expect(runPlan(drawStrainedPlan(seed)).story).toBe(""),
 );
 
-const KEPT_SEEDS = [
-  169708897, // A node restarts before the first horizon, while a session's write is cut off.
-  572713467, // The third copy of a write is an old hint for a full replica.
-];
-
-test.each([...KEPT_SEEDS, ...freshSeeds(sliced(10, 1))])(
-  "every invariant holds in the shape of seed %d",
-  (seed) =>
-    expect(runPlan(drawShapedPlan(seed, { hasScans: !KEPT_SEEDS.includes(seed) })).story).toBe(""),
+test.each(freshSeeds(sliced(10, 1)))("every invariant holds in the shape of seed %d", (seed) =>
+  expect(runPlan(drawShapedPlan(seed)).story).toBe(""),
 );

@@ -1,5 +1,7 @@
 /** Replicas disagree about values that are older than a garbage-collected tombstone. */
 import { expect, test } from "bun:test";
+import { freshSeeds } from "../../support/fresh-seeds.ts";
+import { sliced } from "../../support/long-run.ts";
 import {
   runDamage,
   runFetchFromRestored,
@@ -52,7 +54,7 @@ test("a replica that catches up takes no deleted key from its only peer, a resto
   expect(runFetchFromRestored(1)).toBe("");
 });
 
-test.each([30, 56, 2750055, 2750074])(
-  "restored replicas give no deleted key to one that is catching up: seed %d",
+test.each(freshSeeds(sliced(4, 2)))(
+  "old values get their verdict in drawn situations too: seed %d",
   (seed) => expect(runOldValues(seed)).toBe(""),
 );

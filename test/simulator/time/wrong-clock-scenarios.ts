@@ -210,7 +210,29 @@ function noMajority(): void {
   ensure(finding.includes("n2 is 2.0 hours behind that of n1"), `the finding is "${finding}"`);
 }
 
-/** As in `hutch sim --seed 967174993 --distance 8ms`, the comparison at the start reaches one of two peers. */
+/** The node already serves when the third one returns, so no catch-up compares the clocks. */
+function decidingNodeReturns(): void {
+  const cluster = new ClockedCluster("returns");
+  const { sim } = cluster;
+  const deciding = sim.clusterOf(1).local.id;
+  cluster.write(0, "plain", "brief", { "X-TTL": "1" });
+  const heal = sim.cutOff([1]);
+  cluster.run(10_000);
+  cluster.reboot([2], -HOUR_MS);
+  const { local } = sim.clusterOf(2);
+  const servesWithout = (): boolean => sim.isServing(2) && !local.view.isUp(deciding);
+  sim.waitFor("the node serves without the third", servesWithout, 30_000);
+  ensure(!local.time.trusted.isOutvoted, "one of two peers has outvoted the node");
+  heal();
+  for (let waitedMs = 0; waitedMs < 10_000 && !local.view.isUp(deciding); waitedMs++)
+    cluster.run(1);
+  const { status } = cluster.read(2, "plain/brief");
+  ensure(status === 503, `a node that hears all others responds with ${status}`);
+  cluster.run(NOTICED_MS);
+  expectOutOfService(cluster, 2, "behind");
+}
+
+/** The comparison at the start reaches one of two peers. */
 function hearsDecidingNodeLate(): void {
   const cluster = new ClockedCluster("late");
   const { sim } = cluster;
@@ -246,7 +268,7 @@ function callsDecidingNodeLate(): void {
   expectOutOfService(cluster, 2, "ahead");
 }
 
-/** The same seed has had a read that was admitted just before the deciding node was heard. */
+/** A read is admitted just before the deciding node is heard. */
 function disputeBeginsDuringRead(): void {
   const cluster = new ClockedCluster("during");
   cluster.write(0, "plain", "brief", { "X-TTL": "100" });
@@ -475,4 +497,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node boots two hours ahead, and its catch-up reaches the deciding node": callsDecidingNodeLate,
   "a dispute about the clock begins during a read": disputeBeginsDuringRead,
   "a node is outvoted during an export": outvotedDuringExport,
+  "a node serves an hour behind, and the deciding node returns": decidingNodeReturns,
 };

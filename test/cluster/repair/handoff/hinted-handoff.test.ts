@@ -1,5 +1,6 @@
 /** Hints reach the nodes that are back: all of them, not too fast, and none is forgotten on the way. */
 import { expect, test } from "bun:test";
+import { AWAITED_COUNT_MIN } from "../../../../src/cluster/repair/handoff/send-window.ts";
 import { UNACKNOWLEDGED_KEYS_MAX } from "../../../../src/cluster/repair/handoff/unacknowledged-keys.ts";
 import { PeerError, type PeerReply } from "../../../../src/cluster/peers/peer-messages.ts";
 import { ClusterView } from "../../../../src/cluster/local/view/cluster-view.ts";
@@ -113,6 +114,14 @@ test("a target that is syncing gets its hints at once, with at most 1 MiB in fli
   world.handoff.answerHeld(B, 2 * GENERATION);
   await world.pass(100, 10);
   expect([world.peers.calls.length, world.peers.inFlight]).toEqual([50, 10]);
+});
+
+test("a syncing target gets more than the smallest window, although no acknowledgement widens it", async () => {
+  const world = await filled(100);
+  answerOnly(world, 0);
+  world.handoff.answerHeld(B, 2 * GENERATION);
+  await world.pass(100, 10);
+  expect(world.peers.inFlight).toBeWithin(AWAITED_COUNT_MIN / 4, AWAITED_COUNT_MIN + 1);
 });
 
 test("a target that begins to sync does not wait out a long backoff", async () => {

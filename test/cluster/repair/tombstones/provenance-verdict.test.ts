@@ -41,7 +41,7 @@ test.each([
   ["lacks - -", "open", "one alone decides nothing"],
   ["lacks syncing:lacks syncing:lacks", "open", "the syncing replicas will vote"],
   ["lacks lacks -", "refuted", "a quorum lacks it"],
-  ["lists - removed", "real", "no quorum can lack it any more: absent run, seed 2610037"],
+  ["lists - removed", "real", "no quorum can lack it any more"],
   ["lists lacks removed", "real", "the removed replica would never break the tie"],
   ["lists superseded removed", "superseded", "a removal changes nothing about that"],
   ["lacks lacks removed", "refuted", "a removal changes nothing about that"],

@@ -202,6 +202,14 @@ test("an owner that is syncing has no vote", () => {
   expect(suspectsOf(first).quarantine.held.count).toBe(0);
 });
 
+test("owners that all wait for an old hint decide on it together", () => {
+  const { cluster, old } = collected(4);
+  const [first, second, third, sender] = cluster.walk("k");
+  cluster.syncing(first, second, third);
+  expect(merged(first, sender, old, "handoff")).toBe("stored");
+  expect([first.stored("k"), suspectsOf(first).quarantine.held.count]).toEqual([[], 1]);
+});
+
 test("an old state joined with a new write is taken apart: the write stays, the old value does not come back", () => {
   const { cluster, old } = collected(4);
   const [first] = cluster.walk("k");
