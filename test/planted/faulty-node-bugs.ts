@@ -37,8 +37,7 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "only-pairs-spare-half",
     what: "A catch-up waits for a faulty host that has two of four replicas.",
-    foundBy: "shapes",
-    firstSeed: 7,
+    foundBy: "half of the replicas",
     edits: [
       {
         file: "cluster/repair/anti-entropy/anti-entropy.ts",

@@ -133,18 +133,18 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
       "full-node-waits-for-hints",
       "A full node stays syncing until it has stored the hints that it refuses.",
       ["cluster/membership/syncing.ts", 'return !store.hasRoomFor("put") &&', "return false &&"],
-      "strains",
+      "full nodes",
     ),
-    firstSeed: 3,
+    scenario: "fullNodesServeAgain",
   },
   {
     ...bug(
       "full-node-keeps-small-values",
       "A full node trims only the values of the index by expiry.",
       ["cluster/repair/tombstones/expiry-sweep.ts", "await this.#searchWhileFull();", ""],
-      "strains",
+      "full nodes",
     ),
-    firstSeed: 20,
+    scenario: "smallValueIsTrimmed",
   },
   bug(
     "full-manifest-stops-store",

@@ -41,8 +41,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
   {
     name: "syncing-waits-for-own-vote",
     what: "A syncing replica waits for a verdict that needs its vote as a serving replica.",
-    foundBy: "old values",
-    firstSeed: 3,
+    foundBy: "syncing replica",
     edits: [
       {
         file: "cluster/repair/anti-entropy/exchange-calls.ts",
@@ -74,8 +73,7 @@ export const OLD_VALUES: readonly PlantedBug[] = [
   {
     name: "restore-needs-quarantine",
     what: "A restored node stays syncing when its deleted keys do not fit into the quarantine.",
-    foundBy: "old values",
-    firstSeed: 24,
+    foundBy: "full quarantine",
     edits: [
       {
         file: "cluster/repair/tombstones/suspect-keeper.ts",

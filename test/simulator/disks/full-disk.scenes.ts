@@ -1,10 +1,11 @@
 /** Disks that stay below their reserve: deletes work, and expired or deleted data lets writes resume by itself. */
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { recordsAt } from "../../../src/simulator/contents.ts";
 import { checkFullDisks } from "../../../src/simulator/full-disks.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 import { FLAGS, GC_DELAY_MS, SmallDisks } from "../../support/small-disks.ts";
 import { firstFailure } from "../../support/first-failure.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const ALL = { "X-Consistency": "ALL" };
 const JSON_TYPE = { "Content-Type": "application/json" };
@@ -204,6 +205,20 @@ export function smallValuesExpire(seed: number): void {
   expectHeld(checkFullDisks(roomyCluster(seed), { node: seed, valueBytes, after: "expiry" }));
 }
 
+/** The value is too small for the index by expiry, and too young for a collection. */
+export function smallValueIsTrimmed(seed: number): void {
+  const run = new SmallDisks(seed);
+  const value = run.value(500);
+  run.expect(204, "PUT kv/lww/k", { body: value, headers: { ...ALL, ...EXPIRING } });
+  const hasValue = (): boolean =>
+    [...recordsAt(run.cluster, 0)].some(([, record]) => record.length >= value.length);
+  run.cluster.world.run(8000);
+  if (!hasValue()) throw new Error("a node with room has trimmed a small value");
+  run.shrink((index) => (index === 0 ? 0.75 : ROOMY));
+  run.cluster.world.run(5000);
+  if (hasValue()) throw new Error("a full node keeps a small value that has expired");
+}
+
 /** Two replicas are full. The third and a fallback node acknowledge a PUT that expires, and the third is lost. */
 export function expiredHintReplacesValue(seed: number): void {
   const run = new SmallDisks(seed, 4);
@@ -233,6 +248,7 @@ export const FULL_DISK_SCENARIOS = [
   burstExpires,
   fullNodesServeAgain,
   smallValuesExpire,
+  smallValueIsTrimmed,
   expiredHintReplacesValue,
 ];
 
@@ -241,4 +257,5 @@ export const runFullDisks = (seed: number): string => firstFailure(FULL_DISK_SCE
 
 export const NAMED_SCENES: Scenes = {
   "full disks": (seed) => runFullDisks(seed),
+  "full nodes": scenariosOf([fullNodesServeAgain, smallValueIsTrimmed]),
 };

@@ -5,6 +5,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { checkMajorityServes, type Probe } from "../../../src/checkers/majority.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { checkBesideFaultyHost } from "../../../src/simulator/faulty-host.ts";
 import { raiseFirewall } from "../../../src/simulator/firewall.ts";
 import { FIREWALL_RULES, type FirewallRule } from "../../../src/simulator/plan.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -227,6 +228,19 @@ export function runIdleFirewall(seed: number): string {
   return serving === "n1,n2" ? "" : `the serving nodes are ${serving}, want n1,n2`;
 }
 
+/** A host with two of a bucket's four replicas is dead, and a healthy node has to compare its data with the rest. */
+export function runHalfOfReplicas(seed: number): string {
+  const cluster = new SimCluster(`half/${seed}`, { nodes: 6, nodesPerHost: 2 }).form();
+  const { status, text } = cluster.request(0, "/v1/buckets/four", {
+    method: "PUT",
+    body: `{"n":4}`,
+  });
+  if (status >= 300) throw cluster.broken("bucket four", text);
+  cluster.quiesce();
+  const violations = checkBesideFaultyHost(cluster, { node: 0, drops: [], second: "clock step" });
+  return violations.map(({ message }) => message).join("; ");
+}
+
 /** As Kubernetes does it: each node restarts on a new address, when the one before has reported ready. */
 export function runLateDns(seed: number | string, isWriting = true): string {
   const run = new FaultyNodeRun(seed, 3);
@@ -288,5 +302,6 @@ export function runFaultyNode(seed: number): string {
 
 export const NAMED_SCENES: Scenes = {
   "idle firewall": (seed) => runIdleFirewall(seed),
+  "half of the replicas": (seed) => runHalfOfReplicas(seed),
   "faulty node": (seed) => runFaultyNode(seed),
 };

@@ -8,6 +8,7 @@ import { cut, formed, joinWithout } from "../layout/absent.scenes.ts";
 import {
   FaultyNodeRun,
   runFirewall,
+  runHalfOfReplicas,
   runIdleFirewall,
   runLateDns,
   runMoves,
@@ -54,6 +55,9 @@ test.each(sliced(HOLDER_FAULTS, HOLDER_FAULTS.slice(0, 2)))(
 
 test("an idle node that cannot call stops serving, and a restarted one does not wait for it", () =>
   expect(runIdleFirewall(1)).toBe(""));
+
+test("a node catches up without a host that has two of four replicas", () =>
+  expect(runHalfOfReplicas(1)).toBe(""));
 
 test("nodes that move one after the other find each other", () =>
   expect(runMoves(1, 1000)).toBe(""));

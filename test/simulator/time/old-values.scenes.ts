@@ -351,5 +351,7 @@ function expectStatus(
 
 export const NAMED_SCENES: Scenes = {
   "old values": (seed) => runOldValues(seed),
+  "full quarantine": (seed) => runRestore(seed, { n: 3, restored: [0], areQuarantinesFull: true }),
+  "syncing replica": (seed) => runMiss(seed, { n: 2, lacking: 0, fetching: [1] }),
   "restored replicas": (seed) => runFetchFromRestored(seed) || runRestoredMajority(seed),
 };
