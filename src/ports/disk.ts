@@ -43,8 +43,10 @@ export interface Disk {
   removeDirectory(directory: string): void;
   /** Size in bytes, or -1 when there is no such file. */
   sizeOf(path: string): number;
-  /** Names the file itself, not its path: the same for its whole life, another one for a copy of it. */
+  /** Names the file itself, not its path, for its whole life. A later file may get the name of a removed one. */
   fileIdentity(path: string): string;
+  /** When the file was created, in Unix milliseconds; `undefined` if that is unknown. It may touch the file. */
+  fileBirthMs(path: string): number | undefined;
   /** Makes creations, links, renames and unlinks in `directory` durable. */
   syncDirectory(directory: string): void;
   /** The same off the loop; covers what was done before the call. */

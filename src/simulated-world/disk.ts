@@ -192,6 +192,11 @@ export class SimDisk implements Disk {
     return this.image.identity;
   }
 
+  /** No identity is used twice here, so nothing needs a birth time. */
+  fileBirthMs(_path: string): number | undefined {
+    return undefined;
+  }
+
   syncDirectory(directory: string): void {
     const fault = this.enter("syncDirectory", directory);
     if (fault === "too-many-files") throw failure(fault, "sync directory", directory);

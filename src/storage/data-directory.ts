@@ -5,9 +5,9 @@
  *
  * - One process at a time: LOCK is held from `open` to `close`; the second gets `data-dir-in-use` and touches nothing.
  * - A copied or restored directory may lag behind what this node has told others. It is detected because LOCK is a
- *   different file than IDENTITY records, and the incarnation grows as after an unclean stop. It stays a copy until the
- *   node has caught up (`settle`), even if the node is killed before that. A directory that has lost data is treated as
- *   a copy too (`forget`).
+ *   different file than IDENTITY records, by its inode or its birth time, and the incarnation grows as after an unclean
+ *   stop. It stays a copy until the node has caught up (`settle`), even if the node is killed before that. A directory
+ *   that has lost data is treated as a copy too (`forget`).
  * - A rollback in place (a volume or VM snapshot) cannot be detected here. Only other nodes know of a later start than
  *   `previousGeneration`.
  * - `generation` grows at every start, and is durable before any message or write. `incarnation` grows after an unclean
@@ -64,6 +64,8 @@ export interface Identity extends ClusterIds {
   readonly isFormed: boolean;
   /** `fileIdentity` of LOCK, which is made once and never replaced; "" before the first start. */
   readonly home: string;
+  /** `fileBirthMs` of LOCK at the last start, if it was known. */
+  readonly homeBirthMs?: number | undefined;
   /** The newest layout version that this node has known, in case its store loses the layout; 0 for none. */
   readonly layoutVersion: number;
   /** There were other nodes in that layout. */
@@ -134,7 +136,8 @@ export class DataDirectory {
     const lock = takeLock(disk, `${note}, started ${clock.wallMs()}\n`);
     try {
       useSpareRoom(disk);
-      const before = readIdentity(disk) ?? createIdentity(disk, random, q, isFormed);
+      const stored = readIdentity(disk) ?? createIdentity(disk, random, q, isFormed);
+      const before = withBirthOfLock(disk, stored);
       return new DataDirectory(disk, clock, random, lock, inFork(disk, before, forkName));
     } catch (error) {
       lock.release();
@@ -271,6 +274,17 @@ function createIdentity(disk: Disk, random: Random, q: number, isFormed: boolean
   };
 }
 
+/**
+ * A file system gives the inode of a removed LOCK to its copy, and only the birth time tells them apart. The verdict
+ * goes into `home`, so that it also holds for a version that knows no birth times.
+ */
+function withBirthOfLock(disk: Disk, identity: Identity): Identity {
+  const [before, homeBirthMs] = [identity.homeBirthMs, disk.fileBirthMs(LOCK_FILE)];
+  const isOtherFile = before !== undefined && homeBirthMs !== undefined && before !== homeBirthMs;
+  const isInodeReused = isOtherFile && identity.home === disk.fileIdentity(LOCK_FILE);
+  return { ...identity, homeBirthMs, home: isInodeReused ? HOME_OF_COPIES : identity.home };
+}
+
 /** Returns the identity of the directory in the fork `name`, or the unchanged identity for an empty name. */
 function inFork(disk: Disk, identity: Identity, name: string): Identity {
   if (name === "" || identity.fork?.name === name) return identity;
@@ -318,6 +332,7 @@ export function readIdentity(disk: Disk): Identity | undefined {
     isClean: stored["isClean"] === true,
     isFormed: stored["isFormed"] !== false,
     home: typeof stored["home"] === "string" ? stored["home"] : "",
+    homeBirthMs: typeof stored["homeBirthMs"] === "number" ? stored["homeBirthMs"] : undefined,
     layoutVersion:
       stored["layoutVersion"] === undefined ? 0 : integerField(stored, "layoutVersion"),
     hasOthers: stored["hasOthers"] === true,

@@ -108,6 +108,26 @@ test("a restored directory is a copy at every start until its node has caught up
   expect([last.isCopied, last.wasClean]).toEqual([false, true]);
 });
 
+/** Starts and stops on the same inode, once for each birth time of LOCK. Returns which starts saw a copy. */
+function copiesAmong(...births: readonly (number | undefined)[]): boolean[] {
+  let disk = new SimDisk({ seed: "directory" });
+  return births.map((birthMs) => {
+    disk = disk.kill();
+    disk.fileBirthMs = () => birthMs;
+    const directory = open(disk, new ManualClock());
+    directory.closeClean();
+    return directory.isCopied;
+  });
+}
+
+test("a LOCK with the old inode and another birth time is a copy, and stays one without birth times", () => {
+  expect(copiesAmong(5, 5, 9, 9, undefined)).toEqual([false, false, true, true, true]);
+});
+
+test("where either start lacks a birth time, the inode alone decides", () => {
+  expect(copiesAmong(undefined, 5, undefined, 9, 9)).not.toContain(true);
+});
+
 test("after a rollback in place the directory knows of an earlier start than others have seen", () => {
   const clock = new ManualClock();
   const disk = new SimDisk({ seed: "directory" });

@@ -10,6 +10,7 @@ import * as fs from "node:fs";
 import * as nodePath from "node:path";
 import { assert } from "../../base/assert.ts";
 import { type Disk, DiskError, type DiskFile, type DiskLock, DiskTrust } from "../../ports/disk.ts";
+import { birthMsOf } from "./birth-time.ts";
 import { calling, changing, diskErrorOf, syncing } from "./disk-errors.ts";
 import { lockDescriptor } from "./disk-lock.ts";
 import { syncCalls } from "./durable-sync.ts";
@@ -118,6 +119,11 @@ export class BunDisk implements Disk {
   fileIdentity(path: string): string {
     const full = this.resolve(path);
     return calling("look at", path, () => String(fs.statSync(full, { bigint: true }).ino));
+  }
+
+  fileBirthMs(path: string): number | undefined {
+    const full = this.resolve(path);
+    return calling("look at", path, () => birthMsOf(full));
   }
 
   syncDirectory(directory: string): void {
