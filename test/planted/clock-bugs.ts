@@ -47,6 +47,11 @@ export const CLOCKS: readonly PlantedBug[] = [
     "if (this.nowMsForRead() >= timeMs) return;",
     "if (timeMs >= 0) return;",
   ]),
+  bug("point-outlasts-a-wrong-clock", "A point trims values by a time that was set back.", [
+    "cluster/whole-buckets/points/recovery-points.ts",
+    "this.#node.time.trusted.expectPast(positions.beganMs - this.#skewMs);",
+    "",
+  ]),
   bug(
     "command-dated-before-older-deletion",
     "A command is dated back before the start of a deletion that an older node runs.",

@@ -1,7 +1,8 @@
 /** Clusters in which some clocks are wrong. Each scenario throws what it finds. */
-import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
+import { EMPTY_BYTES, base64url, fromBase64url } from "../../../src/base/bytes.ts";
 import { HLC_STEPS_PER_MS } from "../../../src/causality/hlc.ts";
 import { raiseFirewall } from "../../../src/simulator/firewall.ts";
+import { POSITIONS } from "../../../src/cluster/whole-buckets/points/point-messages.ts";
 import {
   ClockedCluster,
   DAY_MS,
@@ -311,6 +312,33 @@ function outvotedDuringExport(): void {
   }
 }
 
+/** The marker keeps the time of the point's beginning, also after that clock was corrected. */
+function outvotedDuringPoint(): void {
+  for (const [aheadMs, wanted] of [
+    [0, "1 live"],
+    [DAY_MS, "clock-skew"],
+  ] as const) {
+    const cluster = new ClockedCluster("point");
+    const { world } = cluster.sim;
+    const { local, clients } = cluster.sim.clusterOf(2);
+    const previous = world.runUntil(clients.points.begin("")).marker;
+    cluster.write(0, "plain", "session", SESSION);
+    const begun = world.runUntil(clients.points.begin(previous)).marker;
+    const positions = POSITIONS.decode(fromBase64url(begun)!);
+    const marker = base64url(POSITIONS.encode({ ...positions, beganMs: local.nowMs() + aheadMs }));
+    for (const index of [2, 0]) {
+      const page = cluster.sim.clusterOf(index).clients.points.page("plain", marker, EMPTY_BYTES);
+      const outcome = world.runUntil(
+        page.then(
+          ({ head }) => `${head.keys} live`,
+          ({ code }) => code,
+        ),
+      );
+      ensure(outcome === wanted, `a point that began ${aheadMs} ms ahead gives ${outcome}`);
+    }
+  }
+}
+
 /** The node acknowledges writes with a clock that is ahead, while it hears no peer. */
 function ceilingInTheFuture(isRestarted: boolean): void {
   const cluster = new ClockedCluster("ceiling");
@@ -498,4 +526,5 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a dispute about the clock begins during a read": disputeBeginsDuringRead,
   "a node is outvoted during an export": outvotedDuringExport,
   "a node serves an hour behind, and the deciding node returns": decidingNodeReturns,
+  "a recovery point has begun with a clock that was ahead": outvotedDuringPoint,
 };

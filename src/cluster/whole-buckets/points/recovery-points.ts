@@ -105,6 +105,8 @@ export class RecoveryPoints implements RecoveryPointApi {
     const states = await changes.read(after, spanOf, reliable);
     // Checked after the read, because tombstones may have been collected until then.
     this.#expectRecent(positions.sinceMs);
+    // Expiries count as of the beginning, which may have been read from another node's clock.
+    this.#node.time.trusted.expectPast(positions.beganMs - this.#skewMs);
     const nodes = positions.nodes.map((one) =>
       changes.lacks(one.node) ? { ...one, until: undefined } : one,
     );
