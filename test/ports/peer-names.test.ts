@@ -3,6 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { PeerAddresses } from "../../src/bun/transport/peer-address.ts";
 import { isHostName, PeerNames, type Resolve } from "../../src/bun/transport/peer-names.ts";
 import { bindPeerPorts } from "../../src/bun/transport/transport.ts";
+import { until } from "../harness/until.ts";
 import { bunPeers, quietLogger } from "./bun-peers.ts";
 import { bytesOf } from "./peer-world.ts";
 
@@ -84,9 +85,55 @@ describe("PeerAddresses", () => {
     await expect(addresses.find("n1:0", 5)).rejects.toThrow("neither a numeric address nor a name");
     expect(await addresses.find("127.0.0.1:5", 5)).toEqual([{ host: "127.0.0.1", port: 5 }]);
   });
+
+  test("the last address serves while no answer comes, and a late answer serves the next attempt", async () => {
+    let answer: Promise<string[]> = Promise.resolve(["10.0.0.1"]);
+    const addresses = new PeerAddresses(() => answer);
+    const found = async () => (await addresses.find("n1:5", 5))[0].host;
+    expect(await found()).toBe("10.0.0.1");
+    answer = Promise.reject(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
+    expect(await found()).toBe("10.0.0.1");
+    answer = Promise.reject(Object.assign(new Error("no such name"), { code: "ENOTFOUND" }));
+    await expect(found()).rejects.toThrow("no such name");
+    const late = Promise.withResolvers<string[]>();
+    answer = late.promise;
+    expect(await found()).toBe("10.0.0.1");
+    answer = new Promise(() => undefined);
+    late.resolve(["10.0.0.2"]);
+    await until("the late answer is known", () => addresses.parse("n1:5").host === "10.0.0.2");
+    expect(await found()).toBe("10.0.0.2");
+  });
 });
 
 describe("two nodes that know names", () => {
+  test.each(["link", "datagram"])(
+    "a link opens while the resolver is silent, if it has answered for a %s before",
+    async (earlier) => {
+      const peer = await peers.bind();
+      const nothing = { message: () => undefined, ended: () => undefined };
+      const hello = bytesOf("hi");
+      peer.transport.onConnect(() => ({ kind: "accepted", hello, open: () => nothing }));
+      let answer = Promise.resolve(["127.0.0.1"]);
+      const options = { hostname: "127.0.0.1", port: 0, logger: quietLogger };
+      const { transport, datagrams } = await bindPeerPorts({ ...options, resolve: () => answer });
+      const named = `hutch-1.hutch:${peer.address.split(":")[1]}`;
+      const connect = () => transport.connect(named, hello, 5000, () => nothing);
+      try {
+        if (earlier === "link") await connect();
+        else
+          await until("a datagram has left", () => {
+            datagrams.send(named, hello);
+            return datagrams.counters.sent > 0;
+          });
+        answer = new Promise(() => undefined);
+        expect(await connect()).toEqual(hello);
+      } finally {
+        datagrams.close();
+        await transport.close();
+      }
+    },
+  );
+
   test("links and datagrams find a node by its name, where it is now", async () => {
     const first = await peers.bind();
     const second = await peers.bind();

@@ -15,7 +15,6 @@ import {
 } from "../../ports/transport.ts";
 import type { Logger } from "../../ports/logger.ts";
 import { formatPeerAddress, PeerAddresses } from "./peer-address.ts";
-import type { Resolve } from "./peer-names.ts";
 
 const REPETITIONS_MAX = 2;
 
@@ -26,7 +25,6 @@ export interface DatagramOptions {
   readonly hostname: string;
   readonly port: number;
   readonly logger: Logger;
-  readonly resolve?: Resolve;
 }
 
 export class BunDatagrams implements Datagrams {
@@ -35,13 +33,16 @@ export class BunDatagrams implements Datagrams {
   private socket: Bun.udp.Socket<"uint8array"> | undefined;
   private receive: Receive = () => undefined;
 
-  private constructor(resolve?: Resolve) {
-    this.addresses = new PeerAddresses(resolve);
+  private constructor(addresses: PeerAddresses) {
+    this.addresses = addresses;
   }
 
   /** Rejects with an error of the system (`EADDRINUSE`, `EACCES`) when the port cannot be bound. */
-  static async bind(options: DatagramOptions): Promise<BunDatagrams> {
-    const datagrams = new BunDatagrams(options.resolve);
+  static async bind(
+    options: DatagramOptions,
+    addresses: PeerAddresses = new PeerAddresses(),
+  ): Promise<BunDatagrams> {
+    const datagrams = new BunDatagrams(addresses);
     datagrams.socket = await Bun.udpSocket({
       hostname: options.hostname,
       port: options.port,

@@ -1,12 +1,15 @@
 /**
  * `host:port` of peers: numeric, `localhost`, or a name (`peer-names.ts`). No datagram waits for a resolver; a new
- * connection does.
+ * connection does, but only briefly if the name has had an address.
  */
 import { isIP } from "node:net";
 import { messageOf } from "../../base/errors.ts";
 import { numericHost } from "../../base/machine/this-machine.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
 import { isHostName, PeerNames, type Resolve } from "./peer-names.ts";
+
+/** After this wait for the resolver, a connection takes the last address. A later answer serves the next attempt. */
+const ANSWER_WAIT_MS = 200;
 
 export interface HostAndPort {
   readonly host: string;
@@ -53,10 +56,22 @@ export class PeerAddresses {
       throw new Error(`Cannot connect to "${address}": neither a numeric address nor a name`);
     if (isIP(target.host) !== 0) return [target];
     try {
-      const hosts = await within(this.names.find(target.host), timeoutMs);
+      const hosts = await this.hostsOf(target.host, timeoutMs);
       return hosts.map((host) => ({ host, port: target.port }));
     } catch (thrown) {
       throw new Error(`Cannot connect to "${address}": ${messageOf(thrown)}`, { cause: thrown });
+    }
+  }
+
+  private async hostsOf(name: string, timeoutMs: number): Promise<readonly string[]> {
+    const last = this.names.last(name);
+    if (last.length === 0) return within(this.names.find(name), timeoutMs);
+    try {
+      return await within(this.names.find(name), Math.min(timeoutMs, ANSWER_WAIT_MS));
+    } catch (thrown) {
+      // This is an answer: the name is gone, and its address may be another machine's by now.
+      if ((thrown as { readonly code?: string }).code === "ENOTFOUND") throw thrown;
+      return last;
     }
   }
 }

@@ -3,9 +3,10 @@
  * and keep their names, as in Kubernetes.
  *
  *   find(name)    asks the resolver at every attempt to connect, because a node that moved is found only so
+ *   last(name)    the last result, for an attempt to which the resolver gives no answer
  *   known(name)   the last result, at once, for datagrams; queries in the background if it is old or missing
  *
- * Callers of one name share one query. A failed query keeps the previous result for `known`. IPv4
+ * Callers of one name share one query. A failed query keeps the previous result. IPv4
  * is taken where a name has both.
  */
 import { lookup } from "node:dns/promises";
@@ -30,7 +31,8 @@ const QUESTIONS_MAX = 64;
 const FRESH_MS = 2000;
 
 interface Entry {
-  host: string | undefined;
+  /** Empty before the first answer. */
+  hosts: readonly string[];
   askedMs: number;
   question: Promise<readonly string[]> | undefined;
 }
@@ -55,7 +57,12 @@ export class PeerNames {
     const isOld = performance.now() - entry.askedMs >= FRESH_MS;
     // A caller that awaits the result gets the failure. Here the next datagram queries again.
     if (isOld && entry.question === undefined) this.ask(name, entry).catch(() => undefined);
-    return entry.host;
+    return entry.hosts[0];
+  }
+
+  /** Returns the addresses of the last answer, or none. */
+  last(name: string): readonly string[] {
+    return this.entries.get(name)?.hosts ?? [];
   }
 
   /**
@@ -71,7 +78,7 @@ export class PeerNames {
     const known = this.entries.get(name);
     if (known !== undefined) return known;
     if (this.entries.size >= NAMES_MAX) this.entries.clear();
-    const entry: Entry = { host: undefined, askedMs: -Infinity, question: undefined };
+    const entry: Entry = { hosts: [], askedMs: -Infinity, question: undefined };
     this.entries.set(name, entry);
     return entry;
   }
@@ -82,9 +89,8 @@ export class PeerNames {
     entry.askedMs = performance.now();
     entry.question = this.answerTo(name);
     try {
-      const hosts = await entry.question;
-      entry.host = hosts[0];
-      return hosts;
+      entry.hosts = await entry.question;
+      return entry.hosts;
     } finally {
       entry.question = undefined;
       this.questions--;

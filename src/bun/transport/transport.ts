@@ -62,7 +62,7 @@ async function bindOnce(options: PeerPortsOptions): Promise<BoundPeerPorts> {
   const transport = await BunTransport.listen({ ...options, hostname });
   const { port } = transport;
   try {
-    const datagrams = await BunDatagrams.bind({ ...options, hostname, port });
+    const datagrams = await BunDatagrams.bind({ ...options, hostname, port }, transport.addresses);
     const defineMetrics = (metrics: Metrics): void => transport.defineMetrics(metrics);
     const addresses = hostsOf(hostname, options.logger).map((host) =>
       formatPeerAddress(host, port),
@@ -98,7 +98,8 @@ export class BunTransport implements Transport {
   /** Those of the current certificate; `undefined` without TLS. */
   expiries: PeerExpiries | undefined;
   private readonly hostname: string;
-  private readonly addresses: PeerAddresses;
+  /** Datagrams share them, so a first link finds a node with which this one has only gossiped. */
+  readonly addresses: PeerAddresses;
   private readonly connections = new Set<LinkConnection>();
   private isClosed = false;
 
