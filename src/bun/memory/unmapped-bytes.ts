@@ -8,11 +8,11 @@ const PAGE_TABLES = /VmPTE:\s+(\d+) kB/;
 
 /**
  * Resident bytes that are not pages of files; `undefined` where they cannot be learnt just now (no descriptor is left).
+ * A system that does not tell them apart, such as gVisor or macOS, gives the whole resident size.
  */
-export function unmappedBytes(): number | undefined {
-  const status = textOf("/proc/self/status");
+export function unmappedBytes(status: string = textOf("/proc/self/status")): number | undefined {
   const bytesOf = (line: RegExp): number => Number(line.exec(status)?.[1] ?? 0) * 1024;
-  if (status !== "") return bytesOf(ANONYMOUS) + bytesOf(SHARED);
+  if (ANONYMOUS.test(status)) return bytesOf(ANONYMOUS) + bytesOf(SHARED);
   return attempt(Error, () => process.memoryUsage.rss());
 }
 
