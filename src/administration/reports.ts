@@ -426,7 +426,7 @@ export interface BucketSize {
   readonly bytes: number;
   /** The time since the oldest of its counts began. Absent without a count, or with one of a release before 0.8.0. */
   readonly ageMs?: number;
-  /** One of the `uncounted` nodes has responded, but has not finished a count yet. */
+  /** One of the `uncounted` nodes has responded, but has not finished a count yet. A failed count is finished. */
   readonly counting?: true;
   /** The nodes that have not been counted; absent if there are none. */
   readonly uncounted?: readonly string[];

@@ -167,10 +167,10 @@ export async function showBucket(bucket: string, options: Options): Promise<void
   const answer = (await client.json(pathOf(bucket))) as Omit<ListedBucket, "name">;
   const asked = [{ name: bucket, size: answer.size }];
   const { buckets, waitedMs } = await withFreshSizes(client, asked, waitMsOf(options));
-  printAnswer({ ...answer, size: buckets[0]?.size }, options, ({ size, ...properties }, width) => [
-    ...propertyLines(properties, width),
-    ...sizeLines(size, waitedMs),
-  ]);
+  const size = buckets[0]?.size;
+  printAnswer({ ...answer, size }, options, propertyLines);
+  // Scripts pass the lines of standard output to `buckets set`.
+  if (options["json"] !== true) for (const line of sizeLines(size, waitedMs)) note(line);
 }
 
 /** A node of an early release reports no size. */

@@ -123,7 +123,13 @@ describe("hutch buckets and snapshot", () => {
     const set = await run("buckets", "set", "carts", "--ttl", "7d", "--siblings-max", "5");
     expect([set.exitCode, set.stdout]).toEqual([0, expect.stringMatching(/--ttl +7d/)]);
     expect((await run("buckets")).stdout).toMatch(/^carts .* 7d/m);
-    expect((await run("buckets", "show", "carts")).stdout).toMatch(/^size: \d+ keys?, \d+ B$/m);
+    const shown = await run("buckets", "show", "carts");
+    expect(shown.stderr).toMatch(/^size: \d+ keys?, \d+ B$/m);
+    const flags = shown.stdout.slice(shown.stdout.indexOf("--")).trim().split(/\s+/);
+    expect(await run("buckets", "set", "carts", ...flags)).toMatchObject({
+      exitCode: 0,
+      stdout: shown.stdout,
+    });
     expect(JSON.parse((await run("buckets", "show", "carts", "--json")).stdout)).toMatchObject({
       ttl: 604_800,
       siblingsMax: 5,

@@ -23,6 +23,7 @@ import {
   SIZES_ANSWER,
   SIZES_QUESTION,
   type Share,
+  failedNames,
 } from "./size-messages.ts";
 import { LARGE_PARTITIONS, ownLargePartitions } from "../../local/node/large-partitions.ts";
 import { canReach } from "../../local/node/peer-choice.ts";
@@ -127,16 +128,19 @@ export class BucketSizes implements Mechanism {
     const nodes = [id, ...view.others];
     const answers = await survey(nodes, async (node) => {
       const shares = await this.#ask(node, names);
-      return shares && byBucket(shares, clock.monoMs());
+      return (
+        shares && { shares: byBucket(shares, clock.monoMs()), failed: failedNames(names, shares) }
+      );
     });
     for (const [name, estimate] of estimates) {
-      const shares = nodes.flatMap((node) => answers.get(node)?.get(name) ?? []);
-      const silent = nodes.filter((node) => answers.get(node)?.has(name) !== true);
+      const shares = nodes.flatMap((node) => answers.get(node)?.shares.get(name) ?? []);
+      const silent = nodes.filter((node) => answers.get(node)?.shares.has(name) !== true);
       const uncounted = silent.map((node) => view.nameOf(node)).sort();
+      const isCounting = silent.some((node) => answers.get(node)?.failed.has(name) === false);
       estimate.size = {
         ...sizeOf(shares, identity.q),
         ...(silent.length > 0 && { uncounted }),
-        ...(silent.some((node) => answers.has(node)) && { counting: true }),
+        ...(isCounting && { counting: true }),
       };
       estimate.countedAtMs = oldestCountOf(shares);
       estimate.atMs = clock.monoMs();

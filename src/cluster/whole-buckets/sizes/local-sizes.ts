@@ -8,7 +8,7 @@ import type { Metrics } from "../../../base/telemetry/metrics.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import type { Caches } from "../../keys/cache/caches.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { type DatedShare, SIZED_BUCKETS_MAX, type Share } from "./size-messages.ts";
+import { type DatedShare, SIZED_BUCKETS_MAX, type Share, failedShare } from "./size-messages.ts";
 import { SizeSample } from "./size-sample.ts";
 import { Turns } from "../../../base/concurrency/turns.ts";
 import { isGroupedName } from "../../../base/bucket-name.ts";
@@ -71,7 +71,10 @@ export class LocalSizes {
       this.#waitingCount--;
     }
     timer.cancel();
-    return this.#known(names);
+    const failures = names.flatMap((name, index) =>
+      this.#hasFailed(name) ? failedShare(index) : [],
+    );
+    return [...this.#known(names), ...failures];
   }
 
   /** A scrape shows the previous counts, and requests new ones. */
@@ -127,6 +130,11 @@ export class LocalSizes {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#working;
+  }
+
+  #hasFailed(name: string): boolean {
+    const count = this.#counts.get(name);
+    return count !== undefined && count.share === undefined;
   }
 
   #known(names: readonly string[]): DatedShare[] {

@@ -25,6 +25,19 @@ export type Share = ValueOf<typeof share>;
 const datedShare = struct({ ...amounts, ageMs: whole });
 export type DatedShare = ValueOf<typeof datedShare>;
 
+/**
+ * Reports that the count of the question's name at `index` has failed. The share has no bucket, so a node before 0.9.0
+ * ignores it.
+ */
+export function failedShare(index: number): DatedShare {
+  return { bucket: "", keys: index, bytes: 0, partitions: 0, ageMs: 0 };
+}
+
+/** The names of the question whose counts have failed. */
+export function failedNames(names: readonly string[], shares: readonly Share[]): Set<string> {
+  return new Set(shares.flatMap(({ bucket, keys }) => (bucket === "" ? (names[keys] ?? []) : [])));
+}
+
 /** A last byte of 1, or no byte, as in the messages of protocol versions before 13. */
 const trailingFlag: Field<boolean> = {
   bytesMin: 0,
@@ -41,7 +54,7 @@ const trailingFlag: Field<boolean> = {
 /** `wantsAges` asks for a `DATED_SIZES_ANSWER`, and needs the capability `datedSizes`. */
 const question = struct({ names: list(bucket, SIZED_BUCKETS_MAX), wantsAges: trailingFlag });
 export const SIZES_QUESTION: Message<ValueOf<typeof question>> = message(question);
-/** A bucket that the node has not counted is left out. */
+/** A bucket that the node has not counted yet is left out. */
 export const SIZES_ANSWER: Message<readonly Share[]> = message(list(share, SIZED_BUCKETS_MAX));
 export const DATED_SIZES_ANSWER: Message<readonly DatedShare[]> = message(
   list(datedShare, SIZED_BUCKETS_MAX),

@@ -1,10 +1,12 @@
 /** The age of each size, and the wait of `hutch buckets` for fresh ones, on whole nodes in virtual time. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { BucketSize } from "../../../../src/administration/reports.ts";
+import { DecodeError } from "../../../../src/base/encoding/byte-reader.ts";
 import { isOldSize } from "../../../../src/base/text/uncounted.ts";
 import { withFreshSizes } from "../../../../src/cli/keys/fresh-sizes.ts";
 import { CAPABILITIES } from "../../../../src/cluster/peers/capabilities.ts";
 import { SIZES_QUESTION } from "../../../../src/cluster/whole-buckets/sizes/size-messages.ts";
+import { SizeSample } from "../../../../src/cluster/whole-buckets/sizes/size-sample.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
 import { expectStatus } from "./quota.scenes.ts";
@@ -70,4 +72,26 @@ test("a node that is down is not waited for, and an older node makes the age unk
   cluster.world.run(5000);
   const size = { keys: 1, bytes: 2, uncounted: ["n3"], ageMs: expect.any(Number) };
   expect(sizeAt(cluster, 0, "b")).toEqual(size);
+});
+
+test("a count that has failed is not counting, here or on a peer, and is not waited for", async () => {
+  const cluster = new SimCluster("failed", { nodes: 2, flags: { partitions: "16" } }).form();
+  for (const path of ["a:grouped/g/k", "b/key"])
+    expectStatus(cluster, 0, `PUT kv/${path}`, 200, "v");
+  const counted = { keys: 1, bytes: 4, ageMs: expect.any(Number) };
+  const failed = { keys: 0, bytes: 0, uncounted: ["n1", "n2"] };
+  // A grouped bucket is counted by another method.
+  const damage = spyOn(SizeSample.prototype, "of").mockImplementation(() =>
+    Promise.reject(new DecodeError("Cannot read the record")),
+  );
+  try {
+    expect(sizeAt(cluster, 0, "b")).toEqual(failed);
+    const listed = listAt(cluster, 1);
+    expect(listed.map(({ size }) => size)).toEqual([counted, failed]);
+    expect((await withFreshSizes({ json: Promise.reject }, listed, 60_000)).waitedMs).toBe(0);
+  } finally {
+    damage.mockRestore();
+  }
+  cluster.world.run(5000);
+  expect(sizeAt(cluster, 0, "b")).toEqual(counted);
 });
