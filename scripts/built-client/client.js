@@ -467,6 +467,15 @@ function bucketNameMistake(name) {
   return BUCKET_NAME.test(name) ? "" : `Cannot use bucket "${name.slice(0, 64)}": want 1 to 63 of a-z, 0-9, ".", "_" and "-", ` + "the first a letter or a digit" + (name.includes(":") ? `; only the suffix "${GROUPED_SUFFIX}" has a colon` : "");
 }
 
+// src/base/text/key-in-path.ts
+var REWRITTEN_SEGMENT = /(?:^|\/)\.{0,2}(?:\/|$)/;
+function isRewrittenInPath(key) {
+  return REWRITTEN_SEGMENT.test(key);
+}
+function keyInPath(key) {
+  return encodeURIComponent(key).replaceAll("%2F", "/");
+}
+
 // src/client/wire/node-url.ts
 function nodeUrl(text) {
   const trimmed = text.trim();
@@ -524,10 +533,9 @@ function keyPath(bucket, given) {
   const key = sentKey(given);
   if (typeof key !== "string")
     return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
-  const segments = wellFormed(key).split("/");
-  if (segments.some((segment) => segment === "." || segment === ".."))
+  if (isRewrittenInPath(wellFormed(key)))
     return keyPath(bucket, utf8(key));
-  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
+  return `${bucketPath("kv", bucket)}/${keyInPath(key)}`;
 }
 function touchRequest(bucket, key, ttl) {
   const path = `/v1/touch${keyPath(bucket, key).slice("/v1/kv".length)}`;

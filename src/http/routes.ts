@@ -141,7 +141,7 @@ const keyRoutes: readonly Route[] = [
     ...row,
     path: "/v1/kv64/{bucket}/{key}",
     summary,
-    handle: onKey64(handle),
+    handle: onKey64(row.method, handle),
   })),
   {
     method: "POST",

@@ -110,6 +110,12 @@ describe("keyPath()", () => {
     expect(keyPath("demo", "a/../b")).toBe("/v1/kv64/demo/YS8uLi9i");
     expect(keyPath("demo", ".")).toBe("/v1/kv64/demo/Lg");
   });
+
+  test("goes around empty segments, which proxies merge", () => {
+    for (const key of ["https://example.com/7", "/a", "a/", "/"])
+      expect(keyPath("demo", key)).toBe(`/v1/kv64/demo/${Buffer.from(key).toString("base64url")}`);
+    expect(keyPath("demo", ".../a./.b/%2F")).toBe("/v1/kv/demo/.../a./.b/%252F");
+  });
 });
 
 describe("a bucket that is none", () => {

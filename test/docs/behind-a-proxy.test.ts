@@ -24,7 +24,7 @@ import { required } from "../harness/prerequisites.ts";
 const NAME = "hutch.example";
 const CERTIFICATE = readFileSync(join(ROOT, "test/fixtures/tls/cert-1.pem"), "utf8");
 const KEY = readFileSync(join(ROOT, "test/fixtures/tls/key-1.pem"), "utf8");
-const [HTTP_PART] = pageText("docs/behind-a-proxy.md").split("## The Redis port");
+const [HTTP_PART] = pageText("docs/behind-a-proxy.md").split("## Traefik");
 const [SITES, NGINX_LIMITS] = partitionBlocks();
 const blocks = new Map(SITES.map(({ language, lines }) => [language, `${lines.join("\n")}\n`]));
 

@@ -102,6 +102,7 @@ export const FOR_TESTS = {
   strace: { sources: [debian("strace")] },
   "systemd-analyze": { sources: [debian("systemd")] },
   tc: { sources: [debian("iproute2")] },
+  traefik: { sources: [conda("traefik=3.7"), conda("traefik")], trial: ["version"] },
   unshare: { sources: [debian("util-linux")] },
   zsh: { sources: [debian("zsh")] },
 } satisfies Record<string, Prerequisite>;

@@ -448,7 +448,7 @@ describe("server-made keys", () => {
       const { send } = fixture();
       const written = await send("POST /v1/kv/demo", "x", { "Idempotency-Key": key });
       const location = written.headers.get("location");
-      expect(new URL(location, "http://a").pathname).toBe(location);
+      expect(new URL(location, "http://a").pathname.replaceAll("//", "/")).toBe(location);
       expect(await (await send(`GET ${location}`)).text()).toBe("x");
       if (key === "jobs/7") expect(location).toBe("/v1/kv/demo/idem-0-jobs/7");
     },

@@ -7,6 +7,7 @@ import { bucketNameMistake } from "../../base/bucket-name.ts";
 import { utf8, utf8Text } from "../../base/bytes.ts";
 import type { ErrorCode, Retry } from "../../base/errors.ts";
 import { attempt, retryOf } from "../../base/errors.ts";
+import { isRewrittenInPath, keyInPath } from "../../base/text/key-in-path.ts";
 import { sentKey, wellFormed } from "../values/arguments.ts";
 import { toBase64url } from "../values/base64.ts";
 import { RequestError, ValueError } from "../values/errors.ts";
@@ -79,16 +80,14 @@ export function bucketPath(
 }
 
 /**
- * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
- * segments would be resolved on the way).
+ * The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes, and segments
+ * that would be rewritten on the way).
  */
 export function keyPath(bucket: string, given: string | Uint8Array): string {
   const key = sentKey(given);
   if (typeof key !== "string") return `${bucketPath("kv64", bucket)}/${toBase64url(key)}`;
-  const segments = wellFormed(key).split("/");
-  if (segments.some((segment) => segment === "." || segment === ".."))
-    return keyPath(bucket, utf8(key));
-  return `${bucketPath("kv", bucket)}/${segments.map(encodeURIComponent).join("/")}`;
+  if (isRewrittenInPath(wellFormed(key))) return keyPath(bucket, utf8(key));
+  return `${bucketPath("kv", bucket)}/${keyInPath(key)}`;
 }
 
 /** @param ttl `undefined` for that of the bucket */

@@ -7,6 +7,7 @@
  */
 import { HutchError } from "../../base/errors.ts";
 import { base64url, utf8 } from "../../base/bytes.ts";
+import { isRewrittenInPath, keyInPath } from "../../base/text/key-in-path.ts";
 import type {
   BoundedResult,
   KeyState,
@@ -53,10 +54,12 @@ export function onKey(method: Method, handle: KeyHandler): Handler {
 }
 
 /** The same with a key of any bytes, in base64url. */
-export function onKey64(handle: KeyHandler): Handler {
+export function onKey64(method: Method, handle: KeyHandler): Handler {
   return (exchange) => {
     bucketOf(exchange, KV64);
-    return handle(exchange, base64KeyOf(exchange));
+    const key = base64KeyOf(exchange);
+    exchange.services.hotKeys.see(method, exchange.url);
+    return handle(exchange, key);
   };
 }
 
@@ -234,11 +237,9 @@ export async function postKey(exchange: Exchange): Promise<Response> {
   });
 }
 
-/** Clients remove dot segments from a path, so a key with such segments gets another location. */
 function locationOf(bucket: string, key: string): string {
-  const hasDots = key.split("/").some((part) => part === "." || part === "..");
-  if (hasDots) return `/v1/kv64/${bucket}/${base64url(utf8(key))}`;
-  return `${KV}${bucket}/${encodeURIComponent(key).replaceAll("%2F", "/")}`;
+  if (isRewrittenInPath(key)) return `${KV64}${bucket}/${base64url(utf8(key))}`;
+  return `${KV}${bucket}/${keyInPath(key)}`;
 }
 
 type WrittenKey = readonly [key: string, result: WriteResult];

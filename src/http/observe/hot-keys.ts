@@ -13,6 +13,8 @@
  * A request that is not sampled costs a subtraction and a comparison; one that is, a
  * lookup in a map of 64 and, for a key that is not there, over 64 numbers.
  */
+import { fromBase64url, utf8Text } from "../../base/bytes.ts";
+import { keyInPath } from "../../base/text/key-in-path.ts";
 import { pathEndOf, pathStartOf } from "../text/query.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { HotKey, HotKeyReport } from "../api/live-api.ts";
@@ -55,9 +57,10 @@ export class HotKeys {
     this.#seed = (this.#seed + 0x61c88647) | 0;
     this.#untilNext = SAMPLE_EVERY - 15 + ((this.#seed >>> 16) % 31);
     const start = pathStartOf(url);
-    if (start < 0 || !url.startsWith(PREFIX, start)) return;
-    const end = Math.min(pathEndOf(url, start), start + PATH_LENGTH_MAX);
-    const path = url.slice(start + PREFIX.length, end);
+    if (start < 0) return;
+    const whole = asTextPath(url.slice(start, pathEndOf(url, start)));
+    if (!whole.startsWith(PREFIX)) return;
+    const path = whole.slice(PREFIX.length, PATH_LENGTH_MAX);
     // A listing or a key chosen by the server names a bucket only.
     const slash = path.indexOf("/");
     if (slash < 0 || slash === path.length - 1) return;
@@ -120,6 +123,14 @@ export class HotKeys {
     for (const column of [this.#counts, this.#errors, this.#writes])
       for (let place = 0; place < PLACES; place++) column[place]! >>= times;
   }
+}
+
+/** Clients send some text keys in base64url. Any other path is returned as it is. */
+function asTextPath(path: string): string {
+  const [, bucket, encoded] = /^\/v1\/kv64\/([^/]+)\/(.+)$/.exec(path) ?? [];
+  const bytes = encoded === undefined ? undefined : fromBase64url(encoded);
+  const key = bytes && utf8Text(bytes);
+  return key === undefined ? path : `${PREFIX}${bucket}/${keyInPath(key)}`;
 }
 
 function leastOf(counts: Int32Array): number {

@@ -21,6 +21,12 @@ describe("HotKeys", () => {
     expect(share).toBeLessThan(0.25);
   });
 
+  test("a text key that was sent in base64url is reported as text", () => {
+    const hotKeys = new HotKeys(clock);
+    hotKeys.see("GET", `http://a/v1/kv64/shop/${Buffer.from("a//b c").toString("base64url")}?x=1`);
+    expect(hotKeys.report().keys).toMatchObject([{ bucket: "shop", path: "a//b%20c" }]);
+  });
+
   test("about one in 32 requests is looked at", () => {
     const { samples, sampleEvery } = seen(80_000, () => "a/b").report();
     expect(sampleEvery).toBe(32);

@@ -39,8 +39,8 @@ export interface WireRequest {
 */
 export declare function bucketPath(route: "buckets" | "kv" | "kv64" | "import" | "export" | "watch" | "deletions", bucket: string): string;
 /**
-* The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes; `.` and `..` as
-* segments would be resolved on the way).
+* The path of a key: readable where a URL can carry the key as it is, base64url where it cannot (bytes, and segments
+* that would be rewritten on the way).
 */
 export declare function keyPath(bucket: string, given: string | Uint8Array): string;
 /** @param ttl `undefined` for that of the bucket */
