@@ -22,7 +22,7 @@ export type JobTable = Readonly<Record<string, JobKind>>;
 
 export interface JobKind {
   readonly lane: string;
-  /** The lane is a pool: it runs so many jobs at once where there are cores, and its workers start on demand. */
+  /** The lane is a pool: it runs so many jobs at once where there are cores, and its workers may start on demand. */
   readonly threadsMax?: number;
   readonly run: JobFunction<never, unknown>;
 }
@@ -31,8 +31,8 @@ export interface Workers {
   /** The workers that the system lets yield their core; absent where there are no threads. */
   readonly yieldingCount?: number;
   /**
-   * Starts a worker for every lane that is no pool, so that later jobs need no new file descriptors. A failure surfaces
-   * in the first job.
+   * Starts the workers, so that later jobs need neither the program's files nor, outside of pools, new file
+   * descriptors. A failure surfaces in the first job.
    */
   prepare(): Promise<void>;
   /**

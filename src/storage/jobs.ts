@@ -27,7 +27,7 @@ export const keepEverything: Retention = () => () => true;
 /** One thread for each table that can be pending. */
 export const TRANSFER_LANE = { lane: "transfer", threadsMax: 3 } as const;
 
-/** Its worker starts with the first job. */
+/** A pool of one, so that an executable starts its worker only with the first job. */
 const SCRUB_LANE = { lane: "scrub", threadsMax: 1 } as const;
 
 /** A flush never waits for a compaction, and a compaction never for the scrub: each has a lane of its own. */

@@ -85,6 +85,19 @@ describe("BunWorkers alone", () => {
     await workers.close();
   });
 
+  test("after prepare(), no worker of a pool needs the program's files", async () => {
+    const { disk } = bunWorkers();
+    const module = `${disk.root}/jobs.ts`;
+    fs.writeFileSync(module, `export { testJobs } from ${JSON.stringify(jobsModule)};`);
+    const jobs = { echo: { ...testJobs.echo, threadsMax: 2 } };
+    const options = { disk, jobs, jobsExport: "testJobs" };
+    const workers = new BunWorkers({ ...options, jobsModule: `file://${module}` });
+    await workers.prepare();
+    fs.rmSync(module);
+    expect(await Promise.all([1, 2].map((job) => workers.run("echo", job)))).toEqual([1, 2]);
+    await workers.close();
+  });
+
   test("close() refuses the jobs that still wait", async () => {
     const { workers } = bunWorkers();
     const running = workers.run("append", { path: "a", text: "x", waitMs: 20 });

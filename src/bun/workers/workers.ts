@@ -1,6 +1,9 @@
 /**
  * One worker thread per lane, started by `prepare` or with the lane's first job, and kept. A pool is several lanes.
  *
+ * A worker loads the program's files, which a deployment may remove or replace under a running node. So `prepare`
+ * starts all of them. Only an executable, which has its files in memory, leaves its pools until they are needed.
+ *
  *   run(kind, job) -> queue of its lane -> worker, one job at a time -> result or rebuilt error
  *
  * A worker that dies takes only the job it was running with it; the next job gets a new one, unless the lane has lost
@@ -17,7 +20,7 @@ import { type JobFailure, rebuildError } from "../../ports/job-failure.ts";
 import type { JobKind, JobTable, Workers } from "../../ports/workers.ts";
 import { BunClock } from "../clock/clock.ts";
 import type { BunDisk } from "../disk/disk.ts";
-import { addressOf } from "../own-files.ts";
+import { addressOf, isExecutable } from "../own-files.ts";
 import { type IsHostBusy, isHostBusy, ThreadPriority } from "./thread-priority.ts";
 import type { WorkerInit, WorkerJob, WorkerReply } from "./worker-main.ts";
 import { YieldingThread } from "./yielding-thread.ts";
@@ -54,10 +57,10 @@ export class BunWorkers implements Workers {
 
   async prepare(): Promise<void> {
     const kinds = Object.values(this.options.jobs).filter(
-      ({ threadsMax }) => threadsMax === undefined,
+      ({ threadsMax }) => threadsMax === undefined || !isExecutable,
     );
-    const names = new Set(kinds.map(({ lane }) => lane));
-    await Promise.all([...names].map((name) => this.lane(name).prepare()));
+    const lanes = new Set(kinds.flatMap((kind) => this.lanesOf(kind)));
+    await Promise.all([...lanes].map((lane) => lane.prepare()));
   }
 
   async run<Job, Result>(kind: string, job: Job, isUrgent?: () => boolean): Promise<Result> {
@@ -78,11 +81,14 @@ export class BunWorkers implements Workers {
     return [...this.lanes.values()].filter(({ mayYield }) => mayYield).length;
   }
 
-  private laneFor({ lane, threadsMax }: JobKind): Lane {
-    if (threadsMax === undefined) return this.lane(lane);
+  private laneFor(kind: JobKind): Lane {
+    return this.lanesOf(kind).reduce((best, next) => (next.jobCount < best.jobCount ? next : best));
+  }
+
+  private lanesOf({ lane, threadsMax }: JobKind): readonly Lane[] {
+    if (threadsMax === undefined) return [this.lane(lane)];
     const length = Math.min(threadsMax, availableParallelism());
-    const pool = Array.from({ length }, (_, at) => this.lane(`${lane}/${at}`));
-    return pool.reduce((best, next) => (next.jobCount < best.jobCount ? next : best));
+    return Array.from({ length }, (_, at) => this.lane(`${lane}/${at}`));
   }
 
   private lane(name: string): Lane {

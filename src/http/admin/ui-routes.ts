@@ -14,6 +14,7 @@ import { baseHeaders, bytesAnswer, emptyAnswer, type HeaderBlock } from "../exch
 import type { Exchange } from "../exchange/exchange.ts";
 import type { Route } from "../exchange/route.ts";
 import { preferredType } from "../text/accept.ts";
+import { UI_ASSETS } from "./ui-assets.generated.ts";
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -64,7 +65,6 @@ export function uiAssets(): Promise<ReadonlyMap<string, UiAsset>> {
 }
 
 async function loadAssets(): Promise<ReadonlyMap<string, UiAsset>> {
-  const { UI_ASSETS } = await import("./ui-assets.generated.ts");
   return new Map(await Promise.all(UI_ASSETS.map(assetOf)));
 }
 
