@@ -26,7 +26,8 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
       "levelBytes(inputs) <= freeBytes * FREE_SHARE_MAX",
       "true",
     ]),
-    firstSeed: 5,
+    foundBy: "large merges",
+    scenario: "aFullDiskMergesInSmallerSteps",
   },
   bug("ticket-admitted-as-put", "A replica below its reserve refuses to mark chunks as unused.", [
     RESERVE,

@@ -10,7 +10,43 @@ function joinBug(name: string, what: string, find: string, replace: string): Pla
   return { name, what, foundBy: "hot values", edits: [{ file, find, replace }] };
 }
 
+function stepBug(name: string, what: string, scenario: string, edit: Edit): PlantedBug {
+  return { name, what, foundBy: "large merges", scenario, edits: [edit] };
+}
+
+const COMPACTOR = "storage/compaction/compactor.ts";
+
 export const LEVELS: readonly PlantedBug[] = [
+  stepBug(
+    "step-merges-whole-level",
+    "Only the free space limits a step.",
+    "reclaimingTakesWrites",
+    {
+      file: COMPACTOR,
+      find: "boundCompaction(levels, step, options)",
+      replace: "step",
+    },
+  ),
+  stepBug(
+    "snapshot-unbounds-step",
+    "A node snapshot lifts the bound of a step.",
+    "aMergeBesideASnapshotWaitsForAllItsRoom",
+    {
+      file: COMPACTOR,
+      find: "? bounded : undefined",
+      replace: "? step : undefined",
+    },
+  ),
+  stepBug(
+    "parts-use-up-reserve",
+    "The parts of a merge fill the reserve beside a node snapshot.",
+    "aMergeBesideASnapshotWaitsForAllItsRoom",
+    {
+      file: COMPACTOR,
+      find: "? bounded : undefined",
+      replace: "? bounded : bounded",
+    },
+  ),
   joinBug(
     "join-drops-deletes",
     "A join in level 0 drops its delete entries.",

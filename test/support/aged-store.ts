@@ -85,6 +85,10 @@ export class AgedStore {
     else this.model.set(key, value);
   }
 
+  takeSnapshot(name: string): void {
+    this.wait(this.store.diskSnapshots.take(name, this.opened.directory.identityOfSnapshot()));
+  }
+
   restart(): void {
     this.machine.crash();
     this.machine.restart();

@@ -5,12 +5,14 @@
  *     unlinked after the last pin
  *
  * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work from
- * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step for which the
- * disk has no room is made smaller (`fit-compaction.ts`), and a disk without room for the smallest is waited out.
+ * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step that overlaps too
+ * much, or for which the disk has no room, is made smaller (`fit-compaction.ts`). A disk without room for the smallest
+ * is waited out.
  */
 import { assert } from "../../base/assert.ts";
 import { CorruptionError, messageOf } from "../../base/errors.ts";
 import { Histogram } from "../../base/telemetry/metrics.ts";
+import { DiskError } from "../../ports/disk.ts";
 import type { Admission } from "../admission.ts";
 import type { DiskSnapshots } from "../disk-snapshots.ts";
 import { isPassing } from "../failure.ts";
@@ -24,7 +26,7 @@ import type { Quarantine } from "../quarantine.ts";
 import type { TableMetadata } from "../table/table-metadata.ts";
 import type { TableSet } from "../table-set.ts";
 import type { Compaction } from "./compaction.ts";
-import { fitCompaction } from "./fit-compaction.ts";
+import { boundCompaction, fitCompaction } from "./fit-compaction.ts";
 import { joinIfTiny } from "./join-level-0.ts";
 import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
@@ -136,10 +138,18 @@ export class Compactor {
     }
   }
 
-  /** A snapshot keeps the inputs of every step, so smaller steps would only use up the reserve. */
-  fitted(step: Compaction): Compaction {
-    const smaller = fitCompaction(this.tables.manifest.state.levels, step, this.space.freeBytes);
-    return smaller === step || this.snapshots.keptFiles.size === 0 ? smaller : step;
+  /** The step that runs in the place of `step`, which every pick passes. `undefined` if it has to wait for room. */
+  fitted(step: Compaction): Compaction | undefined {
+    const { manifest, options } = this.tables;
+    const { levels } = manifest.state;
+    const { freeBytes } = this.space;
+    const bounded = boundCompaction(levels, step, options);
+    const smaller = fitCompaction(levels, bounded, freeBytes);
+    if (smaller === step) return step;
+    const kept = this.snapshots.keptFiles;
+    if (!step.inputs.some(({ id }) => kept.has(fileName("table", id)))) return smaller;
+    // The parts free nothing, so they need as much room as the whole. With less they would only use up the reserve.
+    return bounded === step || levelBytes(step.inputs) <= freeBytes ? bounded : undefined;
   }
 
   /** The rewrite of a blob frees nothing while a snapshot keeps it, and may fail while the quarantine checks it. */
@@ -232,6 +242,8 @@ export class Compactor {
   private async compact(step: Compaction | undefined): Promise<boolean> {
     if (step === undefined) return false;
     const compaction = this.fitted(step);
+    if (compaction === undefined)
+      throw new DiskError("no-space", "", "Cannot compact: no space beside the node snapshots");
     if (compaction.isMove === true) await this.install(compaction, compaction.inputs);
     else if (compaction.isRemoval === true) await this.install(compaction, []);
     else {

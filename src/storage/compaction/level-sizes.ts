@@ -21,6 +21,10 @@ const GROWN_TABLE_BYTES_MAX = 256 * 1024 * 1024;
 const RUN_TABLES = 4;
 /** ... but no more than this part of the last level. With its overlap that is about 3 %, within the disk reserve. */
 const RUN_SHARE_MAX = 1 / 200;
+/** A compaction rewrites at most this many tables of its target level. An ordinary one rewrites up to about 22. */
+const OVERLAP_TABLES_MAX = 32;
+/** Level 0 may also rewrite this many times `levelBaseBytes`, because the base level exceeds its target under load. */
+const OVERLAP_BASES_MAX = 8;
 
 /** The last level is at least so many times `levelBaseBytes`, the usual size of level 0, before any is uncompressed. */
 const UNCOMPRESSED_SPAN_MIN = GROWTH_MIN ** 2;
@@ -66,5 +70,11 @@ export class LevelSizes {
   runBytes(level: number): number {
     const tableBytes = this.tableBytes(level);
     return Math.max(tableBytes, Math.min(RUN_TABLES * tableBytes, this.lastBytes * RUN_SHARE_MAX));
+  }
+
+  /** The most that one compaction takes from `targetLevel`, unless a single table is larger. */
+  overlapBytesMax(sourceLevel: number, targetLevel: number): number {
+    const baseBytes = sourceLevel === 0 ? OVERLAP_BASES_MAX * this.options.levelBaseBytes : 0;
+    return Math.max(baseBytes, OVERLAP_TABLES_MAX * this.tableBytes(targetLevel));
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Write amplification at sizes that no bench can fill: a model of the tables, driven by the store's own
- * `pickCompaction`, `LevelSizes` and `applyLevelsEdit`.
+ * `pickCompaction`, `boundCompaction`, `LevelSizes` and `applyLevelsEdit`.
  *
  * Keys are spread evenly, as hashed keys are, and each is written once. A table is a key range whose bytes are spread
  * evenly over it. A merge adds up its inputs and cuts the sum into tables. Compaction always keeps up, which is the
@@ -11,6 +11,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { loadConfig } from "../../../src/config/load-config.ts";
 import type { Compaction } from "../../../src/storage/compaction/compaction.ts";
+import { boundCompaction } from "../../../src/storage/compaction/fit-compaction.ts";
 import { type CompactionOptions, LevelSizes } from "../../../src/storage/compaction/level-sizes.ts";
 import { InheritedBytes, pickCompaction } from "../../../src/storage/compaction/pick-compaction.ts";
 import {
@@ -86,11 +87,16 @@ export class WriteModel {
 
   /** Returns the step that was taken. */
   compactOnce(): Compaction | undefined {
-    const compaction = pickCompaction(this.levels, this.options, this.inherited);
-    if (compaction === undefined) return undefined;
+    const step = pickCompaction(this.levels, this.options, this.inherited);
+    return step && this.compact(step);
+  }
+
+  /** Takes `step` or a part of it, as the compactor does on a disk with room, and returns that. */
+  compact(step: Compaction): Compaction {
+    const compaction = boundCompaction(this.levels, step, this.options);
     const { inputs, targetLevel, isMove } = compaction;
     const tableBytes = new LevelSizes(this.levels, this.options).tableBytes(targetLevel);
-    this.add(targetLevel, isMove ? inputs : this.merge(inputs, tableBytes), inputs);
+    this.add(targetLevel, isMove ? inputs : this.merge(compaction, tableBytes), inputs);
     if (isMove) return compaction;
     this.writtenBytes += levelBytes(inputs);
     this.largestCompactionBytes = Math.max(this.largestCompactionBytes, levelBytes(inputs));
@@ -120,7 +126,8 @@ export class WriteModel {
     };
   }
 
-  private merge(inputs: readonly TableMetadata[], tableBytes: number): TableMetadata[] {
+  private merge({ inputs, splitKey }: Compaction, tableBytes: number): TableMetadata[] {
+    if (splitKey !== undefined) return this.split(inputs[0]!, numberOf(splitKey));
     const edges = inputs.flatMap(edgesOf).sort((a, b) => a.key - b.key);
     const outputs: TableMetadata[] = [];
     let start = edges[0]!.key;
@@ -136,6 +143,15 @@ export class WriteModel {
       bytesPerKey += change;
     }
     return [...outputs, this.table(start, position, bytes)];
+  }
+
+  private split(
+    { smallestKey, largestKey, fileBytes }: TableMetadata,
+    at: number,
+  ): TableMetadata[] {
+    const [start, end] = [numberOf(smallestKey), numberOf(largestKey) + 1];
+    const lowerBytes = (fileBytes * (at - start)) / (end - start);
+    return [this.table(start, at, lowerBytes), this.table(at, end, fileBytes - lowerBytes)];
   }
 }
 

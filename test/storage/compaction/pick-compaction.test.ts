@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { KEY_COUNT, modelWriteAmplification, WriteModel } from "../../harness/scale/write-model.ts";
 import { LevelSizes } from "../../../src/storage/compaction/level-sizes.ts";
+import { pickFullStep } from "../../../src/storage/compaction/pick-full.ts";
 import { pickTidying } from "../../../src/storage/compaction/pick-idle.ts";
 import { newHurry, RateLimiter, setHurry } from "../../../src/storage/compaction/rate-limiter.ts";
 import { levelBytes } from "../../../src/storage/levels/levels.ts";
@@ -73,6 +74,26 @@ test("a deletion weighs as much as an entry below it", () => {
   const deletions = { ...model.table(0, KEY_COUNT, MIB), entryCount: 2e5, deletionCount: 2e5 };
   model.add(5, [deletions], [small]);
   expect(model.compactOnce()).toMatchObject({ sourceLevel: 5, isBottommost: true });
+});
+
+test.each([
+  [0, 10],
+  [0, 40],
+  [5, 40],
+  [5, 1000],
+])("a table of level %d over %d GiB is merged in small steps, and once", (level, gibibytes) => {
+  const model = new WriteModel();
+  const tableBytes = Math.min(256, Math.max(32, 2 * gibibytes)) * MIB;
+  const count = (gibibytes * 1024 * MIB) / tableBytes;
+  const edge = (at: number): number => Math.floor((KEY_COUNT / count) * at);
+  const last = (_: unknown, at: number) => model.table(edge(at), edge(at + 1), tableBytes);
+  model.add(6, Array.from({ length: count }, last));
+  model.add(level, [model.table(0, KEY_COUNT, 32 * MIB)]);
+  const start = { flushedSequence: Infinity, nextFileId: 0 };
+  for (let step; (step = pickFullStep(model.levels, OPTIONS, start));) model.compact(step);
+  expect(countsOf(model).slice(0, 6)).toEqual([0, 0, 0, 0, 0, 0]);
+  expect(model.largestCompactionBytes).toBeLessThan(34 * tableBytes);
+  expect(model.writtenBytes / (count * tableBytes)).toBeWithin(1, 1.1);
 });
 
 test("tables of 32 MiB are joined in a large last level, and left alone in a small one", () => {
