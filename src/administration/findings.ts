@@ -32,6 +32,7 @@ export const FINDING_CODES = [
   "open-files-limit-low",
   "writes-refused",
   "snapshots-keep-space",
+  "reclaiming-paused",
   "bucket-full",
   "bucket-nearly-full",
   "value-nearly-full",
@@ -182,6 +183,7 @@ export interface SelfFacts {
   readonly removal?: PendingRemoval;
   readonly pastRemovals?: PastRemoval[];
   readonly snapshotBytes?: number;
+  readonly pausedDeadBytes?: number;
   readonly waitingJoins?: WaitingJoin[];
 }
 

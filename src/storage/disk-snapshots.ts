@@ -15,7 +15,13 @@
 import { HutchError, attempt, messageOf } from "../base/errors.ts";
 import { OneByOne } from "../base/concurrency/one-by-one.ts";
 import { DiskError } from "../ports/disk.ts";
-import { CURRENT_FILE, IDENTITY_FILE, SNAPSHOT_FILE, SNAPSHOTS_DIRECTORY } from "./file-names.ts";
+import {
+  CURRENT_FILE,
+  fileName,
+  IDENTITY_FILE,
+  SNAPSHOT_FILE,
+  SNAPSHOTS_DIRECTORY,
+} from "./file-names.ts";
 import type { Flusher } from "./flusher.ts";
 import { checkedLine } from "./checked-line.ts";
 import { wholeManifest } from "./levels/manifest.ts";
@@ -36,7 +42,7 @@ import {
 import { SnapshotFileSource } from "./snapshot-file-source.ts";
 import { SnapshotSpace } from "./snapshot-space.ts";
 import type { SpaceGuard } from "./space-guard.ts";
-import { dataBytesOf } from "./table/table-metadata.ts";
+import { dataBytesOf, type TableMetadata } from "./table/table-metadata.ts";
 import type { TableSet } from "./table-set.ts";
 import type { WritePath } from "./write-path.ts";
 
@@ -81,9 +87,29 @@ export class DiskSnapshots {
     return attempt(DiskError, () => this.kept.bytesBeside(this.tables.manifest.state)) ?? NaN;
   }
 
-  /** The files whose removal would free nothing. All count as kept while the directories cannot be read. */
-  get keptFiles(): Pick<ReadonlySet<string>, "has" | "size"> {
-    return attempt(DiskError, () => this.kept.files) ?? { has: () => true, size: Infinity };
+  /**
+   * The files that are not rewritten for their dead bytes. The rewrite of a snapshot's file costs space until the
+   * snapshot goes, but with rotating snapshots there is always one. So its files wait only once the snapshots take half
+   * of their *room*: their own bytes and the free space above the reserve. All wait if the directories are unreadable.
+   */
+  get pausedFiles(): Pick<ReadonlySet<string>, "has" | "size"> {
+    const files = attempt(DiskError, () => this.kept.files);
+    if (files === undefined) return { has: () => true, size: Infinity };
+    const hasRoom = this.space.state === "ok" && this.keptBytes < this.space.spareBytes;
+    return hasRoom ? new Set() : files;
+  }
+
+  /** Does a file of the store wait for the removal of a snapshot? */
+  get isPausing(): boolean {
+    const paused = this.pausedFiles;
+    return (
+      paused.size > 0 && dataFilesOf(this.tables.manifest.state).some((name) => paused.has(name))
+    );
+  }
+
+  pausesAny(tables: readonly TableMetadata[]): boolean {
+    const paused = this.pausedFiles;
+    return paused.size > 0 && tables.some(({ id }) => paused.has(fileName("table", id)));
   }
 
   list(): SnapshotSummary[] {

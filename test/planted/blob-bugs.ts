@@ -5,7 +5,28 @@ function bug(name: string, what: string, scenario: string, edit: Edit): PlantedB
   return { name, what, foundBy: "blobs", scenario, edits: [edit] };
 }
 
+function snapshotBug(name: string, what: string, scenario: string, replace: string): PlantedBug {
+  const edit = {
+    file: "storage/disk-snapshots.ts",
+    find: "this.keptBytes < this.space.spareBytes",
+    replace,
+  };
+  return { name, what, foundBy: "snapshots and space", scenario, edits: [edit] };
+}
+
 export const BLOB_BUGS: readonly PlantedBug[] = [
+  snapshotBug(
+    "any-snapshot-pauses-reclaiming",
+    "Rotating node snapshots pause reclaiming for ever.",
+    "rotatingSnapshotsReturnTheSpace",
+    "false",
+  ),
+  snapshotBug(
+    "snapshot-takes-all-room",
+    "Reclaiming beside a node snapshot leaves no room for writes.",
+    "aSnapshotLeavesHalfOfTheRoom",
+    "true",
+  ),
   bug(
     "blobs-beside-older-member",
     "Blobs begin before all members are upgraded.",

@@ -61,6 +61,7 @@ export function findingsOf(
     ...refusalFindings(checked, spaceAdvice),
     ...joinFindings(checked),
     ...snapshotFindings(checked),
+    ...pauseFindings(checked),
     ...further,
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
@@ -202,6 +203,20 @@ function snapshotFindings(nodes: readonly CheckedNode[]): Finding[] {
     (names, { name, snapshotBytes = 0 }) =>
       `Snapshots keep more disk space than the data on ${names} ` +
       `(on ${name}: ${Math.round(snapshotBytes / 2 ** 20)} MiB).`,
+  );
+}
+
+function pauseFindings(nodes: readonly CheckedNode[]): Finding[] {
+  return about(
+    nodes.filter(({ pausedDeadBytes = 0 }) => pausedDeadBytes > 0),
+    {
+      code: "reclaiming-paused",
+      severity: "warning",
+      remedy: "Remove node snapshots with `hutch snapshot rm`, or enlarge the disk.",
+    },
+    (names, { name, pausedDeadBytes = 0 }) =>
+      `Dead bytes stay on ${names}, because the disk has too little room beside the node snapshots ` +
+      `(on ${name}: ${Math.round(pausedDeadBytes / 2 ** 20)} MiB).`,
   );
 }
 

@@ -75,6 +75,10 @@ export const NODE_FACTS = z.object({
     .number()
     .optional()
     .describe("the bytes that only snapshots keep, if they exceed those of the store"),
+  pausedDeadBytes: z
+    .number()
+    .optional()
+    .describe("the dead bytes, if they are many and node snapshots pause their reclaiming"),
   pastRemovals: z
     .array(z.object({ name: z.string(), atMs: z.number() }))
     .optional()

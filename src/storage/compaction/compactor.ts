@@ -145,17 +145,15 @@ export class Compactor {
     const { freeBytes } = this.space;
     const bounded = boundCompaction(levels, step, options);
     const smaller = fitCompaction(levels, bounded, freeBytes);
-    if (smaller === step) return step;
-    const kept = this.snapshots.keptFiles;
-    if (!step.inputs.some(({ id }) => kept.has(fileName("table", id)))) return smaller;
+    if (smaller === step || !this.snapshots.pausesAny(step.inputs)) return smaller;
     // The parts free nothing, so they need as much room as the whole. With less they would only use up the reserve.
     return bounded === step || levelBytes(step.inputs) <= freeBytes ? bounded : undefined;
   }
 
-  /** The rewrite of a blob frees nothing while a snapshot keeps it, and may fail while the quarantine checks it. */
+  /** The rewrite of a blob may wait for a snapshot, and may fail while the quarantine checks it. */
   movableBlobs(): (id: number) => boolean {
-    const kept = this.snapshots.keptFiles;
-    return (id) => !kept.has(fileName("blob", id)) && !this.quarantine.isChecking(id);
+    const paused = this.snapshots.pausedFiles;
+    return (id) => !paused.has(fileName("blob", id)) && !this.quarantine.isChecking(id);
   }
 
   async drained(): Promise<void> {

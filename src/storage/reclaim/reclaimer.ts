@@ -12,7 +12,8 @@
  * their live bytes plus `tableBytes`. The rule itself leaves 1.11 times, and the rest is a margin for the sample's
  * error. Only a node snapshot, a pinned reader, or a disk without room for one step delays that.
  *
- * No step takes a disk below its reserve, unless the disk already refuses puts.
+ * No step takes a disk below its reserve, unless the disk already refuses puts. Node snapshots pause the steps once
+ * they take half of the room (`DiskSnapshots.pausedFiles`).
  */
 import type { Compaction } from "../compaction/compaction.ts";
 import type { Compactor, IdlePick } from "../compaction/compactor.ts";
@@ -21,7 +22,6 @@ import { pickWasteful } from "../compaction/pick-compaction.ts";
 import { pickFullStep } from "../compaction/pick-full.ts";
 import type { DiskSnapshots } from "../disk-snapshots.ts";
 import { isPassing } from "../failure.ts";
-import { fileName } from "../file-names.ts";
 import type { Flusher } from "../flusher.ts";
 import { totalOf } from "../levels/level-sums.ts";
 import { levelBytes } from "../levels/levels.ts";
@@ -96,7 +96,7 @@ export class Reclaimer {
   /** Applies the rule once. Call it every few seconds. */
   async reclaim(): Promise<void> {
     let dead = await this.#dead.renew();
-    if (this.#dueOf(dead).isFlush && !this.#isAnyTableKept && (await this.#flush()))
+    if (this.#dueOf(dead).isFlush && !this.#isMergePaused && (await this.#flush()))
       dead = await this.#dead.renew();
     if (this.#dueOf(dead).isMerge && (await this.#mergeLevels(dead)))
       dead = await this.#dead.renew();
@@ -126,7 +126,11 @@ export class Reclaimer {
         pickWasteful(manifest.state.levels, batch, options, 0);
       // The batch has only blobs of a flush that is not in the manifest yet.
       if (pick() === undefined) return true;
-      await this.#run(() => this.#ifRoom(pick(), this.#roomBytes() / 2));
+      await this.#run(() => {
+        const step = this.#ifRoom(pick(), this.#roomBytes() / 2);
+        // The tables that a snapshot keeps use up the room step by step.
+        return this.#snapshots.pausesAny(step?.inputs ?? []) ? undefined : step;
+      });
       if (pick() !== undefined) return false;
     }
     return true;
@@ -154,10 +158,8 @@ export class Reclaimer {
     };
   }
 
-  get #isAnyTableKept(): boolean {
-    const kept = this.#snapshots.keptFiles;
-    const { tables } = this.#tables.manifest.state.levels;
-    return kept.size > 0 && tables.flat().some(({ id }) => kept.has(fileName("table", id)));
+  get #isMergePaused(): boolean {
+    return this.#snapshots.pausesAny(this.#tables.manifest.state.levels.tables.flat());
   }
 
   get #storedBytes(): number {
@@ -202,7 +204,7 @@ export class Reclaimer {
   #mergeLevels(dead: DeadEstimate): Promise<boolean> {
     const start = this.#tables.manifest.state;
     return this.#run((levels, options) => {
-      if (this.#isAnyTableKept || !this.#dueOf(dead).isMerge) return undefined;
+      if (this.#isMergePaused || !this.#dueOf(dead).isMerge) return undefined;
       const step = pickFullStep(levels, options, start);
       // On a disk that refuses puts a step is always tried, because it may drop most of its entries.
       if (step === undefined || this.#space.state !== "ok") return step;

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "bun:test";
 import { HutchError } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import { doctorLines } from "../../../src/cli/admin/finding-lines.ts";
 import * as survey from "../../../src/cluster/interface/admin/node-survey.ts";
 import { type CheckedNode, findingsOf } from "../../../src/http/findings/findings.ts";
@@ -66,6 +67,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["removal-blocked", { removal: { nodes: ["b"], leftMs: 0, obstacle: "the layout is changing" } }],
   ["removed-automatically", { pastRemovals: [{ name: "b", atMs: NOW - HOUR }] }],
   ["snapshots-keep-space", { snapshotBytes: 3e7 }],
+  ["reclaiming-paused", { pausedDeadBytes: 3e7 }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clocks-apart", { distantClock: { name: "n9", offsetMs: 9000 } }],
   ["clock-stepped", { clockStepMs: HOUR }],
@@ -273,6 +275,32 @@ describe("in a cluster", () => {
     expect([status(), isFound()]).toEqual([503, true]);
     cluster.world.run(61_000);
     expect([status(), isFound()]).toEqual([204, false]);
+  });
+
+  test("a node reports many dead bytes while a snapshot pauses their reclaiming", () => {
+    const flags = { diskReserveBytes: "8MiB", memtableBytes: "32MiB", walSegmentBytes: "64MiB" };
+    const cluster = new SimCluster("findings of a pause", { nodes: 1, flags }).form();
+    const isFound = () => {
+      cluster.world.run(6000);
+      return brief(cluster.json<FindingsReport>(0, "/v1/cluster/findings")).includes(
+        "reclaiming-paused n1",
+      );
+    };
+    const { store } = cluster.node(0).inside;
+    const { disk } = cluster.machines[0]!;
+    const paths = Array.from({ length: 27 }, (_, at) => `/v1/kv/b/${at}`);
+    const body = new Prng("pause").bytes(1_000_000);
+    for (const path of paths) cluster.request(0, path, { method: "PUT", body });
+    cluster.request(0, "/v1/admin/snapshot", { method: "POST", body: '{"name":"kept"}' });
+    expect(isFound()).toBe(false);
+    disk.faults.quotaBytes = disk.image.usedBytes() + 7 * 2 ** 20;
+    expect(isFound()).toBe(false);
+    // Each blob keeps a live value.
+    for (const path of paths.filter((_, at) => at % 5 > 0))
+      cluster.request(0, path, { method: "DELETE" });
+    expect(isFound()).toBe(true);
+    cluster.world.runUntil(store.diskSnapshots.remove("kept"));
+    expect(isFound()).toBe(false);
   });
 
   test("a node reports that its disk is full for as long as it refuses writes", () => {

@@ -5,6 +5,7 @@ import { Prng } from "../../../src/base/prng.ts";
 import { REST_MS } from "../../../src/storage/reclaim/reclaimer.ts";
 import { AGED_OPTIONS, AgedStore } from "../../support/aged-store.ts";
 import { sliced } from "../../support/long-run.ts";
+import { SNAPSHOT_SCENARIOS } from "./snapshots.scenes.ts";
 
 const RESTED_MS = REST_MS + 20_000;
 const twoFifths = (index: number): boolean => index % 5 < 2;
@@ -112,10 +113,12 @@ test("entries that retention rejects return their space", () => {
   expect(aged.diskBytes).toBeLessThan(AGED_OPTIONS.tableBytes);
 });
 
-test("a node snapshot pauses reclaiming, and the dead bytes are reported until it is gone", () => {
-  const aged = withDeadBlobs({}, ({ store, opened, world }) =>
-    world.runUntil(store.diskSnapshots.take("kept", opened.directory.identityOfSnapshot()), 1000),
-  );
+for (const [seed, scenario] of SNAPSHOT_SCENARIOS.entries())
+  test(scenario.name, () => scenario(seed));
+
+test("on a full disk a node snapshot pauses reclaiming, and the dead bytes are reported until it is gone", () => {
+  const aged = withDeadBlobs({ diskReserveBytes: 900_000 }, (each) => each.takeSnapshot("kept"));
+  aged.disk.faults.quotaBytes = aged.disk.image.usedBytes() + 890_000;
   const { compactionBytesWritten } = aged.store.stats();
   aged.world.run(RESTED_MS);
   expect(aged.store.stats()).toMatchObject({ compactionBytesWritten });

@@ -12,8 +12,10 @@ import type { AdminJobs } from "./admin-jobs.ts";
 
 type NodeParts = NodeWith<"store" | "ports">;
 
-/** Less is not worth a finding, and neither is less than the store itself has. */
+/** Less is not worth a finding. */
 const REPORTED_BYTES_MIN = 16 * 1024 * 1024;
+/** Dead bytes that wait for a snapshot are reported from this part of the store on. */
+const PAUSED_SHARE_MIN = 0.1;
 
 export class NodeSnapshots {
   readonly #node: NodeParts;
@@ -30,11 +32,16 @@ export class NodeSnapshots {
     return this.#node.store.diskSnapshots.source;
   }
 
-  facts(): Pick<SelfFacts, "snapshotBytes"> {
+  facts(): Pick<SelfFacts, "snapshotBytes" | "pausedDeadBytes"> {
     const { store } = this.#node;
     const snapshotBytes = store.diskSnapshots.keptBytes;
-    const isMuch = snapshotBytes >= REPORTED_BYTES_MIN && snapshotBytes > store.stats().tableBytes;
-    return isMuch ? { snapshotBytes } : {};
+    const { tableBytes, deadBytes } = store.stats();
+    const isMuchKept = snapshotBytes >= REPORTED_BYTES_MIN && snapshotBytes > tableBytes;
+    const isMuchDead = deadBytes >= Math.max(REPORTED_BYTES_MIN, tableBytes * PAUSED_SHARE_MIN);
+    return {
+      ...(isMuchKept && { snapshotBytes }),
+      ...(isMuchDead && store.diskSnapshots.isPausing && { pausedDeadBytes: deadBytes }),
+    };
   }
 
   list(): readonly SnapshotSummary[] {
