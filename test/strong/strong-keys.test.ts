@@ -227,6 +227,36 @@ describe("strong keys", () => {
     expect(send(0, "a", { headers: { "X-Consistency": "ONE" } }).text).toBe("1");
   });
 
+  test("a leader whose majority is down refuses each kind of write, and stores none", () => {
+    const { cluster, send, put } = strongCluster("lone leader");
+    put(0, "a", "1");
+    const leader = cluster.names.indexOf(JSON.parse(send(0, "a?explain=1").text).lead.node);
+    const others = cluster.present.filter((node) => node !== leader);
+    for (const node of others) cluster.powerLoss(node);
+    cluster.waitFor(
+      "both are down",
+      () => cluster.clusterOf(leader).view.down.length === 2,
+      30_000,
+    );
+    const answers = [
+      put(leader, "a", "2"),
+      put(leader, "a", "3", { "If-Match": "*", "Idempotency-Key": "once" }),
+      send(leader, "a", { method: "PATCH", body: `{"increment":1}` }),
+      send(leader, "a", { method: "DELETE" }),
+      cluster.request(leader, "/v1/touch/s/a", { method: "POST", headers: { "X-TTL": "60" } }),
+      cluster.request(leader, "/redis/s", { method: "POST", body: `["INCR","a"]` }),
+    ];
+    expect(answers.map(({ status }) => status)).toEqual([503, 503, 503, 503, 503, 503]);
+    cluster.restart(others[0]!);
+    cluster.waitFor(
+      "a majority serves",
+      () => cluster.isStarted(others[0]!) && cluster.isServing(others[0]!),
+      30_000,
+    );
+    expect(send(leader, "a").text).toBe("1");
+    expect(put(leader, "a", "4").status).toBe(204);
+  });
+
   test("weaker writes are refused, and STRONG is for strong buckets only", () => {
     const { cluster, put } = strongCluster("levels");
     expect(put(0, "a", "1", { "X-Consistency": "QUORUM" }).status).toBe(400);

@@ -303,11 +303,12 @@ export class Leader {
   }
 
   /**
-   * Stores the next version of the key locally, and throws if that fails at once. The caller passes the result to
-   * `replicate` in the same turn.
+   * Stores the next version of the key locally, and throws if that fails at once or no majority is up. The caller
+   * passes the result to `replicate` in the same turn.
    */
   propose(basis: Basis, payload: Payload, markFor: (counter: number) => Mark): Proposal {
     const { key, lead, copy, shared } = basis;
+    this.expectMajorityUp(key);
     const counter = lead.term * TERM_STEPS + lead.count + 1;
     const actor = this.copies.actorOf(key.place);
     const single = { actor, counter, payload: marked(payload, counter, markFor(counter)) };
@@ -317,6 +318,12 @@ export class Leader {
     const durable = this.copies.store(key.place, copy, record, shared);
     lead.count++;
     return { key, lead, single, record, shared, durable };
+  }
+
+  /** A term outlives its majority. A version that is stored then cannot be committed, but may win later. */
+  private expectMajorityUp({ place, sets }: LedKey): void {
+    const set = this.node.cluster.replicaSets.of(place);
+    if (!isMajority(sets, (owner) => !set.isDown(owner))) throw noMajority(this.node, sets);
   }
 
   /**
