@@ -15,6 +15,7 @@ import type { LocalNode } from "./local/node/local-node.ts";
 import { admitted, recordIn, takeState } from "./local/node/take-state.ts";
 import type { ClientRequests } from "./interface/clients/client-requests.ts";
 import { ForwardedReply } from "./keys/request/forwarded-reply.ts";
+import { needsOneCoordinator } from "./keys/request/pending-write.ts";
 import type { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
 import type {
   CoordinateMessage,
@@ -209,6 +210,10 @@ export class NodePeerHandler {
     const { kind, trace } = message;
     this.forwardedMs = this.node.clock.monoMs();
     const request: WriteDraft = message.request;
+    // The refusal sends the write to the next replica.
+    const { stopping } = this.node.work.restart;
+    if (stopping !== undefined && needsOneCoordinator(request))
+      return detour(stopping, waiter, () => this.coordinate(message, sender, budgetMs, waiter));
     request.isFirstAttempt = kind === "first";
     if (trace !== undefined) request.trace = trace;
     const reply = new ForwardedReply(request.value, sender, waiter);

@@ -42,6 +42,7 @@ import { SPREAD } from "./spread-bugs.ts";
 import { SUMMARIES } from "./summary-bugs.ts";
 import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
+import { RESTART_BUGS } from "./restart-bugs.ts";
 import { STOP_CHECKS } from "./stop-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
@@ -746,6 +747,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SPREAD,
   ...REMOVALS,
   ...STOP_CHECKS,
+  ...RESTART_BUGS,
   ...POINT_BUGS,
   ...RESTORES,
   ...PREFIX_DELETIONS,

@@ -24,7 +24,7 @@ import type { LayoutState } from "../../ring/layout-state.ts";
 import type { Layout } from "../../ring/layout.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
-import { ask, isExpected } from "../peers/topics.ts";
+import { ask, hear, isExpected } from "../peers/topics.ts";
 import { ClusterView } from "../local/view/cluster-view.ts";
 import { BrokenLinks } from "../peers/health/broken-links.ts";
 import { DatagramCalls } from "./datagram-calls.ts";
@@ -134,6 +134,14 @@ export class GossipService {
     }
   }
 
+  /** Sends the member table to `node`, and learns nothing from its response. Returns false if there was none. */
+  async push(node: NodeId): Promise<boolean> {
+    const body = MEMBERS.encode(this.membership.snapshot());
+    const question = { topic: "members", body } as const;
+    const table = await hear(this.#peers, node, question, MEMBERS, PULL_TIMEOUT_MS, "client");
+    return table !== undefined;
+  }
+
   /** The body of the reply to an exchange of topic `members`. Throws `DecodeError` for a malformed body. */
   answerExchange(body: Uint8Array, from: NodeId): Uint8Array {
     this.#learn(body, from);
@@ -150,11 +158,20 @@ export class GossipService {
     return this.membership.phiOf(node, this.#nowMs());
   }
 
-  /** Announces `leaving` to some members and stops gossiping. */
-  stop(): void {
-    if (this.#life === "running") this.setSelf({ phase: "leaving" });
+  /** Stops gossiping at once, and announces `leaving` to some members when `drained` has settled. */
+  async stop(drained?: Promise<void>): Promise<void> {
+    const wasRunning = this.#life === "running";
     this.#life = "stopped";
     this.#timer?.cancel();
+    if (drained !== undefined) await drained;
+    if (!wasRunning) return;
+    const effects = this.membership.setSelf({ phase: "leaving" }, this.#nowMs());
+    this.#send(effects);
+    this.#swap(effects.changes);
+  }
+
+  #send({ datagrams }: Effects): void {
+    for (const { to, bytes } of datagrams) if (to !== NO_ADDRESS) this.#datagrams.send(to, bytes);
   }
 
   #nowMs(): number {
@@ -240,8 +257,7 @@ export class GossipService {
   #carryOut(effects: Effects): void {
     if (this.#life === "stopped") return;
     if (this.#life === "running") {
-      for (const { to, bytes } of effects.datagrams)
-        if (to !== NO_ADDRESS) this.#datagrams.send(to, bytes);
+      this.#send(effects);
       this.#arm();
     }
     if (effects.changes.length > 0) this.#swap(effects.changes);

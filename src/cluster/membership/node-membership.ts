@@ -3,13 +3,16 @@
  *
  *   gossip reports nodes with different state            exchange of buckets or layouts
  *   the node was declared down, paused or isolated       syncing
+ *   the node stops, or first serves after a restart      the waits of `node/restart-waits.ts`
  *   another process has this node's id                   the earlier process exits
  */
 import { defineCounters } from "../../base/telemetry/counters.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
 import type { Topics } from "../peers/topics.ts";
 import { type Metrics, type Sample, shownOf } from "../../base/telemetry/metrics.ts";
-import type { NodeId } from "../../gossip/member.ts";
+import type { MemberChange } from "../../gossip/effects.ts";
+import { type NodeId, generationOf } from "../../gossip/member.ts";
+import { unattended } from "../../ports/logger.ts";
 import type { Datagrams } from "../../ports/transport.ts";
 import type { AntiEntropy } from "../repair/anti-entropy/anti-entropy.ts";
 import type { LayoutManager } from "./layout/layout-manager.ts";
@@ -30,11 +33,17 @@ import { SlowNodes } from "./slow-nodes.ts";
 const PHI_SHOWN_MAX = 1000;
 /** Half of the time for which a syncing node waits for the response. */
 const CALL_BACK_MS = 500;
+/** A node of a larger cluster leaves the news of its return to gossip, because each member would get a whole table. */
+const TOLD_MEMBERS_MAX = 64;
 const LIVENESSES = ["alive", "suspect", "down"] as const;
 
 export class NodeMembership implements Mechanism {
   readonly topics: Topics = {
-    members: async (body, from) => this.gossip.answerExchange(body, from),
+    members: async (body, from) => {
+      const table = this.gossip.answerExchange(body, from);
+      await this.node.work.restart.untilNoneSkips(from);
+      return table;
+    },
   };
   readonly guard: PauseGuard;
   readonly gossip: GossipService;
@@ -45,6 +54,7 @@ export class NodeMembership implements Mechanism {
   readonly lives: MemberLives;
   private readonly node: LocalNode;
   private readonly peers: PeerClient;
+  private hasServed = false;
 
   constructor(
     node: LocalNode,
@@ -77,6 +87,14 @@ export class NodeMembership implements Mechanism {
       topic === "buckets" ? buckets.differs(holder) : layouts.differs(holder),
     );
     events.bucketsChanged.on(() => this.tellBuckets());
+    events.viewChanged.on((changes) => {
+      for (const change of changes)
+        if (change.id !== node.id && beginsToServe(change))
+          node.work.restart.noteServing(change.id);
+    });
+    node.data.state.serves.on(
+      () => void unattended(node.logger, "return_not_told", () => this.tellReturn()),
+    );
   }
 
   /** Starts gossip. The node is syncing until the other nodes have been asked. */
@@ -122,10 +140,21 @@ export class NodeMembership implements Mechanism {
     return !isFenced || has(peers.versionsOf(member)?.max, "passingOver");
   }
 
-  /** Tells the other nodes to send no more requests to this one. */
-  stop(): void {
+  /** Tells the other nodes to send no more requests to this one, once its writes have ended. */
+  stop(): Promise<void> {
     this.syncing.stop();
-    this.gossip.stop();
+    return this.gossip.stop(this.node.work.restart.stop());
+  }
+
+  /** Any member may be sending the writes of this node's keys to the next replica. */
+  private async tellReturn(): Promise<void> {
+    const { logger, store, view, work } = this.node;
+    const isRestart = !this.hasServed && !store.isNew;
+    this.hasServed = true;
+    if (!isRestart || view.others.length === 0 || view.planned.size > TOLD_MEMBERS_MAX) return;
+    const up = view.others.filter((member) => view.isUp(member));
+    await work.restart.beginReturn(up.map((member) => this.gossip.push(member)));
+    if (!work.restart.isReturnConfirmed) logger.info("return_not_confirmed");
   }
 
   private tellBuckets(): void {
@@ -140,6 +169,14 @@ export class NodeMembership implements Mechanism {
     this.peers.dropAllLinks();
     this.node.events.paused.tell(gapMs);
   }
+}
+
+function beginsToServe({ before, after }: MemberChange): boolean {
+  if (before === undefined || after?.record.phase !== "serving") return false;
+  const { phase, incarnation } = before.record;
+  return (
+    phase !== "serving" || generationOf(incarnation) !== generationOf(after.record.incarnation)
+  );
 }
 
 /** Metrics of the other members, by name. A family has at most `SERIES_MAX` series, so down nodes come first. */

@@ -6,6 +6,7 @@
  * CRDT, so it may lose a member to a rival coordinator (docs/from-redis.md#what-is-atomic).
  */
 import type { Outcome } from "../../checkers/history.ts";
+import type { LocalNode } from "../../cluster/local/node/local-node.ts";
 import type { SimCluster } from "../cluster.ts";
 import type { PlannedFeature } from "../plan.ts";
 import { LedgerClient } from "./ledger-client.ts";
@@ -24,8 +25,11 @@ interface Member {
   readonly endedMs: number;
   readonly outcome: Outcome;
   /** The nodes disagreed about who is up, when the command began or when it ended. */
-  readonly isDisputed: boolean;
+  readonly isDisputed: Dispute;
 }
+
+/** Call it at rest, when the outcome of each wait is known. */
+type Dispute = () => boolean;
 
 export class Crdts implements WorkloadRun {
   readonly buckets = [strictBucket("carts"), strictBucket(COLLECTIONS)];
@@ -88,11 +92,12 @@ export class Crdts implements WorkloadRun {
       [["HSET", `hash${number}`, name, "1"], "HKEYS"],
     ] as const);
     const body = JSON.stringify(command);
-    const wasDisputed = disagreeOnMembers(stage.cluster);
+    const before = disputeIn(stage.cluster);
     const { outcome, startMs, endMs } = await caller.call("POST", `/redis/${COLLECTIONS}`, {
       body,
     });
-    const isDisputed = wasDisputed || disagreeOnMembers(stage.cluster);
+    const after = disputeIn(stage.cluster);
+    const isDisputed = (): boolean => before() || after();
     const members = this.#members.getOrInsert(JSON.stringify([listing, command[1]]), []);
     members.push({ name, sentMs: startMs, endedMs: endMs, outcome, isDisputed });
   }
@@ -104,22 +109,33 @@ function mayHaveRival(member: Member, members: readonly Member[], skewMs: number
     (other) =>
       other !== member &&
       other.outcome !== "fail" &&
-      (other.isDisputed || member.isDisputed) &&
+      (other.isDisputed() || member.isDisputed()) &&
       other.sentMs <= member.endedMs + skewMs &&
       member.sentMs <= other.endedMs + skewMs,
   );
 }
 
-/** Does one running node take a member for alive and serving, while another one does not? */
-function disagreeOnMembers(cluster: SimCluster): boolean {
-  const opinions = cluster.present
+/** It is no dispute that some nodes have not heard of a restarted one yet, while that one waits for them. */
+function disputeIn(cluster: SimCluster): Dispute {
+  const nodes = cluster.present
     .filter((index) => cluster.isStarted(index))
-    .map((index) => {
-      const { view } = cluster.clusterOf(index);
-      const fit = [...view.planned.keys()].filter(
-        (id) => view.members.get(id)?.liveness === "alive" && view.isServing(id),
-      );
-      return fit.sort().join();
-    });
+    .map((index) => cluster.clusterOf(index).local);
+  if (!disagreeOnMembers(nodes, [])) return () => false;
+  const returning = nodes.filter(({ work }) => work.restart.returning !== undefined);
+  if (disagreeOnMembers(nodes, returning)) return () => true;
+  const waits = returning.map(({ work }) => work.restart);
+  return () => waits.some(({ isReturnConfirmed }) => !isReturnConfirmed);
+}
+
+/** Does one node take a member for alive and serving, while another one does not? The `returning` count as serving. */
+function disagreeOnMembers(nodes: readonly LocalNode[], returning: readonly LocalNode[]): boolean {
+  const opinions = nodes.map(({ view }) => {
+    const serves = (id: string): boolean =>
+      view.isServing(id) || returning.some((node) => node.id === id);
+    const fit = [...view.planned.keys()].filter(
+      (id) => view.members.get(id)?.liveness === "alive" && serves(id),
+    );
+    return fit.sort().join();
+  });
   return new Set(opinions).size > 1;
 }

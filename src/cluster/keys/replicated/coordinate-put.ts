@@ -23,6 +23,7 @@ import { CAPABILITIES } from "../../peers/capabilities.ts";
 import { EarlyResponses } from "../request/early-responses.ts";
 import { replyOf } from "../request/forwarded-reply.ts";
 import { countedForwarder, ageOfRead } from "./forwarding-replica.ts";
+import { shuttingDown } from "../request/errors.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
@@ -30,6 +31,7 @@ import {
   inTime,
   mayBeMintedTwice,
   mayCauseDoubt,
+  needsOneCoordinator,
 } from "../request/pending-write.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
@@ -44,6 +46,7 @@ import {
   awaitAdmission,
   awaitLookups,
   awaitOwnTurn,
+  awaitRestart,
   awaitReturn,
   fetchColdBlocks,
   prepareFormat,
@@ -54,6 +57,7 @@ const PHASES: readonly Phase[] = [
   fetchColdBlocks,
   awaitAdmission,
   awaitLookups,
+  awaitRestart,
   awaitReturn,
   prepareFormat,
   askOtherReplicas,
@@ -193,6 +197,8 @@ class LocalWrite implements Decision, Waiter<void> {
     const { request } = this.#write;
     const set = this.#set;
     expectMintInTime(clock, this.#write);
+    const { hasStopped } = this.#node.work.restart;
+    if (hasStopped && set.holders.length > 1 && needsOneCoordinator(request)) throw shuttingDown();
     if (set.holders.length > 1 && !mayBeMintedTwice(request))
       cluster.aside.expectLeaseKept(set.view.self, request, this.#wasAside);
   }

@@ -58,6 +58,7 @@ export function isReadAlready(node: LocalNode, write: PendingWrite): boolean {
   const n = Math.max(set.owners.length, write.request.consistency.n);
   if (countedForwarder(write, set) === undefined || quorumOf(n) > 2) return false;
   if (!set.view.isServing(node.id)) return false;
+  if (node.clock.monoMs() - ageOfRead(node, write) < node.work.restart.returnedMs) return false;
   return equalBytes(write.forwarder.digest, durableDigestOf(node, write.place));
 }
 

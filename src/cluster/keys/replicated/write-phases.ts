@@ -14,7 +14,12 @@ import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
-import { type PendingWrite, inTime, mayCauseDoubt } from "../request/pending-write.ts";
+import {
+  type PendingWrite,
+  inTime,
+  needsOneCoordinator,
+  mayCauseDoubt,
+} from "../request/pending-write.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
@@ -59,6 +64,20 @@ async function pauseFor(
   const startedMs = clock.monoMs();
   await work.deadlines.within(pause, deadlineMonoMs, overloaded);
   request.waits?.waited("admission", clock.monoMs() - startedMs, "");
+}
+
+/** A node that has started waits for the replica that has coordinated meanwhile (`node/restart-waits.ts`). */
+export function awaitRestart({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+  const { returning } = node.work.restart;
+  if (returning === undefined || set.holders.length === 1) return undefined;
+  if (!needsOneCoordinator(write.request)) return undefined;
+  if (dependsOnStored(write.request)) return inTime(node, returning, write);
+  // A blind write may become a sibling rather than fail.
+  const { clock } = node;
+  return Promise.race([
+    returning,
+    clock.sleep(Math.max(0, write.mintByMonoMs - clock.monoMs()) / 2),
+  ]);
 }
 
 /** A node that has stood aside decides on a stored value only when it has returned (docs/decisions/failures.md). */

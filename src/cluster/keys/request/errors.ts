@@ -62,3 +62,7 @@ function shortfall(acks: readonly Ack[], timeoutMs: number): string {
   if (failed.length === 0) return ", too few of them by replicas or on disk";
   return `: ${failed.join(", ")} failed`;
 }
+
+export function shuttingDown(): HutchError {
+  return new HutchError("shutting-down", "Cannot take the request: the node is shutting down");
+}

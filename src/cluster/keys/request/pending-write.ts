@@ -79,6 +79,12 @@ export function coordinatedReply(write: CoordinatedWrite): CoordinatedReply {
   };
 }
 
+/** Such a write replaces what its coordinator holds, so two coordinators at once would make siblings. */
+export function needsOneCoordinator(request: WriteRequest): boolean {
+  if (dependsOnStored(request)) return true;
+  return request.context === "" && (request.kind === "put" || request.kind === "delete");
+}
+
 /**
  * Two versions of a plain write hold equal values. A condition could fail on its own first attempt, and an increment
  * would be applied twice.

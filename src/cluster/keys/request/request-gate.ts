@@ -8,6 +8,7 @@ import { kindIsChanging } from "../../local/buckets/bucket-fences.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
+import { shuttingDown } from "./errors.ts";
 import { refuseImpossibleWrite } from "./impossible-write.ts";
 import { type PendingWrite, pendingWrite } from "./pending-write.ts";
 
@@ -39,8 +40,7 @@ export class RequestGate {
   /** Runs before every client request. */
   admit(): void {
     this.#guard?.check();
-    if (this.isClosed)
-      throw new HutchError("shutting-down", "Cannot take the request: the node is shutting down");
+    if (this.isClosed) throw shuttingDown();
     this.#node.time.trusted.expectNotOutvoted();
     // A layout change does not wait for the requests of a node that is no member.
     if (!this.#node.view.isMember)

@@ -20,6 +20,7 @@ import { type Decision, decideTogether } from "../replica/shared-batch.ts";
 import { awaitsQuorum } from "../view/missing-quorum.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
 import { OperationEpochs } from "./operation-epochs.ts";
+import { RestartWaits } from "./restart-waits.ts";
 
 interface Parts {
   readonly config: { readonly isDurable: boolean; readonly transferBytesPerSecond: number };
@@ -43,6 +44,7 @@ export class NodeWork {
   );
   /** The client writes in flight, by the view with which they began. */
   readonly writes = new OperationEpochs();
+  readonly restart: RestartWaits;
   /** The client load on this node, including requests from other nodes. Background work yields to it. */
   readonly foreground = {
     inFlight: 0,
@@ -68,6 +70,7 @@ export class NodeWork {
     this.#store = store;
     this.#views = cluster.views;
     this.stages = stages;
+    this.restart = new RestartWaits(clock, this.writes);
     const { writer } = data.replica;
     this.deciding = stages.define("decide", (all) => decideTogether(writer, stages, all));
     const commits = stages.define<() => void>("flush", (all) => all.forEach((commit) => commit()));
