@@ -194,6 +194,12 @@ export class BucketCommands {
     return TurnWork.of(this.world.clock).run(room.meter, () => runForClient(parsed, room));
   }
 
+  /** The keys that a quorum read does not find. */
+  async absentAmong(keys: readonly string[]): Promise<ReadonlySet<string>> {
+    const found = await this.#readAll(keys, () => PRESENT);
+    return new Set(keys.filter((key) => found.get(key) === undefined));
+  }
+
   /** Runs `work` on `room(keys)`, when other commands leave time for it. */
   async inRoom<Result>(keys: readonly string[], work: (room: Room) => Result): Promise<Result> {
     const room = await this.room(keys);

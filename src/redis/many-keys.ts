@@ -95,17 +95,20 @@ interface Page {
   readonly last: Uint8Array;
 }
 
-/**
- * Returns the matching keys among the next `count` keys after `after`.
- *
- * @param type in capitals; "" for all
- */
+interface Selection {
+  readonly count?: number;
+  /** In capitals; "" for all. */
+  readonly type?: string;
+  /** Includes the keys whose values a newer delete hides (`values/stored-entry.ts`). */
+  readonly withHidden?: boolean;
+}
+
+/** Returns the matching keys among the next `count` keys after `after`. */
 async function pageOf(
   bucket: BucketCommands,
   pattern: string,
   after: Uint8Array,
-  count = PAGE_KEYS,
-  type = "",
+  { count = PAGE_KEYS, type = "", withHidden = false }: Selection = {},
 ): Promise<Page> {
   const prefix = bytesOfText(fixedPrefixOf(pattern));
   bucket.caller.requirePrefix(prefix, false);
@@ -118,8 +121,15 @@ async function pageOf(
   const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
   const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
   const names = wanted.map(({ key }) => byteText(key)).filter(matches);
-  return { keys: names, last: cursor === "" ? NO_BYTES : (keys.at(-1)?.key ?? NO_BYTES) };
+  const last = cursor === "" ? NO_BYTES : (keys.at(-1)?.key ?? NO_BYTES);
+  if (withHidden || !wanted.some(hasSiblings)) return { keys: names, last };
+  // A listing does not say which sibling is the newest.
+  const doubted = new Set(wanted.filter(hasSiblings).map(({ key }) => byteText(key)));
+  const absent = await bucket.absentAmong(names.filter((name) => doubted.has(name)));
+  return { keys: names.filter((name) => !absent.has(name)), last };
 }
+
+const hasSiblings = ({ siblingCount }: ListedKey): boolean => siblingCount > 1;
 
 function typeOf({ state }: ListedKey): string {
   const newest = state?.siblings.find(({ isDeleted }) => !isDeleted);
@@ -129,10 +139,11 @@ function typeOf({ state }: ListedKey): string {
 async function* pagesOf(
   bucket: BucketCommands,
   pattern: string,
+  selection?: Selection,
 ): AsyncGenerator<readonly string[], void> {
   let after: Uint8Array = NO_BYTES;
   do {
-    const page = await pageOf(bucket, pattern, after);
+    const page = await pageOf(bucket, pattern, after, selection);
     yield page.keys;
     after = page.last;
   } while (after.length > 0);
@@ -180,7 +191,7 @@ async function scan(bucket: BucketCommands, words: Words): Promise<Reply> {
   if (count < 1) throw new CommandError(SYNTAX_ERROR);
   const { cursors } = bucket.world;
   const after = await cursors.keyOf(words.text(0));
-  const page = await pageOf(bucket, pattern, after, Math.min(count, PAGE_KEYS), type);
+  const page = await pageOf(bucket, pattern, after, { count: Math.min(count, PAGE_KEYS), type });
   return [cursors.cursorOf(page.last), page.keys];
 }
 
@@ -190,7 +201,9 @@ async function flush(bucket: BucketCommands): Promise<Reply> {
   await bucket.caller.audited("flush", async () => {
     if (bucketKindOf(store.buckets.properties(bucket.bucket)).name === "cache")
       await store.buckets.flushCache(bucket.bucket);
-    else for await (const keys of pagesOf(bucket, "*")) await deleteEach(bucket, keys);
+    else
+      for await (const keys of pagesOf(bucket, "*", { withHidden: true }))
+        await deleteEach(bucket, keys);
   });
   return OK;
 }
@@ -212,8 +225,9 @@ async function setEach(bucket: BucketCommands, words: Words): Promise<Reply> {
 }
 
 async function randomKey(bucket: BucketCommands): Promise<Reply> {
-  const { keys } = await pageOf(bucket, "*", NO_BYTES);
-  return keys[bucket.world.random.u32() % Math.max(1, keys.length)] ?? null;
+  for await (const keys of pagesOf(bucket, "*"))
+    if (keys.length > 0) return keys[bucket.world.random.u32() % keys.length]!;
+  return null;
 }
 
 async function evaluateToRead(bucket: BucketCommands, words: Words): Promise<Reply> {

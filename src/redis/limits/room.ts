@@ -48,6 +48,8 @@ export interface RoomSetting {
   readonly ttlMs: number;
   /** The version of the key that may be written, before the call (`atomic-step.ts`). */
   readonly version?: () => string;
+  /** That key is absent because a delete hides its older siblings. Another delete replaces them. */
+  readonly hasHiddenValue?: boolean;
 }
 
 /** Nothing was changed by the call. */
@@ -193,11 +195,13 @@ export class Room {
   }
 
   remove(key: string): boolean {
-    if (this.entry(key) === undefined) return false;
+    const isThere = this.entry(key) !== undefined;
+    const isHidden = key === this.#writable && this.#setting.hasHiddenValue === true;
+    if (!isThere && !isHidden) return false;
     this.#expectWritable(key);
     this.#entries.set(key, undefined);
     this.#isChanged = true;
-    return true;
+    return isThere;
   }
 
   #expectWritable(key: string): void {

@@ -22,18 +22,29 @@ export interface StoredEntry extends StoredValue {
   readonly large?: Sibling["large"];
 }
 
-/** The newest live value of a key. Its bytes are those of the sibling, not a copy. */
-function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined {
-  let newest: Sibling | undefined;
-  let hasOthers = false;
+/**
+ * The values that commands see, the newest first. A delete hides the older ones, but an expiry does not. Neither does a
+ * delete in a linked bucket, where the other cluster has acknowledged its own sibling.
+ */
+export function liveOf(
+  siblings: readonly Sibling[],
+  { links }: Pick<BucketProperties, "links">,
+): readonly Sibling[] {
+  if (siblings.length === 1 && !siblings[0]!.isDeleted) return siblings;
+  const live: Sibling[] = [];
   for (const sibling of siblings) {
-    if (sibling.isDeleted) continue;
-    if (newest === undefined) newest = sibling;
-    else hasOthers = true;
+    if (!sibling.isDeleted) live.push(sibling);
+    else if (sibling.expiresAtMs === 0 && links.length === 0) break;
   }
+  return live;
+}
+
+/** Its bytes are those of the sibling, not a copy. */
+function newestOf(live: readonly Sibling[]): StoredEntry | undefined {
+  const newest = live[0];
   if (newest === undefined) return undefined;
   const { value: bytes, contentType, contentEncoding, meta, expiresAtMs, large } = newest;
-  const form = hasOthers ? "siblings" : newest.isMerged === true ? "crdt" : "plain";
+  const form = live.length > 1 ? "siblings" : newest.isMerged === true ? "crdt" : "plain";
   const isBare = form === "plain" && contentEncoding === "" && meta.length === 0;
   const traits = isBare ? undefined : ({ contentEncoding, meta, form } as const);
   return { bytes, contentType, expiresAtMs, traits, large };
@@ -42,11 +53,11 @@ function newestOf(siblings: readonly Sibling[]): StoredEntry | undefined {
 /** The value that commands start from: in a linked bucket the union of sibling collections, else the newest. */
 export function visibleOf(
   siblings: readonly Sibling[],
-  { links }: Pick<BucketProperties, "links">,
+  properties: Pick<BucketProperties, "links">,
 ): StoredEntry | undefined {
-  const newest = newestOf(siblings);
-  if (newest?.traits?.form !== "siblings" || links.length === 0) return newest;
-  const live = siblings.filter(({ isDeleted }) => !isDeleted);
+  const live = liveOf(siblings, properties);
+  const newest = newestOf(live);
+  if (newest?.traits?.form !== "siblings" || properties.links.length === 0) return newest;
   const union = united(
     live.map(({ value, contentType }) => decodeValue({ bytes: value, contentType })),
   );
@@ -55,8 +66,7 @@ export function visibleOf(
 }
 
 /** May a command that has changed the newest of several siblings in place, into `changed`, drop the others? */
-export function mayDropOthers(siblings: readonly Sibling[], changed: StoredEntry): boolean {
-  const live = siblings.filter(({ isDeleted }) => !isDeleted);
+export function mayDropOthers(live: readonly Sibling[], changed: StoredEntry): boolean {
   const kind = kindOf(changed.contentType);
   if (kind !== "string") return live.every(({ contentType }) => kindOf(contentType) === kind);
   const isCounter = live.every(

@@ -40,6 +40,8 @@ export class LedgerClient {
   /** The name of its violations. */
   readonly #invariant: string;
   readonly #ledger: Ledger;
+  /** The keys that a quorum has deleted, and of which a second coordinator may have another version. */
+  readonly #mayReturn: Entry[] = [];
 
   constructor(stage: Stage, caller: Caller, prng: Prng, invariant: string, ledger = stage.ledger) {
     this.stage = stage;
@@ -133,7 +135,9 @@ export class LedgerClient {
     entry.mayEnd(this.caller.nowMs);
     const headers = { "X-Causal-Context": read.headers.get("X-Causal-Context")! };
     const reply = await this.#call("DELETE", entry, { ...call, headers });
-    if (reply.status === 204 && hasQuorum(reply)) entry.deleted(reply.endMs);
+    if (reply.status !== 204 || !hasQuorum(reply)) return reply;
+    entry.deleted(reply.endMs);
+    if (!entry.isSingle) this.#mayReturn.push(entry);
     return reply;
   }
 
@@ -177,6 +181,31 @@ export class LedgerClient {
       const period = { fromMs: reply.startMs, untilMs: reply.endMs, isOfAll: headers === ALL };
       this.judge(entry, shownIn(reply), { what: "the last read", ...period });
     }
+  }
+
+  /**
+   * A deleted key that has returned has its tombstone as a sibling, and is absent for Redis if that is the newest. Call
+   * this when the cluster is quiescent, for keys without a TTL that nothing restores.
+   */
+  checkReturned(): void {
+    for (const entry of this.#mayReturn) {
+      if (entry.isExcused(this.stage.changes.losses, true)) continue;
+      const fault = this.#faultOfReturned(entry);
+      this.findings.judgedCount++;
+      if (fault !== "")
+        this.findings.blame(this.#invariant, entry.place, [fault, ...entry.story].join("\n  "));
+    }
+  }
+
+  #faultOfReturned({ path, bucket, key }: Entry): string {
+    const { status, text } = this.caller.insist("GET", path, { headers: ALL });
+    if (status === 404) return "";
+    const siblings = status === 300 ? (JSON.parse(text) as Envelope).siblings : []; // by the OpenAPI document
+    const at = siblings.findIndex(({ deleted }) => deleted === true);
+    if (at !== 0) return at === -1 ? "the deleted key is there without its tombstone" : "";
+    const body = JSON.stringify(["EXISTS", key]);
+    const exists = this.caller.insist("POST", `/redis/${bucket}`, { body });
+    return exists.text === `{"result":0}` ? "" : `Redis has the deleted key: ${exists.text}`;
   }
 
   async #call(method: string, entry: Entry, call: Call): Promise<Reply> {

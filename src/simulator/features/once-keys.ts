@@ -29,6 +29,9 @@ export function onceKeys(stage: Stage, part: PlannedFeature): WorkloadRun {
         ),
         stage.repeat(part, prng, 200, readAny),
       ]),
-    check: () => client.checkAll(),
+    check: () => {
+      client.checkAll();
+      client.checkReturned();
+    },
   };
 }

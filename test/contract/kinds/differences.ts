@@ -157,7 +157,8 @@ export const DIFFERENCES: readonly Difference[] = [
     values: ["siblings"],
     interfaces: [...REDIS, "unstorage", "hutch/unstorage", "hutch/workers"],
     outcome: "the newest",
-    reason: "These protocols have one value for each key. The other siblings stay.",
+    reason:
+      "These protocols have one value for each key. The other siblings stay. If the newest is a delete, Redis finds no key, except in a linked bucket.",
   },
   {
     operations: ["COPY", "RENAME"],

@@ -14,6 +14,7 @@ import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError, attempt } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
+import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { IDEMPOTENCY_WINDOW_MS, idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
@@ -223,12 +224,22 @@ class LocalWrite implements Decision, Waiter<void> {
     const { place, request } = this.#write;
     this.#nowMs = time.trusted.nowMsForWrite();
     if (request.condition.kind === "command") plan.readAgeMs = ageOfRead(this.#node, this.#write);
+    else if (request.kind === "put") this.#followFastestClock();
     try {
       return data.replica.mint(place, request, this.#nowMs, plan);
     } catch (thrown) {
       plan.takenBack();
       throw thrown;
     }
+  }
+
+  /** This replica may have missed a delete with a timestamp from its future, which would hide the value from Redis. */
+  #followFastestClock(): void {
+    const { clock, data, time } = this.#node;
+    const { conflicts, links } = this.#write.place.bucket.properties;
+    if (conflicts === "lww" || links.length > 0) return;
+    const wallMs = time.fastest.wallMsAt(clock.monoMs());
+    if (wallMs >= this.#nowMs + 1) data.replica.observe(hlcOfWallMs(wallMs));
   }
 
   /** A lookup relies on W replicas, and asks no fallback node once those are back. */

@@ -250,8 +250,17 @@ export class ClockCheck implements Mechanism {
   async #read(member: NodeId): Promise<ClockReading | undefined> {
     const reading = (await readClock(this.#node, member)) ?? this.#readRefusal(member);
     if (reading === undefined) this.#readings.delete(member);
-    else this.#readings.set(member, { ...reading, atMs: this.#node.clock.monoMs() });
+    else {
+      this.#readings.set(member, { ...reading, atMs: this.#node.clock.monoMs() });
+      this.#noteLowerBound(member, reading.baseMs - reading.errorMs);
+    }
     return reading;
+  }
+
+  #noteLowerBound(member: NodeId, baseMs: number): void {
+    const { clock, config, time } = this.#node;
+    const isWrong = baseMs - this.#ownBaseMs > config.driftMaxMs;
+    time.fastest.note(member, isWrong ? -Infinity : baseMs, clock.monoMs());
   }
 
   /** With a cluster key, a member refuses the link of a node whose clock is far off, and shows its own clock. */
@@ -339,11 +348,12 @@ export class ClockCheck implements Mechanism {
     const { clock, config, view } = this.#node;
     const { replica } = this.#node.data;
     const { wallMs, adoptedHlc } = CLOCK_QUESTION.decode(body);
-    // The delay of the request is unknown, so it can only prompt a comparison.
+    // The delay of the request is unknown, so it gives only a lower bound, and may prompt a comparison.
     const toldMs = wallMs - clock.monoMs();
     const knownMs = this.#told.get(from) ?? (this.#isSettled ? this.#ownBaseMs : Infinity);
     if (view.planned.has(from)) {
       this.#told.set(from, toldMs);
+      this.#noteLowerBound(from, toldMs);
       if (Math.abs(toldMs - knownMs) > config.driftMaxMs) this.#isRequested = true;
     }
     if (adoptedHlc > 0) {

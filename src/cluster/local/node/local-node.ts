@@ -20,6 +20,7 @@ import type { Outbound } from "../../../ports/outbound.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Store } from "../../../storage/store.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
+import { FastestClock } from "../replica/fastest-clock.ts";
 import { TrustedClock } from "../replica/trusted-clock.ts";
 import type { ClusterView } from "../view/cluster-view.ts";
 import type { ViewHolder } from "../view/view-holder.ts";
@@ -50,6 +51,7 @@ interface OtherPorts {
 interface NodeTime {
   /** The wall clock, guarded against jumps. TTLs and timestamps come from here. */
   readonly trusted: TrustedClock;
+  readonly fastest: FastestClock;
   readonly horizon: Horizon;
   /** The pauses of this process that have been detected. */
   pauseCount: number;
@@ -99,7 +101,7 @@ export class LocalNode {
     this.ports = { directory, random, memory, outbound };
     const trusted = new TrustedClock(clock, logger, () => this.#clockStepped());
     const horizon = new Horizon({ store, views, config, nowMs: () => trusted.nowMs() });
-    this.time = { trusted, horizon, pauseCount: 0 };
+    this.time = { trusted, fastest: new FastestClock(), horizon, pauseCount: 0 };
     const newStamp = () => ({ hlc: this.tick(), node: this.id });
     this.buckets = new LocalBuckets(this, views, newStamp, () => this.#bucketsChanged());
     this.cluster = new KnownCluster(this, views);

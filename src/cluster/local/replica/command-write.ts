@@ -7,7 +7,7 @@ import { OVER_QUOTA_TYPE, quotaExceeded } from "../../../quorum/quota-exceeded.t
 import { versionOf } from "../../../redis/atomic-step.ts";
 import { decodeCall } from "../../../redis/call-message.ts";
 import { runCall } from "../../../redis/minted-call.ts";
-import { mayDropOthers, visibleOf } from "../../../redis/values/stored-entry.ts";
+import { liveOf, mayDropOthers, visibleOf } from "../../../redis/values/stored-entry.ts";
 import type { TurnWork } from "../../../redis/limits/turn-work.ts";
 import type { KeyAnswer } from "./key-state.ts";
 import { expectRoomFor, wholeBytesMax } from "../../../quorum/whole-value.ts";
@@ -41,17 +41,19 @@ export function runCommand(
     bytesMax: valueBytesMax,
     ttlMs: properties.ttl * 1000,
     version: () => versionOf(current),
+    hasHiddenValue: before === undefined && current.isLive,
   };
   const { change: entry, result } = runCall(call, before, setting, turn);
   if (entry === "none") return { change: undefined, result };
   if (entry === "deleted")
     return { change: { ...request, kind: "delete", value: EMPTY_BYTES }, result };
-  if (current.newestLive?.isMerged === true)
+  const live = liveOf(current.siblings, properties);
+  if (live[0]?.isMerged === true)
     throw new HutchError(
       "wrong-type",
       "Cannot run the command: the key holds a value that PATCH changes; use PATCH, or DEL the key first",
     );
-  if (entry.traits?.form === "siblings" && !mayDropOthers(current.siblings, entry))
+  if (entry.traits?.form === "siblings" && !mayDropOthers(live, entry))
     throw new HutchError(
       "wrong-type",
       "Cannot run the command: it would drop the siblings of the key; run SET or DEL first, or use an lww bucket",
@@ -68,15 +70,10 @@ export function runCommand(
 /**
  * A command's value is as old as the read on which it rests. Another coordinator may have taken over during a slow
  * read. The replicas then refuse this value, but it remains as a sibling, and as the newest one it would undo the
- * commands that the other coordinator has acknowledged since.
+ * commands that the other coordinator has acknowledged since. So would its tombstone.
  */
-export function datedByRead(
-  setting: WriteSetting,
-  change: WriteRequest,
-  floorHlc: number,
-  readAgeMs = 0,
-): WriteSetting {
-  if (readAgeMs < STALE_READ_MS || change.kind === "delete") return setting;
+export function datedByRead(setting: WriteSetting, floorHlc: number, readAgeMs = 0): WriteSetting {
+  if (readAgeMs < STALE_READ_MS) return setting;
   const readHlc = hlcOfWallMs(Math.floor(setting.nowMs - readAgeMs));
   return { ...setting, hlc: Math.max(readHlc, Math.min(floorHlc + 1, setting.counter)) };
 }

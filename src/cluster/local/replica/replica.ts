@@ -267,7 +267,7 @@ export class Replica {
     this.collections.note(place, collectionBytes(change), nowMs);
     if (change.kind !== "delete") this.store.expectRoomFor("put");
     const setting = this.settingOf(before, place, undefined, nowMs, this.name.actor);
-    const dated = datedByRead(setting, change, this.datingFloorHlc, plan.readAgeMs);
+    const dated = datedByRead(setting, this.datingFloorHlc, plan.readAgeMs);
     const decision = decideWrite(before, change, dated);
     const write = this.carryOut(place, change, decision, setting, undefined, plan, stored);
     return write.kind === "minted" ? { ...write, result } : write;
