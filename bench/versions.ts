@@ -1,6 +1,8 @@
 /**
  * This checkout beside another one, in one run: bun bench/versions.ts ../other [--seconds 3] [--rounds 5] [--nodes 1,3] [--rate 3000]
- *   [--connections 64]
+ *   [--connections 64] [--patch]
+ *
+ * `--patch` measures increments with an `Idempotency-Key` instead of GET and PUT.
  *
  * Both run all the time and are loaded in turn; the ratio is the median of the rounds' ratios, with the lowest and the highest. Connections go to all nodes;
  * 100,000 keys of 100 bytes. `cpu` is what an operation costs all nodes together: steadier than a rate on a machine that others use too.
@@ -17,6 +19,7 @@ const { values, positionals } = parseArgs({
     nodes: { type: "string", default: "1,3" },
     rate: { type: "string", default: "3000" },
     connections: { type: "string", default: "64" },
+    patch: { type: "boolean", default: false },
   },
 });
 const other = positionals[0];
@@ -35,7 +38,7 @@ for (const nodeCount of values.nodes.split(",").map(Number)) {
   const rows = await compareVersions({
     other,
     nodeCount,
-    loads,
+    loads: values.patch ? [["PATCH", "patch", 0]] : loads,
     connections: Number(values.connections),
     seconds: Number(values.seconds),
     rounds: Number(values.rounds),

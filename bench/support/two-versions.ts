@@ -4,6 +4,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { uniform } from "../../src/load/key-choice.ts";
 import { eachKeyOnce } from "../../src/load/workload.ts";
 import { type Cluster, startHutchCluster } from "./clusters.ts";
+import { countProtocol } from "./count-protocol.ts";
 import { inMs, medianBy, perSecond } from "./figures.ts";
 import { only, runLoad, runThrough } from "./run-load.ts";
 
@@ -21,7 +22,11 @@ interface Figure {
 }
 
 /** A rate of 0 is a closed loop. */
-export type NamedLoad = readonly [what: string, kind: "read" | "write", ratePerSecond: number];
+export type NamedLoad = readonly [
+  what: string,
+  kind: "read" | "write" | "patch",
+  ratePerSecond: number,
+];
 
 export interface Comparison {
   /** The directory of the other checkout. */
@@ -55,8 +60,11 @@ async function measure(
   const tally = await runLoad(
     {
       targets: cluster.targets,
-      protocol: cluster.protocol(VALUE_BYTES),
-      workload: only(kind, uniform(new Prng(`versions/${Math.random()}`), KEYS)),
+      protocol: kind === "patch" ? countProtocol("counts", true) : cluster.protocol(VALUE_BYTES),
+      workload: only(
+        kind === "read" ? kind : "write",
+        uniform(new Prng(`versions/${Math.random()}`), KEYS),
+      ),
       connections,
       ...(rate > 0 ? { ratePerSecond: rate } : {}),
     },

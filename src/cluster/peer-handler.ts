@@ -5,7 +5,7 @@
 import { HutchError } from "../base/errors.ts";
 import type { Stage } from "../base/concurrency/stages.ts";
 import { type Waiter, detour, settle } from "../base/concurrency/waiter.ts";
-import { IDEMPOTENCY_KEY_MARK } from "../causality/retention.ts";
+import { IDEMPOTENCY_KEY_MARK, isIdempotencyOver } from "../causality/retention.ts";
 import type { NodeId } from "../gossip/member.ts";
 import { EMPTY_BYTES, equalBytes } from "../base/bytes.ts";
 import { stateDigest } from "../kernels/kernels.ts";
@@ -18,6 +18,7 @@ import { ForwardedReply } from "./keys/request/forwarded-reply.ts";
 import { needsOneCoordinator } from "./keys/request/pending-write.ts";
 import type { HintedHandoff } from "./repair/handoff/hinted-handoff.ts";
 import type {
+  ClaimMessage,
   CoordinateMessage,
   HintMessage,
   HintsHeldMessage,
@@ -38,7 +39,8 @@ const LINGER_MS = 250;
 const FORWARDED_LATELY_MS = 5000;
 
 interface PeerRead {
-  readonly request: ReadMessage;
+  readonly request: ReadMessage | ClaimMessage;
+  readonly from: NodeId;
   readonly waiter: Waiter<PeerReply>;
 }
 
@@ -71,7 +73,8 @@ export class NodePeerHandler {
   handle(request: PeerRequest, sender: Sender, budgetMs: number, waiter: Waiter<PeerReply>): void {
     switch (request.kind) {
       case "read":
-        return this.reading.add({ request, waiter });
+      case "claim":
+        return this.reading.add({ request, from: sender.node, waiter });
       case "merge":
         return takeState(this.node, request, sender.node, waiter);
       case "coordinate":
@@ -87,7 +90,7 @@ export class NodePeerHandler {
   }
 
   private handleRare(
-    request: Exclude<PeerRequest, ReadMessage | MergeMessage | CoordinateMessage>,
+    request: Exclude<PeerRequest, ReadMessage | ClaimMessage | MergeMessage | CoordinateMessage>,
     from: NodeId,
     budgetMs: number,
   ): PeerReply | Promise<PeerReply> {
@@ -126,9 +129,10 @@ export class NodePeerHandler {
   }
 
   private readAll(reads: readonly PeerRead[]): void {
-    for (const { request, waiter } of reads) {
+    for (const { request, from, waiter } of reads) {
       try {
-        this.read(request, waiter);
+        if (request.kind === "read") this.read(request, waiter);
+        else settle(waiter, this.claim(request, from));
       } catch (thrown) {
         waiter.reject(thrown);
       }
@@ -175,15 +179,32 @@ export class NodePeerHandler {
     return durable === undefined ? reply : durable.then(() => reply);
   }
 
-  /** Reads the record of an `Idempotency-Key`, as raw bytes. */
+  /** The claim is noted first, so an attempt of this node either has its entry in the store, or never gets one. */
+  private async claim({ entryKey }: ClaimMessage, from: NodeId): Promise<PeerReply> {
+    const { node } = this;
+    const { claims } = node.cluster;
+    node.work.foreground.operations++;
+    const claimants = claims.hear(entryKey, from);
+    const entry = await this.readEntry(entryKey);
+    if (entry !== undefined && !isIdempotencyOver(entry, node.nowMs()))
+      claims.settle(entryKey, undefined);
+    return { kind: "claimed", entry: entry ?? EMPTY_BYTES, claimants };
+  }
+
   private async readSide(key: Uint8Array): Promise<PeerReply> {
+    return recordReply(await this.readEntry(key), EMPTY_BYTES, true);
+  }
+
+  /** Reads the record of an `Idempotency-Key`, as raw bytes. */
+  private async readEntry(key: Uint8Array): Promise<Uint8Array | undefined> {
     const { store } = this.node;
-    await store.whenCached(key);
+    const fetching = store.whenCached(key);
+    if (fetching !== undefined) await fetching;
     const stored = store.get(key);
-    if (stored === undefined) return recordReply(undefined, EMPTY_BYTES, true);
+    if (stored === undefined) return undefined;
     const value = stored.value.slice();
     await store.whenDurable(stored.sequence);
-    return recordReply(value, EMPTY_BYTES, true);
+    return value;
   }
 
   private async hint(message: HintMessage): Promise<PeerReply> {
@@ -198,6 +219,8 @@ export class NodePeerHandler {
         `Cannot keep a hint for node "${target}": it is alive again; send the write to it`,
       );
     await node.data.hints.add(target, internalKey, record, side);
+    // A fallback node never stores the entry, and the claims of an outage would fill its table.
+    if (side !== undefined) node.cluster.claims.settle(side.key, undefined);
     return node.work.storedReply;
   }
 

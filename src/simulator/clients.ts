@@ -73,9 +73,12 @@ export function ask(
   path: string,
   init: RequestInit,
   timeoutMs: number,
+  /** Called when the node has ended the request, even after the client has given up. */
+  onEnd?: () => void,
 ): Promise<Heard> {
   const headers = { ...(init.headers as HeadersByName), "X-Timeout": `${timeoutMs}ms` };
   const sent = world.send(node, path, { ...init, headers });
+  if (onEnd !== undefined) void sent.then(onEnd);
   const lost = world.sleep(timeoutMs + GIVE_UP_MS).then((): Heard => "lost");
   return Promise.race([sent, lost]);
 }

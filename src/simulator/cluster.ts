@@ -82,6 +82,8 @@ export class SimCluster {
   readonly foundDamaged = new Set<number>();
   /** The times at which processes have ended. */
   readonly endsMs: number[] = [];
+  /** The times at which the active layouts of a node have changed. */
+  readonly layoutChangesMs: number[] = [];
   /** Processes that were started again. */
   readonly recoveries = { kills: 0, powerLosses: 0 };
   private readonly triggers = new TriggerSource();
@@ -160,6 +162,9 @@ export class SimCluster {
         life.node = node;
         node.onFailure((error) => this.failed(index, life, error));
         node.onGone(() => void this.leaves(index, life, node));
+        node.inside.cluster?.local.events.layoutsChanged.on(() =>
+          this.layoutChangesMs.push(this.nowMs),
+        );
       },
       (thrown: unknown) => this.failed(index, life, thrown),
     );

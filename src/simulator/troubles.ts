@@ -131,6 +131,14 @@ export class Troubles {
     return this.wasTrouble(fromMs, untilMs) || this.eventsMs.some(isNear);
   }
 
+  /** Was the network cut then or shortly before, or were two nodes impaired? */
+  wasWidespread(fromMs: number, untilMs: number): boolean {
+    const overlaps = (own: Cut | Disturbance): boolean =>
+      own.fromMs <= untilMs && own.untilMs + AFTERMATH_MS >= fromMs;
+    const impaired = new Set(this.disturbances.filter(overlaps).map(({ index }) => index));
+    return impaired.size > 1 || this.cuts.some(overlaps);
+  }
+
   /** Was the network cut in that period, and did a process end from then until the nodes had noticed its healing? */
   hasEndedWhileCut(fromMs: number, untilMs: number): boolean {
     const overlaps = (own: Cut): boolean =>

@@ -38,40 +38,4 @@ export const ATTEMPTS: readonly PlantedBug[] = [
       },
     ],
   },
-  {
-    name: "spared-node-coordinates",
-    what: "A node that stands aside coordinates a PATCH while retries at other replicas still skip it.",
-    foundBy: "first attempts",
-    edits: [
-      {
-        file: "cluster/keys/replicated/revoke-sparing.ts",
-        find: "await clock.sleep(RETRY_MS);",
-        replace: "cluster.aside.endSparing(holder);",
-      },
-    ],
-  },
-  {
-    name: "renewal-undoes-revocation",
-    what: "A late renewal of a lease lets retries skip a slow node that coordinates again.",
-    foundBy: "first attempts",
-    edits: [
-      {
-        file: "cluster/membership/slow-nodes.ts",
-        find: "hasDoubts || asked.hasRevoked",
-        replace: "hasDoubts",
-      },
-    ],
-  },
-  {
-    name: "last-resort-without-doubt",
-    what: "A node that stands aside lets the others go on skipping it, although it has to coordinate.",
-    foundBy: "first attempts",
-    edits: [
-      {
-        file: "cluster/membership/slow-nodes.ts",
-        find: "{ ...lease, hasDoubts: true }",
-        replace: "lease",
-      },
-    ],
-  },
 ];

@@ -16,6 +16,7 @@ import { ATTEMPTS } from "./attempt-bugs.ts";
 import { BLOB_BUGS } from "./blob-bugs.ts";
 import { BUCKETS } from "./bucket-bugs.ts";
 import { CACHES } from "./cache-bugs.ts";
+import { CLAIM_BUGS } from "./claim-bugs.ts";
 import { CLOCKS } from "./clock-bugs.ts";
 import { COLD } from "./cold-bugs.ts";
 import { CONNECTIONS } from "./connection-bugs.ts";
@@ -687,8 +688,8 @@ const MERGING: readonly PlantedBug[] = [
     edits: [
       {
         file: "cluster/keys/replicated/write-phases.ts",
-        find: "[recallElsewhere(node, write, set), reading]",
-        replace: "[void recallElsewhere(node, write, set).catch(() => undefined), reading]",
+        find: "[recallElsewhere(node, write, set, claim), reading]",
+        replace: "[void recallElsewhere(node, write, set, claim).catch(() => undefined), reading]",
       },
     ],
   },
@@ -733,6 +734,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...TREES,
   ...LOAD,
   ...ATTEMPTS,
+  ...CLAIM_BUGS,
   ...CLOCKS,
   ...COLD,
   ...LARGE,

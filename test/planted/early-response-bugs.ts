@@ -122,8 +122,8 @@ export const EARLY_RESPONSE_BUGS: readonly PlantedBug[] = [
     "lookup-after-read",
     "The lookup takes a round trip of its own.",
     editOf("replicated/write-phases")(
-      "[recallElsewhere(node, write, set), reading]",
-      "[await reading, recallElsewhere(node, write, set)]",
+      "[recallElsewhere(node, write, set, claim), reading]",
+      "[await reading, recallElsewhere(node, write, set, claim)]",
     ),
   ),
 ];

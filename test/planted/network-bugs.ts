@@ -22,13 +22,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "FAR_RENEWAL_MS = 15_000",
   ),
   ruleBug(
-    "lossy-lease-renewed-late",
-    "The lease of a suspected lossy node is too old to spare it a lookup.",
-    "membership/slow-nodes",
-    "LOSSY_RENEWAL_MS = 350",
-    "LOSSY_RENEWAL_MS = 1000",
-  ),
-  ruleBug(
     "brief-wait-hides-loss",
     "A lossy node counts as slow after a brief wait for its disk.",
     "membership/own-lease",
@@ -148,13 +141,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "granted = true",
   ),
   bug(
-    "doubted-retry-skips-node",
-    "A retry does not ask the only node that has its idempotency entry.",
-    "keys/replicated/recall-attempt",
-    "mayBeDoubted(doubted, key)",
-    "false",
-  ),
-  bug(
     "lossy-node-passes-over",
     "A node that loses packets becomes a rival coordinator.",
     HEALTH,
@@ -216,13 +202,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "keys/replicated/recall-attempt",
     "aside.isFaulty(node.id)",
     "aside.has(node.id)",
-  ),
-  bug(
-    "doubt-delays-all",
-    "One doubt sends every lookup to the far node.",
-    "keys/replicated/recall-attempt",
-    "mayBeDoubted(doubted, key)",
-    "doubted.length > 0",
   ),
   bug(
     "only-link-not-compared",
@@ -332,9 +311,9 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
   ruleBug(
     "doubt-hidden-from-older-node",
     "An older node skips the only one that knows an attempt.",
-    "membership/slow-nodes",
-    " || doubted.length > 0",
-    "",
+    "membership/own-lease",
+    "hasDoubts: true",
+    "hasDoubts: false",
   ),
   ruleBug(
     "older-suspect-passed-over",
@@ -370,13 +349,6 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     "whole-buckets/deletion/deletion-run",
     "Math.max(hlc, Number(counter))",
     "hlc",
-  ),
-  ruleBug(
-    "restart-ends-doubts",
-    "A lease rules out the attempts from before a restart.",
-    "membership/own-lease",
-    "!node.store.isNew",
-    "false",
   ),
   ruleBug(
     "link-closes-knock",

@@ -72,16 +72,9 @@ export const RELAY_BUGS: readonly PlantedBug[] = [
   bug(
     "lookup-knows-no-relay",
     "A retry counts again at a broken link.",
-    "keys/replicated/recall-attempt",
-    "cluster.relay.call",
-    "node.peers.call",
-  ),
-  bug(
-    "revocation-knows-no-relay",
-    "A PATCH waits for the end of a lease behind a broken link.",
-    "keys/replicated/revoke-sparing",
-    "cluster.relay",
-    "this.#node.peers",
+    "keys/replicated/attempt-lookup",
+    "cluster.relay.send",
+    "this.#node.peers.send",
   ),
   bug(
     "chunk-knows-no-relay",

@@ -8,16 +8,16 @@ export const SECOND_TROUBLE_BUGS: readonly PlantedBug[] = [
   bug(
     "lookup-awaits-lossy-node",
     "A lookup that needs a slow node waits for the lossy one too.",
-    "keys/replicated/recall-attempt",
-    "unaware, needed)",
-    "unaware)",
+    "keys/replicated/attempt-lookup",
+    "!this.spared.includes(node) || this.#claimants.includes(node)",
+    "true",
   ),
   bug(
     "lookup-ends-at-quorum",
     "A lookup misses an attempt that was acknowledged at ONE.",
-    "keys/replicated/recall-attempt",
-    "unaware, needed)",
-    "unaware, quorumOf(n))",
+    "keys/replicated/attempt-lookup",
+    "Math.max(quorumOf(n), w, n - w + 1)",
+    "quorumOf(n)",
   ),
   bug(
     "passed-write-to-lossy-node",
@@ -25,13 +25,6 @@ export const SECOND_TROUBLE_BUGS: readonly PlantedBug[] = [
     "keys/replicated/choose-coordinator",
     "if (this.#wouldPassOn(minter))",
     "if (false)",
-  ),
-  bug(
-    "promise-to-lossy-node",
-    "A PATCH waits for a revocation at a lossy node.",
-    "membership/own-lease",
-    " || aside.isLossy(caller)",
-    "",
   ),
   bug(
     "jobs-rank-causes-alike",
@@ -88,13 +81,6 @@ export const SECOND_TROUBLE_BUGS: readonly PlantedBug[] = [
     "keys/strong/strong-reads",
     "isMajority(sets, isFit)",
     "false",
-  ),
-  bug(
-    "fallback-ends-doubt",
-    "A retry skips the only replica that has its acknowledged attempt.",
-    "keys/replicated/coordinate-put",
-    "quorums.counts().primary <",
-    "quorums.counts().ok <",
   ),
   bug(
     "empty-replica-spares-lossy-one",

@@ -138,7 +138,7 @@ test("the refused delete of a replaced coordinator does not hide the commands of
   const popped = send(first, "LPOP", "k");
   cluster.pass(50);
   cluster.intercept = every("merge", "full", first);
-  third.local.cluster.aside.set(first.id, { untilMs: Infinity, hasDoubts: false });
+  third.local.cluster.aside.set(first.id, { untilMs: Infinity });
   expect(run("RPUSH", "k", "b")).toBe(2);
   expect(cluster.run(popped).status).toBe(504);
   expect([first.stored("k"), second.stored("k")]).toEqual([["-"], [`["a","b"]`]]);

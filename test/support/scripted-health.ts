@@ -7,7 +7,7 @@ export function holdLease(
   cause: string,
   forMs = 15_000,
 ) {
-  local.cluster.aside.set(id, { untilMs: clock.monoMs() + forMs, hasDoubts: false, cause });
+  local.cluster.aside.set(id, { untilMs: clock.monoMs() + forMs, cause });
 }
 
 /** The link takes no request, while gossip still passes. Returns what mends it. */

@@ -29,6 +29,7 @@ import { PAGE_VALUE_BYTES_MAX } from "../../../src/cluster/whole-buckets/listing
 import { SCAN_BYTES_MAX } from "../../../src/cluster/whole-buckets/listing/scan-memory.ts";
 import { LINK_IDLE_MS, LINKS_KEPT } from "../../../src/cluster/peers/peer-client.ts";
 import * as keyRing from "../../../src/cluster/peers/sealed/key-ring.ts";
+import { CLAIMED_WRITES_MAX } from "../../../src/cluster/local/replica/claims.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
 import {
   SUSPECTS_BYTES_MAX,
@@ -116,6 +117,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["duration of a request without `X-Timeout`, not counting the time that an [expensive call waits](#where-a-request-waits)", `${duration(SETTINGS.requestTimeoutMs.default)} (\`request-timeout\`)`, `${problem("read-timeout")} or \`write-indeterminate\``],
     ["`X-Timeout`", `${duration(SETTINGS.requestTimeoutMaxMs.default)} (\`request-timeout-max\`)`, problem("bad-timeout")],
     ["time in which a retry is recognised", duration(IDEMPOTENCY_WINDOW_MS), "the retry may be applied as a new write"],
+    ["unfinished or refused writes whose [claims](decisions/writes.md#claims) a node remembers", count(CLAIMED_WRITES_MAX), "the oldest are forgotten, and their retries may count twice"],
     ["idle connection", `${duration(SETTINGS.idleTimeoutMs.default)} (\`idle-timeout\`)`, "the node closes it"],
     ["URL and headers together", "16 KiB, a limit of Bun's HTTP server", "HTTP 431"],
     ["query parameters", String(http.queryParametersMax), BAD_REQUEST],

@@ -11,10 +11,10 @@ import {
   whole,
 } from "../../base/encoding/message-table.ts";
 import { ASIDE_CAUSES } from "../peers/health/aside-verdict.ts";
-import { DOUBT_FILTER_BYTES } from "../peers/health/doubts.ts";
 import { DELAY } from "../peers/health/link-delay.ts";
 
 const FORMAT = 1;
+const DOUBT_FILTER_BYTES = 1024;
 
 const question = struct({
   /** The caller's `Condition`. It omits its network without a recent late write or lost ping. */
@@ -27,6 +27,7 @@ const question = struct({
 const answer = struct({
   /** 0 for a node that does not stand aside. */
   leaseMs: varint,
+  /** Only a node without `claims` reads these two. They can forbid its lookups to skip the sender. */
   hasDoubts: flag,
   doubted: bytesUpTo(DOUBT_FILTER_BYTES),
   cause: choice(ASIDE_CAUSES, "cause"),

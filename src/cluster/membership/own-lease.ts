@@ -2,7 +2,6 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
-import { IDEMPOTENCY_WINDOW_MS } from "../local/replica/idempotency.ts";
 import {
   type AsideVerdict,
   ECHO_WAIT_MS_MAX,
@@ -25,8 +24,6 @@ export class OwnLease {
     this.#node = node;
     this.#delay = delay;
     this.#network = network;
-    // The store remembers the attempts from before a restart, but not how they ended.
-    if (!node.store.isNew) node.cluster.aside.doubts.noteUnnamed(IDEMPOTENCY_WINDOW_MS);
   }
 
   /** A caller that is not much better gets the remainder of the lease that another node obtained. */
@@ -43,15 +40,12 @@ export class OwnLease {
     await aside.draining;
     const nowMs = clock.monoMs();
     const { untilMs = nowMs, cause = "slow", delayMs = 0 } = aside.leaseOf(id) ?? {};
-    // A lossy caller gets no promise, because a write would have to wait for its revocation.
-    const hasDoubts = aside.doubts.hasUnnamed || aside.isLossy(caller);
-    if (!hasDoubts && untilMs > nowMs) aside.spareUntil(caller, untilMs);
-    const doubted = untilMs > nowMs ? aside.doubts.filter : EMPTY_BYTES;
     const losesPackets = 2 * (lossPercent ?? 0) >= LOSS_PERCENT_MIN;
     return {
       leaseMs: Math.floor(untilMs - nowMs),
-      hasDoubts,
-      doubted,
+      // An older caller knows no claims, so its lookups must never skip this node.
+      hasDoubts: true,
+      doubted: EMPTY_BYTES,
       cause,
       delayMs,
       losesPackets,
@@ -73,6 +67,6 @@ export class OwnLease {
     }
     if (lease === undefined)
       aside.drainUntil(Promise.race([work.writes.olderEnded(), clock.sleep(DRAIN_MS_MAX)]));
-    aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, hasDoubts: false, ...verdict });
+    aside.set(id, { untilMs: clock.monoMs() + LEASE_MS, ...verdict });
   }
 }

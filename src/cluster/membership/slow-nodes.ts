@@ -35,8 +35,6 @@ import { OwnNetwork } from "./own-network.ts";
 const ASK_EVERY_MS = 1000;
 /** The lease of a node that is only far is renewed when this much of it is left, because a whole zone may have one. */
 const FAR_RENEWAL_MS = 10_000;
-/** Gossip often suspects a lossy node, and after such a change only a recent lease spares it the lookup of retries. */
-const LOSSY_RENEWAL_MS = 350;
 const ASK_TIMEOUT_MS = 3000;
 /** The wait before a datagram is repeated, by the cause that is known. A slow node would only get more work. */
 const REPEAT_MS = { none: 300, slow: 1500, far: 500, lossy: 100 } as const;
@@ -60,21 +58,19 @@ interface Asked {
   lateMs: number;
   /** When it last lost a ping, or reported lost echoes without granting a lease. */
   lossMs: number;
-  /** It has sent a revocation since the last request, which may have overtaken the response. */
-  hasRevoked: boolean;
 }
 
-type Granted = Pick<LeaseAnswer, "leaseMs" | "hasDoubts"> & Partial<LeaseAnswer>;
+type Granted = Pick<LeaseAnswer, "leaseMs"> & Partial<LeaseAnswer>;
 
 export class SlowNodes implements Mechanism {
   readonly topics: Topics = {
     aside: async (body, from) => {
       const question = withoutNetwork(ASIDE_QUESTION.decode(body).delayMs);
-      const { leaseMs, hasDoubts, doubted } = await this.#lease.grant(from, question);
-      return ASIDE_ANSWER.encode({ leaseMs, hasDoubts: hasDoubts || doubted.length > 0 });
+      return ASIDE_ANSWER.encode(await this.#lease.grant(from, question));
     },
     lease: (body, from) => this.#answer(body, from),
-    revoke: async (_, from) => this.#stopSparing(from),
+    // The write of an older node waits for this response. No lookup skips such a node, so nothing is left to revoke.
+    revoke: async () => EMPTY_BYTES,
   };
   readonly #node: LocalNode;
   readonly #delay: OwnDelay;
@@ -136,12 +132,7 @@ export class SlowNodes implements Mechanism {
     const known = this.#asked.get(peer);
     if (known !== undefined) return void (known[sign] = clock.monoMs());
     if (this.#isStopped || this.#firstRequestCount >= ASKED_MAX || !view.isUp(peer)) return;
-    const asked = {
-      lateMs: -Infinity,
-      lossMs: -Infinity,
-      [sign]: clock.monoMs(),
-      hasRevoked: false,
-    };
+    const asked = { lateMs: -Infinity, lossMs: -Infinity, [sign]: clock.monoMs() };
     this.#asked.set(peer, asked);
     void unattended(logger, "slow_node_not_asked", () =>
       this.#holdLease(peer, asked).finally(() => this.#asked.delete(peer)),
@@ -166,9 +157,9 @@ export class SlowNodes implements Mechanism {
       const lease = cluster.aside.leaseOf(peer);
       if (lease === undefined) return;
       // A lease ages from its request on, however often that is repeated.
-      const pause = clock.sleep(lease.cause === "lossy" ? LOSSY_RENEWAL_MS : ASK_EVERY_MS);
+      const pause = clock.sleep(ASK_EVERY_MS);
       const isFresh = lease.untilMs - clock.monoMs() > FAR_RENEWAL_MS;
-      if (lease.cause !== "far" || lease.hasDoubts || !isFresh) await this.#ask(peer, asked);
+      if (lease.cause !== "far" || !isFresh) await this.#ask(peer, asked);
       await pause;
     }
   }
@@ -188,23 +179,18 @@ export class SlowNodes implements Mechanism {
     const askedGeneration = generation();
     const sentMs = clock.monoMs();
     const isSuspect = sentMs - Math.max(asked.lateMs, asked.lossMs) < LATE_FOR_MS;
-    asked.hasRevoked = false;
     const granted = has(cluster.versions.of(peer), "networkLeases")
       ? await this.#askByDatagram(peer, isSuspect)
       : await this.#askOnLink(peer);
     if (granted === undefined || generation() !== askedGeneration) return;
-    const { leaseMs, hasDoubts, losesPackets, ...verdict } = granted;
+    const { leaseMs, losesPackets, cause = "slow", delayMs } = granted;
     if (isSuspect && losesPackets === true) {
       // A lease must not renew itself, or all of its holders would send echoes as long as any loss lasts.
       if (leaseMs === 0) asked.lossMs = clock.monoMs();
       this.#network.surveyLoss("whole");
     }
-    cluster.aside.set(peer, {
-      ...verdict,
-      untilMs: sentMs + leaseMs - MARGIN_MS,
-      hasDoubts: hasDoubts || asked.hasRevoked,
-      askedMs: sentMs,
-    });
+    const verdict = delayMs === undefined ? {} : { cause, delayMs };
+    cluster.aside.set(peer, { ...verdict, untilMs: sentMs + leaseMs - MARGIN_MS });
   }
 
   async #askByDatagram(peer: NodeId, isSuspect: boolean): Promise<Granted | undefined> {
@@ -245,15 +231,6 @@ export class SlowNodes implements Mechanism {
   get #ownMs(): number {
     const lease = this.#node.cluster.aside.leaseOf(this.#node.id);
     return Math.max(this.#delay.recentMs, lease?.cause === "slow" ? 0 : (lease?.delayMs ?? 0));
-  }
-
-  #stopSparing(peer: NodeId): Uint8Array {
-    const { aside } = this.#node.cluster;
-    const lease = aside.leaseOf(peer);
-    const asked = this.#asked.get(peer);
-    if (lease !== undefined) aside.set(peer, { ...lease, hasDoubts: true });
-    if (asked !== undefined) asked.hasRevoked = true;
-    return EMPTY_BYTES;
   }
 }
 

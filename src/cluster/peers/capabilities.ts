@@ -65,6 +65,8 @@ export const CAPABILITIES = {
   movedAttempts: { version: 12 },
   /** A node reports the age of each count of a bucket's size. */
   datedSizes: { version: 13 },
+  /** A node claims a write that must not be applied twice, and notes the claims of others. */
+  claims: { version: 14 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -3,6 +3,7 @@
  * belongs to the receiver.
  *
  *   record        flags u8: bit 0 serving, bits 1-2 absent, same, present | record, only where present
+ *   claimed       entry | count varint | node 8 ...
  *   stored        flags u8: bit 0 durable
  *   coordinated   flags u8: bit 0 replay, bit 1 result, bit 2 value omitted, bit 3 unsent bytes | context text |
  *                 record | nowMs, dropped varints | acks: n ok primary hinted durable varints | session text |
@@ -16,6 +17,8 @@ import { assert } from "../../base/assert.ts";
 import { type ByteReader, DecodeError } from "../../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { readNode } from "../../causality/actor.ts";
+import type { NodeId } from "../../gossip/member.ts";
 import type { AckCounts } from "../../quorum/operation.ts";
 import { kinds } from "../../base/encoding/message-table.ts";
 import {
@@ -24,11 +27,13 @@ import {
   readCount,
   readFlags,
   readText,
+  writeNodeId,
   writeText,
   writeWhole,
 } from "../../base/encoding/message-fields.ts";
 import { decodeFailed, encodeFailed } from "./peer-failure.ts";
 import {
+  type ClaimedReply,
   type CoordinatedReply,
   type PeerReply,
   RARE_REPLIES,
@@ -81,10 +86,15 @@ export const REPLY_CODES = {
   attempts: 170,
   space: 171,
   joins: 172,
+  claimed: 173,
 } as const satisfies Record<PeerReply["kind"], number>;
 
 /** The maximum number of entries in one page of a scan. */
 export const SCAN_ENTRIES_MAX = 65_536;
+
+/** More than a cluster has members. */
+const CLAIMANTS_MAX = 65_536;
+const NODE_ID_BYTES = 8;
 
 const STATES: readonly RecordReply["state"][] = ["absent", "same", "present"];
 const IS_SERVING = 1;
@@ -108,6 +118,8 @@ export function encodeReply(writer: ByteWriter, reply: PeerReply): void {
   switch (reply.kind) {
     case "record":
       return encodeRecord(writer, reply);
+    case "claimed":
+      return encodeClaimed(writer, reply);
     case "stored":
       return writer.u8(reply.isDurable ? 1 : 0);
     case "coordinated":
@@ -127,6 +139,12 @@ function encodeRecord(writer: ByteWriter, reply: RecordReply): void {
   const state = STATES.indexOf(reply.state);
   writer.u8((reply.isServing ? IS_SERVING : 0) | (state << STATE_SHIFT));
   if (state === IS_PRESENT) writer.bytes(reply.record);
+}
+
+function encodeClaimed(writer: ByteWriter, { entry, claimants }: ClaimedReply): void {
+  writer.bytes(entry);
+  writer.varint(claimants.length);
+  for (const node of claimants) writeNodeId(writer, node);
 }
 
 function encodeCoordinated(writer: ByteWriter, reply: CoordinatedReply): void {
@@ -173,6 +191,8 @@ export function decodeReply(code: number, reader: ByteReader): PeerReply {
   switch (code) {
     case REPLY_CODES.record:
       return decodeRecord(reader);
+    case REPLY_CODES.claimed:
+      return decodeClaimed(reader);
     case REPLY_CODES.stored:
       return { kind: "stored", isDurable: readBoolean(reader) };
     case REPLY_CODES.coordinated:
@@ -194,6 +214,14 @@ function decodeRecord(reader: ByteReader): RecordReply {
   const state = choiceAt(STATES, flags >>> STATE_SHIFT, "record state");
   const record = state === "present" ? reader.view() : EMPTY_BYTES;
   return { kind: "record", isServing: (flags & IS_SERVING) !== 0, state, record };
+}
+
+function decodeClaimed(reader: ByteReader): ClaimedReply {
+  const entry = reader.view();
+  const count = readCount(reader, CLAIMANTS_MAX, NODE_ID_BYTES);
+  const claimants: NodeId[] = [];
+  for (let i = 0; i < count; i++) claimants.push(readNode(reader));
+  return { kind: "claimed", entry, claimants };
 }
 
 function decodeCoordinated(reader: ByteReader): CoordinatedReply {

@@ -3,6 +3,7 @@
  * message, which belongs to the receiver.
  *
  *   read         key | digest (16 bytes or none)
+ *   claim        key of the idempotency entry 19
  *   merge        flags u8: bits 0-1 purpose, bit 2 conditional, bit 3 side, bit 4 ticket | key | record | side key,
  *                side value | ticket varint
  *   hint         flags u8: bit 3 side | target 8 | its incarnation varint | key | record | side key, side value
@@ -13,6 +14,7 @@
  *
  * A field without a width is a byte string with a varint length. The other requests are tables in `peer-messages.ts`.
  */
+import { assert } from "../../base/assert.ts";
 import type { ByteReader } from "../../base/encoding/byte-reader.ts";
 import type { ByteWriter } from "../../base/encoding/byte-writer.ts";
 import { readNode } from "../../causality/actor.ts";
@@ -86,9 +88,12 @@ export const REQUEST_CODES = {
   attempts: 46,
   space: 47,
   joins: 48,
+  claim: 49,
 } as const satisfies Record<PeerRequest["kind"], number>;
 
 const DIGEST_BYTES = 16;
+/** A partition, a mark and a digest (`idempotency.ts`). */
+const ENTRY_KEY_BYTES = 3 + DIGEST_BYTES;
 
 const PURPOSES: readonly MergeMessage["purpose"][] = ["write", "repair", "handoff", "link"];
 
@@ -108,6 +113,9 @@ export function encodeRequest(writer: ByteWriter, request: PeerRequest): void {
     case "read":
       writer.bytes(request.internalKey);
       return writer.bytes(request.knownDigest);
+    case "claim":
+      assert(request.entryKey.length === ENTRY_KEY_BYTES, "a claim names an idempotency entry");
+      return writer.raw(request.entryKey);
     case "merge":
       return encodeMerge(writer, request);
     case "hint":
@@ -171,6 +179,8 @@ export function decodeRequest(code: number, reader: ByteReader): PeerRequest | u
   switch (code) {
     case REQUEST_CODES.read:
       return decodeRead(reader);
+    case REQUEST_CODES.claim:
+      return { kind: "claim", entryKey: reader.raw(ENTRY_KEY_BYTES) };
     case REQUEST_CODES.merge:
       return decodeMerge(reader);
     case REQUEST_CODES.hint:

@@ -61,6 +61,7 @@ const SHARES = { replica: 1, client: 0.75, repair: 0.5 } as const satisfies Reco
 /** The reply to an infrequent request has the kind of the request. */
 const REPLY_TO: Readonly<Record<FrequentRequest["kind"], PeerReply["kind"]>> = {
   read: "record",
+  claim: "claimed",
   merge: "stored",
   hint: "stored",
   coordinate: "coordinated",
@@ -452,7 +453,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
 }
 
 function isOnKey({ kind }: PeerRequest): boolean {
-  return kind === "merge" || kind === "read" || kind === "strong";
+  return kind === "merge" || kind === "read" || kind === "claim" || kind === "strong";
 }
 
 function replyKindOf(request: PeerRequest): PeerReply["kind"] {

@@ -48,6 +48,12 @@ export interface ReadMessage extends Traced {
   readonly knownDigest: Uint8Array;
 }
 
+/** Reads an idempotency entry, and announces that the sender coordinates its write (`claims.ts`). Since version 14. */
+export interface ClaimMessage extends Traced {
+  readonly kind: "claim";
+  readonly entryKey: Uint8Array;
+}
+
 /** A state to merge into the replica's own. It creates no version (idempotent replication). */
 export interface MergeMessage extends Traced {
   readonly kind: "merge";
@@ -181,7 +187,7 @@ export const TOPIC_KINDS = {
   outage: BODY,
   /** Since when has the sender missed writes, and which (`anti-entropy/missed-writes.ts`)? */
   missed: BODY,
-  /** The lookup of a retry may no longer skip the sender (`replicated/revoke-sparing.ts`). */
+  /** The lookup of a retry may no longer skip the sender. Only a node without `claims` sends it. */
   revoke: BODY,
   /** Which partitions of the receiver are much larger than its others (`node/large-partitions.ts`)? */
   partitions: BODY,
@@ -252,7 +258,8 @@ export const RARE_REQUESTS = {
   ...TOPIC_KINDS,
 };
 
-export type FrequentRequest = ReadMessage | MergeMessage | HintMessage | CoordinateMessage;
+export type FrequentRequest =
+  ReadMessage | ClaimMessage | MergeMessage | HintMessage | CoordinateMessage;
 export type PeerRequest = FrequentRequest | KindsOf<typeof RARE_REQUESTS>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
@@ -267,6 +274,14 @@ export interface RecordReply {
   readonly state: "absent" | "same" | "present";
   /** Empty unless `present`. */
   readonly record: Uint8Array;
+}
+
+export interface ClaimedReply {
+  readonly kind: "claimed";
+  /** Empty if the receiver has none. */
+  readonly entry: Uint8Array;
+  /** The nodes that have claimed the write there, without the two ends. */
+  readonly claimants: readonly NodeId[];
 }
 
 export interface StoredReply {
@@ -336,7 +351,8 @@ export const RARE_REPLIES = {
   ...TOPIC_KINDS,
 };
 
-export type FrequentReply = RecordReply | StoredReply | CoordinatedReply | ScanReply | FailedReply;
+export type FrequentReply =
+  RecordReply | ClaimedReply | StoredReply | CoordinatedReply | ScanReply | FailedReply;
 export type PeerReply = FrequentReply | KindsOf<typeof RARE_REPLIES>;
 type ReplyOf<Kind> = Extract<PeerReply, { readonly kind: Kind }>;
 export type HintsHeldReply = ReplyOf<"hints-held">;

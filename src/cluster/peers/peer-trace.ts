@@ -39,6 +39,7 @@ export function isTraceable(request: PeerRequest): request is FrequentRequest {
   const { kind } = request;
   return (
     kind === "read" ||
+    kind === "claim" ||
     kind === "merge" ||
     kind === "hint" ||
     kind === "coordinate" ||

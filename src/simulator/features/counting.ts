@@ -2,10 +2,10 @@
  * Clients that increment shared counters with PATCH, through any node. A request without a response is retried under
  * its `Idempotency-Key`, and so is an occasional one that had a response.
  *
- *   acknowledged  <=  the count at rest  <=  acknowledged, plus one increment for each indeterminate attempt
+ *   acknowledged  <=  the count at rest  <=  acknowledged, plus each increment whose outcome stayed unknown
  *
- * In the strict bucket any two quorums intersect, so a retry finds an acknowledged increment. In the other bucket, both
- * sides of a network partition may apply it.
+ * An increment counts for each of its attempts only where their claims may have missed each other (`stage.ts`). In the
+ * bucket that is not strict, that includes both sides of a network partition.
  */
 import type { Prng } from "../../base/prng.ts";
 import { ask, type ClientWorld, FINAL_RETRY_MS, FINAL_TRIES, type Heard } from "../clients.ts";
@@ -44,9 +44,15 @@ export function drawCounter(prng: Prng, name: string, durationMs: number): Plann
 
 type Step = PlannedCounter["steps"][number];
 
-interface Bounds {
-  least: number;
-  most: number;
+interface Increment {
+  readonly amount: number;
+  readonly isStrict: boolean;
+  readonly startMs: number;
+  /** When the last attempt ended at its node, which may be long after the client has given it up. */
+  endMs: number;
+  isKnown: boolean;
+  /** The attempts that may have counted besides the acknowledged one. */
+  doubts: number;
 }
 
 export class Counting implements WorkloadRun {
@@ -55,7 +61,7 @@ export class Counting implements WorkloadRun {
   readonly #stage: Stage;
   readonly #world: ClientWorld;
   /** By the path of the key. */
-  readonly #bounds = new Map<string, Bounds>();
+  readonly #increments = new Map<string, Increment[]>();
 
   constructor(stage: Stage) {
     this.#stage = stage;
@@ -69,7 +75,9 @@ export class Counting implements WorkloadRun {
   }
 
   check(): void {
-    for (const [path, { least, most }] of this.#bounds) {
+    for (const [path, increments] of this.#increments) {
+      const least = increments.reduce((sum, one) => sum + one.amount * Number(one.isKnown), 0);
+      const most = increments.reduce((sum, one) => sum + one.amount * this.#timesMax(one), 0);
       const count = this.#stage.cluster.world.runUntil(this.#read(path));
       if (count >= least && count <= most) continue;
       const message = `the count is ${count}, want ${least} to ${most}`;
@@ -88,33 +96,46 @@ export class Counting implements WorkloadRun {
 
   async #count(step: Step, idempotencyKey: string): Promise<void> {
     const { nodes, amount, isRepeated } = step;
-    const bucket = COUNT_BUCKETS[step.bucket % COUNT_BUCKETS.length]!;
-    const path = `/v1/kv/${bucket.name}/${step.key}`;
-    let isKnown = false;
-    let doubts = 0;
+    const { name, strict: isStrict } = COUNT_BUCKETS[step.bucket % COUNT_BUCKETS.length]!;
+    const path = `/v1/kv/${name}/${step.key}`;
+    const startMs = this.#world.nowMs;
+    const own = { amount, isStrict, startMs, endMs: startMs, isKnown: false, doubts: 0 };
     for (const node of nodes) {
-      if (isKnown && !isRepeated) break;
-      const heard = await this.#send(path, step, node, idempotencyKey);
+      if (own.isKnown && !isRepeated) break;
+      const heard = await this.#send(path, step, node, idempotencyKey, own);
+      own.endMs = this.#world.nowMs;
       const isDone = typeof heard !== "string" && heard.status === 200;
       const isOpen = heard === "lost" || (typeof heard !== "string" && heard.status === 504);
       // In the strict bucket, the retry of an acknowledged increment reaches a node that knows it.
-      if (!(isKnown && bucket.strict) && (isOpen || (isKnown && isDone))) doubts++;
-      isKnown ||= isDone;
+      if (!(own.isKnown && isStrict) && (isOpen || (own.isKnown && isDone))) own.doubts++;
+      own.isKnown ||= isDone;
     }
-    const bounds = this.#bounds.get(path) ?? { least: 0, most: 0 };
-    this.#bounds.set(path, bounds);
-    if (isKnown) bounds.least += amount;
-    if (isKnown) this.findings.judgedCount++;
-    bounds.most += amount * (doubts + (isKnown ? 1 : 0));
+    this.#increments.getOrInsert(path, []).push(own);
+    if (own.isKnown) this.findings.judgedCount++;
   }
 
-  #send(path: string, step: Step, draw: number, idempotencyKey: string): Promise<Heard> {
+  #timesMax({ isStrict, startMs, endMs, isKnown, doubts }: Increment): number {
+    const stage = this.#stage;
+    const attempts = doubts + Number(isKnown);
+    const mayRepeat =
+      stage.mayMissClaim(startMs, endMs) || (!isStrict && stage.mayLackMajority(startMs, endMs));
+    return mayRepeat ? attempts : Math.min(1, attempts);
+  }
+
+  #send(
+    path: string,
+    step: Step,
+    draw: number,
+    idempotencyKey: string,
+    own: Increment,
+  ): Promise<Heard> {
     const world = this.#world;
     const node = world.present[draw % world.present.length]!;
     // Every attempt calls itself the first, as the duplicates of a proxy do. That must not matter to a PATCH.
     const headers = { "Idempotency-Key": idempotencyKey, "X-Attempt": "first" };
     const body = JSON.stringify({ increment: step.amount });
-    return ask(world, node, path, { method: "PATCH", headers, body }, step.timeoutMs);
+    const onEnd = (): void => void (own.endMs = world.nowMs);
+    return ask(world, node, path, { method: "PATCH", headers, body }, step.timeoutMs, onEnd);
   }
 
   /** Returns NaN if no read succeeds. */

@@ -65,6 +65,7 @@ export class Crdts implements WorkloadRun {
         // The lost disk may have had the entry of an `Idempotency-Key`.
         mayRepeat: (sinceMs) => losses.all.some(({ atMs }) => atMs >= sinceMs),
         mayBeLost: (sinceMs) => losses.mayHideQuorum(sinceMs),
+        mayMissClaim: (fromMs, untilMs) => stage.mayMissClaim(fromMs, untilMs),
       }),
     );
     if (wrong !== "") this.findings.blame("merged values", "", wrong);

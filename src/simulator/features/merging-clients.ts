@@ -10,7 +10,7 @@
  *
  *   - an acknowledged change is there, unless a removal may have seen it
  *   - a change that an acknowledged removal has seen is gone
- *   - nothing counts twice, except for attempts of unknown outcome
+ *   - nothing counts twice, however many of its attempts had an unknown outcome
  *   - all nodes return the same text, with the members in the order of their bytes
  */
 import { compareBytes, utf8 } from "../../base/bytes.ts";
@@ -33,6 +33,8 @@ const READ_AGAIN_MS = 500;
 /** What became of a request and its repetitions. */
 interface Done {
   readonly startMs: number;
+  /** When the last attempt ended at its node, which may be long after the client has given it up. */
+  endMs: number;
   /** When it was first acknowledged; Infinity for never. */
   knownMs: number;
   /** The attempts of unknown outcome. */
@@ -41,13 +43,19 @@ interface Done {
   repeats: number;
 }
 
-/** What lost disks excuse for a change that was sent at some time. */
+/** What the faults of a run excuse for a change that was sent at some time. */
 export interface Excuses {
   mayRepeat(sinceMs: number): boolean;
   mayBeLost(sinceMs: number): boolean;
+  /** Each attempt of unknown outcome in that period may count. */
+  mayMissClaim(fromMs: number, untilMs: number): boolean;
 }
 
-const NO_EXCUSES: Excuses = { mayRepeat: () => false, mayBeLost: () => false };
+const NO_EXCUSES: Excuses = {
+  mayRepeat: () => false,
+  mayBeLost: () => false,
+  mayMissClaim: () => false,
+};
 
 interface Item extends Done {
   readonly field: string;
@@ -175,7 +183,8 @@ export class MergingClients {
   }
 
   #begun(): Done {
-    return { startMs: this.#world.nowMs, knownMs: Infinity, doubts: 0, repeats: 0 };
+    const { nowMs } = this.#world;
+    return { startMs: nowMs, endMs: nowMs, knownMs: Infinity, doubts: 0, repeats: 0 };
   }
 
   #delete(cart: Cart, field: string, nodes = this.#world.present): Promise<Answer | undefined> {
@@ -220,11 +229,12 @@ export class MergingClients {
       if (done.knownMs < Infinity && !isRepeated) break;
       if (done.knownMs < Infinity) done.repeats++;
       const timeoutMs = this.#prng.pick(TIMEOUTS_MS);
-      const heard = await this.#attempt(this.#prng.pick(nodes), path, timeoutMs, {
+      const heard = await this.#attempt(this.#prng.pick(nodes), path, timeoutMs, done, {
         method: "PATCH",
         headers: { ...headers, "X-Timeout": `${timeoutMs}ms` },
         body: JSON.stringify(change),
       });
+      done.endMs = world.nowMs;
       const isOpen = heard === "lost" || (heard !== "refused" && heard.status === 504);
       // A client that repeats an acknowledged one meets a node that knows it.
       if (isOpen && done.knownMs === Infinity) done.doubts++;
@@ -236,10 +246,18 @@ export class MergingClients {
     return answer;
   }
 
-  #attempt(node: number, path: string, timeoutMs: number, init: RequestInit): Promise<Heard> {
+  #attempt(
+    node: number,
+    path: string,
+    timeoutMs: number,
+    done: Done,
+    init: RequestInit,
+  ): Promise<Heard> {
     const world = this.#world;
     const lost = world.sleep(timeoutMs + GIVE_UP_MS).then((): Heard => "lost");
-    return Promise.race([world.send(node, path, init), lost]);
+    const sent = world.send(node, path, init);
+    void sent.then(() => (done.endMs = world.nowMs));
+    return Promise.race([sent, lost]);
   }
 
   /** What is wrong when all is at rest, "" for nothing. */
@@ -275,8 +293,10 @@ function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): str
   const tags = (value["tags"] ?? []) as readonly string[];
   const inOrder = tags.toSorted((a, b) => compareBytes(utf8(a), utf8(b)));
   if (tags.join() !== inOrder.join()) return `${tags.join()} are not in order`;
-  const doubted = <Change extends Done>(done: Change): Change =>
-    excuses.mayRepeat(done.startMs) ? { ...done, doubts: done.doubts + done.repeats } : done;
+  const doubted = <Change extends Done>(done: Change): Change => ({
+    ...done,
+    doubts: doubtsOf(done, excuses),
+  });
   for (const item of items) {
     const times = timesIn(value, item);
     // A lost disk may take the change or its removal, but adds nothing.
@@ -288,6 +308,13 @@ function wrongIn({ items, removals }: Cart, value: Value, excuses: Excuses): str
     return `${name} of ${item.startMs.toFixed(0)} is there ${times} times, want ${least} to ${most}`;
   }
   return "";
+}
+
+/** How often the change may have been applied, besides the time that was acknowledged. */
+function doubtsOf({ startMs, endMs, knownMs, doubts, repeats }: Done, excuses: Excuses): number {
+  if (excuses.mayRepeat(startMs)) return doubts + repeats;
+  if (excuses.mayMissClaim(startMs, endMs)) return doubts;
+  return knownMs < Infinity ? 0 : Math.min(1, doubts);
 }
 
 function timesIn(value: Value, { field, digit, member }: Item): number {

@@ -92,6 +92,29 @@ export class Stage {
     return this.isScripted || this.troubles.wasAnything(fromMs, untilMs);
   }
 
+  /**
+   * May the attempts of one write in that period miss each other, although each has reached a majority? A silent node
+   * alone is no reason (docs/merging.md#retries-and-double-counting).
+   */
+  mayMissClaim(fromMs: number, untilMs: number): boolean {
+    const { cluster, plan } = this;
+    const isWithin = (atMs: number): boolean => atMs >= fromMs && atMs <= untilMs;
+    if ((plan.olderNodes ?? []).length > 0) return true;
+    if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
+    return cluster.endsMs.some(isWithin) && this.#wasWidespread(fromMs, untilMs);
+  }
+
+  /** May a sloppy quorum have gone on through fallback nodes then, without a majority of the default replicas? */
+  mayLackMajority(fromMs: number, untilMs: number): boolean {
+    const { names, config } = this.cluster;
+    if (names.length <= config.n) return false;
+    return config.n < 3 ? this.wasTrouble(fromMs, untilMs) : this.#wasWidespread(fromMs, untilMs);
+  }
+
+  #wasWidespread(fromMs: number, untilMs: number): boolean {
+    return this.isScripted || this.troubles.wasWidespread(fromMs, untilMs);
+  }
+
   /** One client of a workload, which pauses before each round. */
   async repeat(
     { roundsMax }: PlannedFeature,

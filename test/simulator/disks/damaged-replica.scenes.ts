@@ -70,7 +70,7 @@ export function runDamagedReplica(
   const { cluster, disk, exported } = damagedCluster(`damaged ${call} ${seed}`, properties);
   for (const index of areAside ? cluster.present : []) {
     const { local } = cluster.clusterOf(index);
-    local.cluster.aside.set(local.id, { untilMs: Infinity, hasDoubts: false });
+    local.cluster.aside.set(local.id, { untilMs: Infinity });
   }
   const sent = KEYS.map((key, at) => cluster.send(at % 3, ...requestFor(key, exported)));
   const answers = cluster.world.runUntil(Promise.all(sent));

@@ -1,6 +1,11 @@
 /** Single rules for sick nodes, which the traffic of `sick-node-phases.scenes.ts` does not tell apart. */
 import { deepStrictEqual as same, ok } from "node:assert";
-import { ASIDE_ANSWER, ASIDE_QUESTION } from "../../../src/cluster/membership/aside-messages.ts";
+import {
+  ASIDE_ANSWER,
+  ASIDE_QUESTION,
+  LEASE_ANSWER,
+  LEASE_QUESTION,
+} from "../../../src/cluster/membership/aside-messages.ts";
 import { OwnLease } from "../../../src/cluster/membership/own-lease.ts";
 import { OwnLoss } from "../../../src/cluster/membership/own-loss.ts";
 import { OwnNetwork } from "../../../src/cluster/membership/own-network.ts";
@@ -102,20 +107,17 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     holdLease(lossy, lossy, "lossy");
     same(put(), 503);
   },
-  "an older node, which reads no filter, is told of any doubt, also after a restart"() {
+  "an older node is told never to skip this one in a lookup, and its revocation is confirmed"() {
     const cluster = new ScriptedCluster(2);
     const [slow, older] = cluster.nodes;
-    const hasDoubts = () => {
-      holdLease(slow, slow, "slow");
-      const { aside } = slow.parts.membership.slowNodes.topics;
-      const answer = aside(ASIDE_QUESTION.encode({ delayMs: 0 }), older.id);
-      return ASIDE_ANSWER.decode(cluster.run(answer)).hasDoubts;
-    };
-    same(hasDoubts(), false);
-    slow.local.cluster.aside.doubts.note(new Uint8Array(16), 60_000);
-    same(hasDoubts(), true);
-    slow.restart();
-    same(hasDoubts(), true);
+    holdLease(slow, slow, "slow");
+    const { aside, lease } = slow.parts.membership.slowNodes.topics;
+    const answers = [
+      ASIDE_ANSWER.decode(cluster.run(aside(ASIDE_QUESTION.encode({ delayMs: 0 }), older.id))),
+      LEASE_ANSWER.decode(cluster.run(lease(LEASE_QUESTION.encode({ ownMs: 0 }), older.id))),
+    ];
+    for (const { leaseMs, hasDoubts } of answers) ok(leaseMs > 0 && hasDoubts);
+    same(slow.ask({ kind: "revoke", body: new Uint8Array(0) }, older).kind, "revoke");
   },
   "a suspected older node keeps its commands until it is down, even without a link to it"() {
     const cluster = new ScriptedCluster(3);
@@ -155,7 +157,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     same(outsider.local.cluster.aside.causeOf(sick.id), "lossy");
   },
 
-  "a far lease is renewed seldom, and a lossy one often"() {
+  "a far lease is renewed seldom, and a lossy one every second"() {
     const [far, lossy] = ["far", "lossy"].map((cause) => {
       const cluster = new ScriptedCluster(3);
       const [asker, sick] = cluster.nodes;
@@ -168,7 +170,7 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
       cluster.pass(4000);
       return count;
     });
-    same([far, lossy > 8], [1, true]);
+    same([far, lossy >= 4], [1, true]);
   },
 
   "a brief wait for the disk does not replace the cause of a lossy lease"() {

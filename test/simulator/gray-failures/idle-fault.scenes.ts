@@ -17,7 +17,7 @@ function idleCluster() {
     const { aside } = cluster.local(index).cluster;
     const set = aside.set.bind(aside);
     aside.set = (node, lease) => {
-      if (lease.askedMs !== undefined) times.push(sim.nowMs);
+      if (node !== cluster.local(index).id) times.push(sim.nowMs);
       set(node, lease);
     };
     return times;

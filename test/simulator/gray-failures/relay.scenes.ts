@@ -90,13 +90,12 @@ export const RELAY_SCENES: Record<string, () => void> = {
     increment(first, "once");
     same(ask(first, { headers: { "X-Consistency": "ALL" } }).text, "2");
   },
-  "a node that stands aside revokes its promise at a holder behind the link"() {
+  "a node that stands aside claims a write at a replica behind the link"() {
     const replicas = threeNodes();
     const [slow, holder] = replicas;
     for (const node of replicas) for (const other of replicas) holdLease(node, other, "slow");
-    slow.local.cluster.aside.spareUntil(holder.id, slow.clock.monoMs() + 15_000);
     breakLink(slow, holder);
-    same(increment(slow, "once"), "1");
+    same(increment(slow, "once", "ALL"), "1");
   },
   "a large value is read from the only replicas of its chunks"() {
     const nodes = threeNodes({ n: 1, valueBytesMax: 2 ** 30 });

@@ -3,7 +3,6 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { checkNoFailures, p99Of } from "../../../src/checkers/usual-service.ts";
 import { AntiEntropy } from "../../../src/cluster/repair/anti-entropy/anti-entropy.ts";
 import { FloorExchange } from "../../../src/cluster/local/node/floor-exchange.ts";
-import { LEASE_ANSWER, LEASE_QUESTION } from "../../../src/cluster/membership/aside-messages.ts";
 import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { holdLease } from "../../support/scripted-health.ts";
 import { NETWORK_FAULTS, SickCluster, disturb } from "../../support/sick-cluster.ts";
@@ -43,16 +42,12 @@ export const SECOND_TROUBLE_SCENES: Record<string, () => void> = {
     for (const node of [first, second]) holdLease(node, node, "slow");
     quickly(() => first.patch("k", { increment: 1 }));
   },
-  "a slow node promises a lossy one nothing that it would have to revoke"() {
-    const { cluster, first, second, lossy, quickly } = besideLossy();
+  "a PATCH of a slow node is claimed without the lossy one"() {
+    const { first, second, quickly } = besideLossy();
     for (const node of [first, second]) holdLease(first, node, "slow");
-    const { lease } = first.parts.membership.slowNodes.topics;
-    const hasDoubts = ({ id }) =>
-      LEASE_ANSWER.decode(cluster.run(lease(LEASE_QUESTION.encode({ ownMs: 0 }), id))).hasDoubts;
-    same([second, lossy].map(hasDoubts), [false, true]);
     quickly(() => first.patch("k", { increment: 1 }, { idempotencyKey: "once" }));
   },
-  "a retry asks the lossy node whose attempt only a fallback node has acknowledged"() {
+  "a retry is counted as incomplete if it skips the lossy node, which went on through a fallback node"() {
     const cluster = new ScriptedCluster(4);
     const [lossy, second, third, fallback] = cluster.walk("k");
     const increment = (node) => node.patch("k", { increment: 1 }, { idempotencyKey: "once" });
@@ -66,7 +61,8 @@ export const SECOND_TROUBLE_SCENES: Record<string, () => void> = {
     holdLease(lossy, lossy, "lossy");
     second.local.peers.onLate(lossy.id);
     cluster.pass(100);
-    ok(increment(second).isReplay);
+    increment(second);
+    same(second.local.work.incompleteLookups, 1);
   },
   "a listing and a restore take a slow node before the lossy one"() {
     const { cluster, first, second, quickly } = besideLossy();

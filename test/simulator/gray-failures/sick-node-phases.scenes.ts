@@ -149,7 +149,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     const { sim } = cluster;
     const far = sim.present.slice(1).map((index) => cluster.local(index));
     for (const { id, cluster: known, clock } of far)
-      known.aside.set(id, { untilMs: clock.monoMs() + 15_000, hasDoubts: false, cause: "far" });
+      known.aside.set(id, { untilMs: clock.monoMs() + 15_000, cause: "far" });
     const leasesAfterLateWrites = () => {
       for (const { id } of far) sim.clusterOf(0).membership.slowNodes.wasLate(id);
       sim.world.run(1500);
@@ -188,7 +188,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
       expectServed(cluster, 2000, FAR_MS / 2);
     }
   },
-  "a doubt sends only the retry of its write to the far node, and that counts once"(seed) {
+  "a claim sends only the retry of its write to the far node, and that counts once"(seed) {
     const cluster = new SickCluster(seed);
     const { sim } = cluster;
     const path = keyOf(cluster, 2);
@@ -240,7 +240,7 @@ export const SICK_NODE_SCENES: Record<string, (seed: number) => void> = {
     const stale = sim.send(first, ...incr);
     sim.world.run(150);
     // Only the second replica believes that it has to take over.
-    const lease = { untilMs: Infinity, hasDoubts: false };
+    const lease = { untilMs: Infinity };
     cluster.local(second).cluster.aside.set(cluster.local(first).id, lease);
     same([count(), count(), count()], [2, 3, 4]);
     same(sim.world.runUntil(stale).status, 504);

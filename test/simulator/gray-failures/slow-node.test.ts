@@ -1,7 +1,6 @@
 /** One slow node of three, in virtual time (docs/decisions/failures.md#slow-nodes). */
 import { expect, spyOn, test } from "bun:test";
 import type { NodeSummary } from "../../../src/administration/reports.ts";
-import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { clientBeside } from "../../support/client-beside.ts";
@@ -77,7 +76,7 @@ test("where all replicas of a key stand aside, unknown to each other, the first 
   for (const index of [1, 2]) {
     const { id } = cluster.clusterOf(index).local;
     const { aside } = cluster.clusterOf(index).local.cluster;
-    aside.set(id, { untilMs: Infinity, hasDoubts: false });
+    aside.set(id, { untilMs: Infinity });
   }
   for (let key = 0; key < 20; key++) {
     const counts = [0, 1, 2].map((node) =>
@@ -100,7 +99,6 @@ test("the lease of a node ends with its restart, in which it has forgotten it", 
   cluster.restart(2);
   cluster.waitFor("the restart", () => cluster.isStarted(2) && cluster.isServing(2), 5000);
   expect(holders()).toEqual([]);
-  expect(cluster.clusterOf(2).local.cluster.aside.doubts.hasUnnamed).toBe(true);
 });
 
 test("a command that outlasts the drain of its node is coordinated by the next replica", () => {
@@ -115,32 +113,21 @@ test("a command that outlasts the drain of its node is coordinated by the next r
   const { peers } = cluster.clusterOf(first).local;
   const send = peers.send.bind(peers);
   spyOn(peers, "send").mockImplementation((node, request, ...rest) => {
-    if (request.kind === "read") aside.set(id, { untilMs: Infinity, hasDoubts: false });
+    if (request.kind === "read") aside.set(id, { untilMs: Infinity });
     return send(node, request, ...rest);
   });
   expect(JSON.parse((cluster.world.runUntil(sent) as Answer).text)).toEqual({ result: 1 });
   expect([aside.has(id), mint.mock.calls.length]).toEqual([true, 0]);
 });
 
-test("a node that others spare the question for an earlier attempt takes no PATCH with a key until that ends", () => {
+test("where all replicas stand aside, a PATCH with a key counts once", () => {
   const cluster = new SimCluster("spared", { nodes: 3 }).form();
-  const untilMs = cluster.nowMs + 10_000;
   for (const index of [0, 1, 2]) {
-    const { clock, id, peers, view } = cluster.clusterOf(index).local;
-    const { aside } = cluster.clusterOf(index).local.cluster;
-    aside.set(id, { untilMs: Infinity, hasDoubts: false });
-    for (const holder of view.others) aside.spareUntil(holder, clock.monoMs() + 10_000);
-    const call = peers.call.bind(peers);
-    peers.call = async (node, request, ...rest) =>
-      request.kind === "revoke"
-        ? failedReply("not-implemented", "An older release")
-        : call(node, request, ...rest);
+    const { id, cluster: known } = cluster.clusterOf(index).local;
+    known.aside.set(id, { untilMs: Infinity });
   }
   const init = { method: "PATCH", body: `{"increment":1}`, headers: { "Idempotency-Key": "once" } };
   const patch = (node: number) => cluster.request(node, "/v1/kv/counts/k", init);
-  for (const node of [0, 1, 2]) expect(patch(node).status).toBeOneOf([503, 504]);
-  expect(cluster.request(0, "/v1/kv/counts/k").status).toBe(404);
-  cluster.world.run(untilMs - cluster.nowMs - 1000);
   expect([0, 1, 2].map((node) => JSON.parse(patch(node).text))).toEqual([1, 1, 1]);
 });
 
@@ -170,7 +157,7 @@ test.each([
     for (const index of others) {
       const { id, clock } = cluster.clusterOf(index).local;
       const { aside } = cluster.clusterOf(index).local.cluster;
-      aside.set(id, { untilMs: clock.monoMs() + 60_000, hasDoubts: false });
+      aside.set(id, { untilMs: clock.monoMs() + 60_000 });
     }
     cluster.machines[silent].pause(5000);
     const through = cluster.present.find((index) => !owners.includes(index));

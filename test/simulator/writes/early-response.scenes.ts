@@ -56,7 +56,7 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
     const first = sim.send(forwarder.index, "/redis/demo", INCR);
     cluster.pass(30);
     for (const { id } of [coordinator, forwarder])
-      third.local.cluster.aside.set(id, { untilMs: Infinity, hasDoubts: false });
+      third.local.cluster.aside.set(id, { untilMs: Infinity });
     third.latencies.set(coordinator.id, { mean: 5000, p95: 5000 });
     third.latencies.set(forwarder.id, { mean: 1, p95: 5000 });
     same(JSON.parse(ask(INCR, third, "/redis/demo").text), { result: 1 });

@@ -1,7 +1,6 @@
 /** Scenarios for writes with `X-Attempt: first` (docs/decisions/writes.md). Each returns what is wrong, "" for nothing. */
 import { Prng } from "../../../src/base/prng.ts";
 import { STEADY_AFTER_MS } from "../../../src/cluster/local/node/steadiness.ts";
-import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -10,7 +9,6 @@ const PATH = "/v1/kv/b/k";
 const RETRY = { "Idempotency-Key": "once" };
 const FIRST = { ...RETRY, "X-Attempt": "first" };
 const DELAY_MS = 30;
-const LOST = failedReply("unavailable", "Cannot respond: the message is lost");
 
 const put = (body: string, headers = {}): RequestInit => ({ method: "PUT", body, headers });
 const contextOf = ({ headers }: Answer) => ({
@@ -96,7 +94,6 @@ function duplicatedCondition(seed: number): string {
   // The second replica decides a condition only in place of the first.
   cluster.clusterOf(b).local.cluster.aside.set(cluster.clusterOf(a).local.id, {
     untilMs: Infinity,
-    hasDoubts: false,
   });
   const statuses = [a, b].map((node) => cluster.request(node, PATH, init).status);
   const versions = assignedBy(a, b, c);
@@ -126,41 +123,8 @@ function forwarderDies(seed: number): string {
   return unless(status === 204 && text === "x" && versions === 1, { status, text, versions });
 }
 
-type LeaseFault = "none" | "lost renewals" | "late renewal" | "lost revocation" | "holder down";
-
-/** Keeps the holder of a lease from learning that the slow node coordinates again. Lookups still get through. */
-function disturbLease(cluster: SimCluster, slow: number, holder: number, fault: LeaseFault): void {
-  if (fault === "none") return;
-  const { id } = cluster.clusterOf(holder).local;
-  const { calls } = cluster.clusterOf(holder).membership.gossip;
-  const granter = cluster.clusterOf(slow).local;
-  const call = calls.call.bind(calls);
-  const { counters } = granter.data.replica;
-  const { minted } = counters;
-  calls.call = async (node, ...rest) => {
-    const reply = await call(node, ...rest);
-    if (node !== granter.id) return reply;
-    if (fault !== "late renewal") return undefined;
-    while (counters.minted === minted) await cluster.sleep(0.5);
-    return reply;
-  };
-  if (fault === "late renewal") cluster.world.run(1100);
-  if (fault !== "lost revocation" && fault !== "holder down") return;
-  const healsMs = fault === "holder down" ? Infinity : cluster.nowMs + 1700;
-  const revoke = granter.peers.call.bind(granter.peers);
-  granter.peers.call = async (node, request, ...rest) =>
-    node === id && request.kind === "revoke" && cluster.nowMs < healsMs
-      ? LOST
-      : revoke(node, request, ...rest);
-  if (fault !== "holder down") return;
-  // After a longer pause, the holder would leave the retry to another replica.
-  cluster.machines[holder]!.pause(400);
-  cluster.world.run(1500);
-  granter.view.isUp = (node) => node !== id;
-}
-
 /** A slow node takes all replicas for slow, and coordinates a PATCH that reaches no other. The retry goes to a fast one. */
-function attemptAtSlowNode(seed: number, fault: LeaseFault = "none"): string {
+function attemptAtSlowNode(seed: number): string {
   const { cluster, a, b, c, assignedBy } = steady(seed);
   const [slow, fast] = [cluster.clusterOf(a).local, cluster.clusterOf(b).local];
   const increment = { method: "PATCH", body: `{"increment":1}` };
@@ -170,9 +134,7 @@ function attemptAtSlowNode(seed: number, fault: LeaseFault = "none"): string {
     cluster.world.run(100);
   }
   if (!fast.cluster.aside.has(slow.id)) return "the slow node does not stand aside";
-  disturbLease(cluster, a, b, fault);
-  for (const other of slow.view.others)
-    slow.cluster.aside.set(other, { untilMs: Infinity, hasDoubts: false });
+  for (const other of slow.view.others) slow.cluster.aside.set(other, { untilMs: Infinity });
   const send = slow.peers.send.bind(slow.peers);
   slow.peers.send = (node, request, ...rest) => {
     if (request.kind !== "merge") send(node, request, ...rest);
@@ -202,14 +164,6 @@ export const FIRST_ATTEMPT_SCENARIOS: Readonly<Record<string, (seed: number) => 
   "a second coordinator looks for the attempt of the first": lateReply,
   "the retry after the death of the forwarding node is the same write": forwarderDies,
   "a retry finds the attempt that only a node which stands aside knows": attemptAtSlowNode,
-  "a replica whose renewals fail finds the attempt of the slow node": (seed) =>
-    attemptAtSlowNode(seed, "lost renewals"),
-  "a renewal that arrives after the revocation does not undo it": (seed) =>
-    attemptAtSlowNode(seed, "late renewal"),
-  "the slow node waits for a replica that has missed the revocation": (seed) =>
-    attemptAtSlowNode(seed, "lost revocation"),
-  "a replica that was down during the revocation asks the slow node": (seed) =>
-    attemptAtSlowNode(seed, "holder down"),
 };
 
 export function runFirstAttempts(seed: number): string {

@@ -79,6 +79,10 @@ const trace: fc.Arbitrary<TraceContext> = fc.record({
 
 export const arbitraryRequest: fc.Arbitrary<PeerRequest> = fc.oneof(
   fc.record({
+    kind: fc.constant("claim" as const),
+    entryKey: fc.uint8Array({ minLength: 19, maxLength: 19 }),
+  }),
+  fc.record({
     kind: fc.constant("read" as const),
     internalKey: bytes,
     knownDigest: fc.oneof(
@@ -240,6 +244,11 @@ export const arbitraryReply: fc.Arbitrary<PeerReply> = fc.oneof(
     isServing,
     state: fc.constant("present" as const),
     record: bytes,
+  }),
+  fc.record({
+    kind: fc.constant("claimed" as const),
+    entry: bytes,
+    claimants: fc.array(node, { maxLength: 4 }),
   }),
   fc.record({ kind: fc.constant("stored" as const), isDurable: fc.boolean() }),
   fc.record({

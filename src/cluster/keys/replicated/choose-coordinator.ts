@@ -41,7 +41,7 @@ import {
   type CoordinatedWrite,
   type PendingWrite,
   mayBeMintedTwice,
-  mayCauseDoubt,
+  needsClaim,
   inTime,
 } from "../request/pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -92,6 +92,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   #check(): void {
     const node = this.#node;
     const { request } = this.#write;
+    if (needsClaim(request)) node.cluster.claims.expectAwake();
     refuseHopeless(this.#set, request);
     if (request.kind !== "patch" || node.store.format >= MERGING_FORMAT) return this.#choose();
     // From the first CRDT value on, nodes of older versions are not admitted.
@@ -146,7 +147,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const { request } = this.#write;
     const minter = this.#minters[this.#attempt++]!;
     if (thrown instanceof PeerError && thrown.outcome === "not-sent") {
-      const wouldDisturb = dependsOnStored(request) || mayCauseDoubt(request);
+      const wouldDisturb = dependsOnStored(request) || needsClaim(request);
       if (wouldDisturb && this.#node.cluster.health.isOwnFault(set, minter))
         return this.#awaitLink(unavailable("write", 0, request.consistency.w));
       const isCommand = request.condition.kind === "command";
@@ -259,10 +260,10 @@ function mintersOf(node: LocalNode, set: ReplicaSet, request: WriteRequest): rea
   return minters.length === 0 && request.consistency.isSloppy ? set.fallbacks() : minters;
 }
 
-/** A far node is the best coordinator for its own clients, unless that would revoke a promise of its lease. */
+/** A far node is the best coordinator for its own clients, unless a claim would add a long round trip. */
 function mayStayHere({ id, cluster }: LocalNode, request: WriteRequest): boolean {
   if (request.context === "" || dependsOnStored(request)) return false;
-  return !cluster.aside.has(id) || !(cluster.aside.isFaulty(id) || mayCauseDoubt(request));
+  return !cluster.aside.has(id) || !(cluster.aside.isFaulty(id) || needsClaim(request));
 }
 
 function minterUnreachable({ view }: ReplicaSet, node: NodeId): HutchError {

@@ -8,7 +8,7 @@
  * A rare wait before the decision is a detour: the write leaves its stage, and continues alone when the wait is over.
  *
  * Invariant: nothing is sent before the version is assigned, so every failure until then is certain and is HTTP 503.
- * Afterwards, it is HTTP 504.
+ * Afterwards it is HTTP 504, as it is if another attempt may apply the write (`recall-attempt.ts`).
  */
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
@@ -16,7 +16,8 @@ import { HutchError, attempt } from "../../../base/errors.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import { hlcOfWallMs } from "../../../causality/hlc.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { IDEMPOTENCY_WINDOW_MS, idempotencyKeyOf } from "../../local/replica/idempotency.ts";
+import type { Claim } from "../../local/replica/claims.ts";
+import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import type { MintOutcome } from "../../local/replica/replica.ts";
 import type { Decision, SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
@@ -31,13 +32,13 @@ import {
   expectMintInTime,
   inTime,
   mayBeMintedTwice,
-  mayCauseDoubt,
+  needsClaim,
   needsOneCoordinator,
 } from "../request/pending-write.ts";
 import type { Coordination } from "./coordination.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import { ReadBeforeWrite } from "./read-before-write.ts";
-import { SparingRevoker } from "./revoke-sparing.ts";
+import { expectClaimHeld } from "./recall-attempt.ts";
 import { ReplicationPlan, type StandIn } from "./replication-plan.ts";
 import { Replication, type TicketHolder, type Version } from "./replication.ts";
 import {
@@ -45,7 +46,6 @@ import {
   type Wait,
   askOtherReplicas,
   awaitAdmission,
-  awaitLookups,
   awaitOwnTurn,
   awaitRestart,
   awaitReturn,
@@ -57,7 +57,6 @@ import {
 const PHASES: readonly Phase[] = [
   fetchColdBlocks,
   awaitAdmission,
-  awaitLookups,
   awaitRestart,
   awaitReturn,
   prepareFormat,
@@ -69,7 +68,6 @@ export class WriteCoordination {
   readonly shared: Coordination;
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
-  readonly sparing: SparingRevoker;
   readonly early: EarlyResponses;
 
   constructor(shared: Coordination, fallbackActor: FallbackActor) {
@@ -77,7 +75,6 @@ export class WriteCoordination {
     this.shared = shared;
     this.fallbackActor = fallbackActor;
     this.readFirst = new ReadBeforeWrite(shared);
-    this.sparing = new SparingRevoker(shared.node);
     this.early = new EarlyResponses(shared.node);
   }
 
@@ -93,6 +90,7 @@ class LocalWrite implements Decision, Waiter<void> {
   readonly #set: ReplicaSet;
   readonly #waiter: Waiter<CoordinatedWrite>;
   readonly #wasAside: boolean;
+  readonly #claim: Claim | undefined;
   #nextPhase = 0;
   /** These three are set by the decision. */
   #plan: ReplicationPlan | undefined = undefined;
@@ -113,6 +111,12 @@ class LocalWrite implements Decision, Waiter<void> {
     this.#set = set;
     this.#waiter = waiter;
     this.#wasAside = this.#node.cluster.aside.has(set.view.self);
+    const { place, request } = write;
+    const { claims } = this.#node.cluster;
+    this.#claim =
+      needsClaim(request) && set.holders.length > 1
+        ? claims.begin(idempotencyKeyOf(place.internalKey, request.idempotencyKey))
+        : undefined;
   }
 
   /** A refusal ends only this write, and leaves the others of its turn alone. */
@@ -122,6 +126,7 @@ class LocalWrite implements Decision, Waiter<void> {
       const shared = batches.before(place, request.value.length);
       const wait = this.#prepare();
       if (wait !== undefined) return this.#resumeAfter(wait);
+      if (this.#claim !== undefined) expectClaimHeld(this.#node, this.#claim);
       this.#expectStillCoordinator();
       this.#plan = this.#planRecipients(shared);
       this.#outcome = this.#assignVersion(this.#plan);
@@ -138,7 +143,8 @@ class LocalWrite implements Decision, Waiter<void> {
     const plan = this.#plan!;
     const refusal = outcome.kind === "replayed" ? undefined : plan.shared?.refusal;
     if (refusal !== undefined) return this.#waiter.reject(refusal);
-    if (mayCauseDoubt(this.#write.request)) this.#node.cluster.aside.doubts.inFlightCount++;
+    if (this.#claim !== undefined)
+      this.#node.cluster.claims.settle(this.#claim.entryKey, outcome.durable);
     const replication = new Replication(this.#node, plan, outcome, this);
     this.#sent = replication.record;
     if (outcome.kind === "minted") replication.holder = this.#ticketHolder(outcome, plan);
@@ -170,19 +176,17 @@ class LocalWrite implements Decision, Waiter<void> {
   }
 
   resolve(): void {
-    if (mayCauseDoubt(this.#write.request)) this.#endDoubt();
     this.#respond();
   }
 
   reject(thrown: unknown): void {
-    if (mayCauseDoubt(this.#write.request)) this.#leaveDoubt();
     this.#waiter.reject(thrown);
   }
 
   /** Returns the next thing to wait for, or `undefined` if the version can be assigned now. */
   #prepare(): Wait {
     while (this.#nextPhase < PHASES.length) {
-      const wait = PHASES[this.#nextPhase++]!(this.#here, this.#write, this.#set);
+      const wait = PHASES[this.#nextPhase++]!(this.#here, this.#write, this.#set, this.#claim);
       if (wait !== undefined) return wait;
     }
     return awaitOwnTurn(this.#here, this.#write, this.#set);
@@ -240,21 +244,6 @@ class LocalWrite implements Decision, Waiter<void> {
     if (conflicts === "lww" || links.length > 0) return;
     const wallMs = time.fastest.wallMsAt(clock.monoMs());
     if (wallMs >= this.#nowMs + 1) data.replica.observe(hlcOfWallMs(wallMs));
-  }
-
-  /** A lookup relies on W replicas, and asks no fallback node once those are back. */
-  #endDoubt(): void {
-    const { quorums } = this.#plan!;
-    if (quorums.counts().primary < quorums.reported.needed.w) this.#leaveDoubt();
-    else this.#node.cluster.aside.doubts.inFlightCount--;
-  }
-
-  #leaveDoubt(): void {
-    const { doubts } = this.#node.cluster.aside;
-    const { internalKey } = this.#write.place;
-    const entryKey = idempotencyKeyOf(internalKey, this.#write.request.idempotencyKey);
-    doubts.note(entryKey, IDEMPOTENCY_WINDOW_MS);
-    doubts.inFlightCount--;
   }
 
   /** A write that has changed nothing responds when the state that it has read is durable. */

@@ -10,20 +10,15 @@ import { hintKey } from "../../local/hints/hint-format.ts";
 import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted } from "../../local/node/take-state.ts";
+import type { Claim } from "../../local/replica/claims.ts";
 import { idempotencyKeyOf } from "../../local/replica/idempotency.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { overloaded, unavailable } from "../request/errors.ts";
-import {
-  type PendingWrite,
-  inTime,
-  needsOneCoordinator,
-  mayCauseDoubt,
-} from "../request/pending-write.ts";
+import { type PendingWrite, inTime, needsOneCoordinator } from "../request/pending-write.ts";
 import type { FallbackActor } from "./fallback-actor.ts";
 import type { ReadBeforeWrite } from "./read-before-write.ts";
 import { isRemembered, isTakenAsNew, recallElsewhere } from "./recall-attempt.ts";
-import type { SparingRevoker } from "./revoke-sparing.ts";
 import { untilFormatFor } from "../../local/buckets/grouped-format.ts";
 
 /** What all writes of one coordinator share. */
@@ -31,11 +26,15 @@ interface Coordinator {
   readonly node: LocalNode;
   readonly fallbackActor: FallbackActor;
   readonly readFirst: ReadBeforeWrite;
-  readonly sparing: SparingRevoker;
 }
 
 export type Wait = Promise<unknown> | undefined;
-export type Phase = (here: Coordinator, write: PendingWrite, set: ReplicaSet) => Wait;
+export type Phase = (
+  here: Coordinator,
+  write: PendingWrite,
+  set: ReplicaSet,
+  claim: Claim | undefined,
+) => Wait;
 
 /** A write reads its key, its idempotency entry, and the hints that it adds to. */
 export function fetchColdBlocks({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
@@ -86,17 +85,6 @@ export function awaitReturn({ node }: Coordinator, write: PendingWrite): Wait {
   return bounded(node, node.cluster.aside.untilReturned(node.id), write);
 }
 
-/** A node that coordinates while it stands aside first waits until a retry at another replica would ask it. */
-export function awaitLookups(
-  { node, sparing }: Coordinator,
-  write: PendingWrite,
-  set: ReplicaSet,
-): Wait {
-  const { aside } = node.cluster;
-  if (!aside.has(node.id) || set.holders.length === 1) return undefined;
-  return mayCauseDoubt(write.request) ? sparing.revoke(write) : undefined;
-}
-
 /** Raises the store's format. A fallback node cannot remove parts of a CRDT, because it does not know the state. */
 export function prepareFormat({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
   const { kind, value, consistency } = write.request;
@@ -111,7 +99,12 @@ export function prepareFormat({ node }: Coordinator, write: PendingWrite, set: R
 }
 
 /** Other replicas may know an earlier attempt of the write, or a state on which it depends. */
-export function askOtherReplicas(here: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {
+export function askOtherReplicas(
+  here: Coordinator,
+  write: PendingWrite,
+  set: ReplicaSet,
+  claim: Claim | undefined,
+): Wait {
   const { holders, hasSelf } = set;
   if (holders.length === 1) return undefined;
   const { request } = write;
@@ -120,7 +113,7 @@ export function askOtherReplicas(here: Coordinator, write: PendingWrite, set: Re
   const mustRecall = request.idempotencyKey !== "" && !isNew;
   const reading =
     mustRead && !here.readFirst.isDone(write) ? here.readFirst.read(write) : undefined;
-  return mustRecall ? recallBeside(here, write, set, reading) : reading;
+  return mustRecall ? recallBeside(here, write, set, claim, reading) : reading;
 }
 
 /** The lookup and the read run together. A failed lookup is reported first. */
@@ -128,9 +121,10 @@ async function recallBeside(
   { node, readFirst }: Coordinator,
   write: PendingWrite,
   set: ReplicaSet,
+  claim: Claim | undefined,
   reading: Wait,
 ): Promise<void> {
-  for (const step of await Promise.allSettled([recallElsewhere(node, write, set), reading]))
+  for (const step of await Promise.allSettled([recallElsewhere(node, write, set, claim), reading]))
     if (step.status === "rejected") throw step.reason;
   if (set.hasSelf && isRetriedChange(node, write)) await readFirst.read(write);
 }

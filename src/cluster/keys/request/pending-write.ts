@@ -93,7 +93,7 @@ export function mayBeMintedTwice(request: WriteRequest): boolean {
   return !dependsOnStored(request) && request.kind !== "patch";
 }
 
-/** The retry of such a write has to find its first attempt, even if only one node knows it (`health/doubts.ts`). */
-export function mayCauseDoubt(request: WriteRequest): boolean {
+/** The retry of such a write has to find its first attempt, even if only one node knows it (`replica/claims.ts`). */
+export function needsClaim(request: WriteRequest): boolean {
   return request.idempotencyKey !== "" && !mayBeMintedTwice(request);
 }

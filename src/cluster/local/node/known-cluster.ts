@@ -6,6 +6,7 @@ import type { Store } from "../../../storage/store.ts";
 import type { Peers } from "../../peers/peer-messages.ts";
 import { StandAside } from "../../peers/health/stand-aside.ts";
 import type { Buckets, KeyPlace } from "../buckets/bucket-properties.ts";
+import { Claims } from "../replica/claims.ts";
 import { BucketCopies } from "../view/bucket-copies.ts";
 import { PeerHealth } from "../view/peer-health.ts";
 import { Relay } from "../view/relay.ts";
@@ -38,6 +39,7 @@ export class KnownCluster {
   readonly relay: Relay;
   readonly health: PeerHealth;
   readonly steadiness: Steadiness;
+  readonly claims: Claims;
   readonly #id: NodeId;
 
   constructor({ id, clock, logger, store, peers, events, buckets }: Parts, views: ViewHolder) {
@@ -52,6 +54,8 @@ export class KnownCluster {
     this.relay = new Relay(clock, peers, this);
     this.health = new PeerHealth(views, peers, this.aside, this.relay, this.versions);
     this.steadiness = new Steadiness(clock);
+    this.claims = new Claims(clock);
+    events.paused.on((gapMs) => this.claims.notePause(gapMs));
   }
 
   /** True if this node is a replica of the key in any active layout, and may store the key now. */

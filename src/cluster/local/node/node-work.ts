@@ -15,6 +15,7 @@ import { BackgroundPace } from "../../peers/pacing/background-pace.ts";
 import { Deadlines, readTimeout } from "../../peers/pacing/deadlines.ts";
 import { TransferPace } from "../../peers/pacing/transfer-pace.ts";
 import type { StoredReply } from "../../peers/peer-messages.ts";
+import type { Claims } from "../replica/claims.ts";
 import type { Replica } from "../replica/replica.ts";
 import { type Decision, decideTogether } from "../replica/shared-batch.ts";
 import { awaitsQuorum } from "../view/missing-quorum.ts";
@@ -26,7 +27,7 @@ interface Parts {
   readonly config: { readonly isDurable: boolean; readonly transferBytesPerSecond: number };
   readonly clock: Clock;
   readonly store: Store;
-  readonly cluster: { readonly views: ViewHolder };
+  readonly cluster: { readonly views: ViewHolder; readonly claims: Claims };
   readonly data: { readonly replica: Replica };
 }
 
@@ -60,6 +61,7 @@ export class NodeWork {
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #views: ViewHolder;
+  readonly #claims: Claims;
 
   /** @param stages if omitted, they run in a microtask */
   constructor(
@@ -69,6 +71,7 @@ export class NodeWork {
     this.#clock = clock;
     this.#store = store;
     this.#views = cluster.views;
+    this.#claims = cluster.claims;
     this.stages = stages;
     this.restart = new RestartWaits(clock, this.writes);
     const { writer } = data.replica;
@@ -102,6 +105,11 @@ export class NodeWork {
       "hutch_retry_lookups_incomplete",
       "Retried writes that went on without a replica that may hold their first attempt",
       () => this.incompleteLookups,
+    );
+    metrics.count(
+      "hutch_retry_claims_evicted",
+      "Writes whose claims this node has forgotten early, because it held too many",
+      () => this.#claims.evictedCount,
     );
     metrics.gauge(
       "hutch_background_share_ratio",

@@ -65,6 +65,8 @@ class Merge implements Decision {
     } catch (thrown) {
       return this.#waiter.reject(thrown);
     }
+    const { side } = this.#message;
+    if (side !== undefined) this.#node.cluster.claims.settle(side.key, durable);
     if (durable === undefined) this.#waiter.resolve(this.#node.work.storedReply);
     else this.#node.work.storing.add(durable, this.#waiter);
   }

@@ -20,6 +20,7 @@ import { TransferMeter } from "./transfer-meter.ts";
 /** The requests whose sender has chosen this node by its own layouts, and counts the reply. */
 const FENCED: ReadonlySet<PeerRequest["kind"]> = new Set<PeerRequest["kind"]>([
   "read",
+  "claim",
   "merge",
   "hint",
   "scan",

@@ -10,39 +10,18 @@ import type { NodeId } from "../../../gossip/member.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { type WriteRequest, dependsOnStored } from "../../../quorum/operation.ts";
 import { ASIDE_CAUSES, type AsideCause, type AsideVerdict } from "./aside-verdict.ts";
-import { Doubts } from "./doubts.ts";
 
 /** The lease of an older node has no verdict, and means that it is slow. */
 export interface AsideLease extends Partial<AsideVerdict> {
   /** Monotonic. */
   readonly untilMs: number;
-  /** It may be the only node that knows the first attempt of any write with an `Idempotency-Key`. */
-  readonly hasDoubts: boolean;
-  /** Or only of the writes in this filter (`doubts.ts`). */
-  readonly doubted?: Uint8Array;
-  /** When this node asked for it. Its own lease has no such time. */
-  readonly askedMs?: number;
 }
 
-/** The promise to the holder of a lease that no retry needs to ask this node. The times are monotonic. */
-interface Sparing {
-  readonly grantedMs: number;
-  readonly untilMs: number;
-}
-
-/** A lease is renewed every second, and is overdue at this age. */
-export const RENEWED_MS = 1500;
 /** After its last lease, a node waits this long for the writes that the next replica is still coordinating. */
 const RETURN_MS = 200;
 
 export class StandAside {
-  readonly doubts: Doubts;
   #draining: Promise<void> | undefined;
-  /**
-   * These members may skip this node when they look for an earlier attempt, so it coordinates no write that
-   * must not be applied twice.
-   */
-  readonly #sparedBy = new Map<NodeId, Sparing>();
   readonly #generationOf: (node: NodeId) => number;
   readonly #clock: Clock;
   /** At most one for each member. */
@@ -51,7 +30,6 @@ export class StandAside {
   constructor(clock: Clock, generationOf: (node: NodeId) => number) {
     this.#generationOf = generationOf;
     this.#clock = clock;
-    this.doubts = new Doubts(clock);
   }
 
   has(node: NodeId): boolean {
@@ -115,21 +93,6 @@ export class StandAside {
     this.#draining = drained.then(() => void (this.#draining = undefined));
   }
 
-  /** Promises the holder that no retry needs to ask this node before that monotonic time. */
-  spareUntil(holder: NodeId, untilMs: number): void {
-    this.#sparedBy.set(holder, { grantedMs: this.#clock.monoMs(), untilMs });
-  }
-
-  endSparing(holder: NodeId): void {
-    this.#sparedBy.delete(holder);
-  }
-
-  /** The holders that may still rely on that promise. */
-  get sparedBy(): readonly (readonly [NodeId, Sparing])[] {
-    const nowMs = this.#clock.monoMs();
-    return [...this.#sparedBy].filter(([, { untilMs }]) => nowMs < untilMs);
-  }
-
   /**
    * Throws if coordinating a write that must not be applied twice would violate the lease that this node has granted.
    *
@@ -140,7 +103,6 @@ export class StandAside {
     // The write has outlasted the drain, and the next replica may already be coordinating.
     if (!wasAside && this.#draining === undefined && dependsOnStored(request))
       throw standingAside();
-    if (request.idempotencyKey !== "" && this.sparedBy.length > 0) throw standingAside();
   }
 }
 

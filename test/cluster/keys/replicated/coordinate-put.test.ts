@@ -9,7 +9,6 @@
  *   - a retry with the same Idempotency-Key is the same write on any node that can hear of the first, and acknowledges only what it has stored
  */
 import { expect, test } from "bun:test";
-import { IDEMPOTENCY_KEY_MARK } from "../../../../src/causality/retention.ts";
 import { valuesOf } from "../../../harness/parts/one-node.ts";
 import { countRequestTimers } from "../../../support/request-timers.ts";
 import { ScriptedCluster, codeOf, errorOf, every } from "../../../support/scripted-cluster.ts";
@@ -458,8 +457,7 @@ test("the retry of a conditional write is not judged on its first attempt where 
   a.put("k", "v", write);
   b.fault = undefined;
   cluster.down(a);
-  cluster.intercept = ({ request }) =>
-    request.kind === "read" && request.internalKey[2] === IDEMPOTENCY_KEY_MARK ? "lost" : undefined;
+  cluster.intercept = every("claim", "lost");
   // It has not heard of the first attempt, and leaves the write to the next owner, who has.
   const again = b.put("k", "v", write);
   expect(again.isReplay).toBe(true);

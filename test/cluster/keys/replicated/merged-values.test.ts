@@ -7,6 +7,7 @@
  *   - nobody who would take the records for damage is given one
  */
 import { describe, expect, test } from "bun:test";
+import { WAKING_MS } from "../../../../src/cluster/local/replica/claims.ts";
 import { valuesOf } from "../../../harness/parts/one-node.ts";
 import {
   ScriptedCluster,
@@ -68,7 +69,7 @@ describe("a count", () => {
     expect(patched(a, { increment: 1 }, once)).toEqual(["1"]);
     cluster.pass(50);
     for (const machine of cluster.sim.machines) machine.pause(700_000);
-    cluster.pass(701_000);
+    cluster.pass(701_000 + WAKING_MS);
     cluster.serving(...cluster.nodes);
     b.fault = "lost";
     expect(patched(a, { increment: 1 }, once)).toEqual(["2"]);
@@ -113,7 +114,7 @@ describe("a repetition", () => {
 
   test("is refused where too few can say that there was no first attempt", () => {
     const [a, b, c] = start(3);
-    cluster.intercept = every("read", "lost");
+    cluster.intercept = every("claim", "lost");
     expect(codeOf(() => a.patch("k", { increment: 1 }, once))).toBe("unavailable");
     cluster.intercept = undefined;
     for (const node of [a, b, c]) expect(node.values("k")).toEqual([]);

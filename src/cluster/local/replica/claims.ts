@@ -1,0 +1,165 @@
+/**
+ * The nodes that have begun to coordinate a write which must not be applied twice, by the key of its idempotency entry.
+ * A coordinator that falls silent looks the same whether it has applied the write or not, so it *claims* the write
+ * at the other replicas first (`replicated/recall-attempt.ts`, docs/decisions/writes.md#claims).
+ *
+ * Invariant: once this node has heard the claim of another, no attempt that it had begun before gets a version.
+ * A row stays until the entry is on the local disk, its claimants have expired, or the table is full.
+ */
+import { hex } from "../../../base/bytes.ts";
+import { HutchError } from "../../../base/errors.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "./idempotency.ts";
+
+/** A further write evicts the oldest rows. Only writes that are in flight, refused or cut short have one. */
+export const CLAIMED_WRITES_MAX = 32_768;
+/** Finding the oldest row of a `Map` passes all deleted ones, so several go at a time. */
+const EVICTED_AT_ONCE = CLAIMED_WRITES_MAX / 64;
+const SWEEP_EVERY_MS = 60_000;
+/** After such a pause, the entries of the retries that have overtaken a waiting request may have expired. */
+export const LONG_PAUSE_MS = IDEMPOTENCY_WINDOW_MS - 60_000;
+/** The time in which a node reads the requests that have waited in its sockets. */
+export const WAKING_MS = 5000;
+
+interface Claimant {
+  readonly node: NodeId;
+  /** Monotonic. Only its own claims extend it, so retries do not keep a dead node. */
+  untilMs: number;
+}
+
+interface Row {
+  /** Other nodes, each at most once. */
+  readonly claimants: Claimant[];
+  /** Monotonic; that of the last claim, which may be this node's. */
+  untilMs: number;
+  /** Each increase cancels the local attempts that have begun until then. */
+  epoch: number;
+}
+
+/** One attempt of a write at this node. A later attempt has a claim of its own, and does not revive this one. */
+export class Claim {
+  readonly entryKey: Uint8Array;
+  /** The other nodes whose claims had arrived before. */
+  readonly rivals: readonly NodeId[];
+  readonly #row: Row;
+  #epoch: number;
+
+  constructor(entryKey: Uint8Array, row: Row, rivals: readonly NodeId[]) {
+    this.entryKey = entryKey;
+    this.rivals = rivals;
+    this.#row = row;
+    this.#epoch = row.epoch;
+  }
+
+  /** Such an attempt may only repeat the response of another. */
+  get isCancelled(): boolean {
+    return this.#epoch !== this.#row.epoch;
+  }
+
+  cancel(): void {
+    this.#epoch = -1;
+  }
+}
+
+export class Claims {
+  evictedCount = 0;
+  readonly #clock: Clock;
+  /** The oldest first. */
+  readonly #rows = new Map<string, Row>();
+  #sweptMs: number;
+  #awakeFromMs = -Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#sweptMs = clock.monoMs();
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  begin(entryKey: Uint8Array): Claim {
+    const nowMs = this.#clock.monoMs();
+    const row = this.#renew(entryKey, nowMs);
+    return new Claim(entryKey, row, claimantsOf(row, nowMs));
+  }
+
+  /** Notes the claim of another node, and cancels the local attempts. Returns the other claimants. */
+  hear(entryKey: Uint8Array, from: NodeId): readonly NodeId[] {
+    const nowMs = this.#clock.monoMs();
+    const row = this.#renew(entryKey, nowMs);
+    row.epoch++;
+    const others = claimantsOf(row, nowMs, from);
+    const known = row.claimants.find(({ node }) => node === from);
+    if (known === undefined) row.claimants.push({ node: from, untilMs: row.untilMs });
+    else known.untilMs = row.untilMs;
+    return others;
+  }
+
+  /** The entry takes the place of its row once it is durable. If the store rolls it back, the row stays. */
+  settle(entryKey: Uint8Array, durable: Promise<void> | undefined): void {
+    if (this.#rows.size === 0) return;
+    const name = hex(entryKey);
+    if (durable === undefined) this.#drop(name);
+    else if (this.#rows.has(name))
+      durable.then(
+        () => this.#drop(name),
+        // The write of the entry reports the failure.
+        () => undefined,
+      );
+  }
+
+  notePause(gapMs: number): void {
+    if (gapMs >= LONG_PAUSE_MS) this.#awakeFromMs = this.#clock.monoMs() + WAKING_MS;
+  }
+
+  /** Throws while a client's request may be an attempt so old that no node remembers its retry. */
+  expectAwake(): void {
+    if (this.#clock.monoMs() >= this.#awakeFromMs) return;
+    throw new HutchError(
+      "unavailable",
+      "Cannot take the write: this node was paused for so long that it may not recognise a retry",
+    );
+  }
+
+  #renew(entryKey: Uint8Array, nowMs: number): Row {
+    if (nowMs - this.#sweptMs >= SWEEP_EVERY_MS) this.#sweep(nowMs);
+    const name = hex(entryKey);
+    let row = this.#rows.get(name);
+    if (row === undefined) {
+      if (this.#rows.size >= CLAIMED_WRITES_MAX) this.#evict();
+      row = { claimants: [], untilMs: 0, epoch: 0 };
+      this.#rows.set(name, row);
+    }
+    row.untilMs = nowMs + IDEMPOTENCY_WINDOW_MS;
+    return row;
+  }
+
+  #sweep(nowMs: number): void {
+    this.#sweptMs = nowMs;
+    for (const [name, { untilMs }] of this.#rows) if (untilMs <= nowMs) this.#drop(name);
+  }
+
+  #evict(): void {
+    for (const name of this.#rows.keys().take(EVICTED_AT_ONCE)) this.#drop(name);
+    this.evictedCount += EVICTED_AT_ONCE;
+  }
+
+  /** No later claim could reach the attempts of the row, so they end with it. */
+  #drop(name: string): void {
+    const row = this.#rows.get(name);
+    if (row === undefined) return;
+    row.epoch++;
+    this.#rows.delete(name);
+  }
+}
+
+const NO_NODES: readonly NodeId[] = [];
+
+function claimantsOf({ claimants }: Row, nowMs: number, except?: NodeId): readonly NodeId[] {
+  if (claimants.length === 0) return NO_NODES;
+  return claimants
+    .filter(({ node, untilMs }) => node !== except && untilMs > nowMs)
+    .map(({ node }) => node);
+}

@@ -1,0 +1,116 @@
+/** Mistakes in the claims, by which the attempts of one write find each other. */
+import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
+
+const foundIn = (scenario: string) => bugsFoundBy(`claims: ${scenario}`, "cluster/");
+const CLAIMS = "local/replica/claims";
+const LOOKUP = "keys/replicated/attempt-lookup";
+const RECALL = "keys/replicated/recall-attempt";
+
+export const CLAIM_BUGS: readonly PlantedBug[] = [
+  foundIn("an increment counts once after a pause")(
+    "silent-claimant-ignored",
+    "A retry goes on without the node that has begun the first attempt.",
+    RECALL,
+    "if (silentClaimant !== undefined) throw",
+    "if (false) throw",
+  ),
+  foundIn("one replica that has the claim is enough")(
+    "own-claimants-ignored",
+    "A coordinator heeds only the claims that other replicas report.",
+    LOOKUP,
+    "this.#askClaimants(this.#claim.rivals);",
+    "",
+  ),
+  foundIn("one replica that has the claim is enough")(
+    "reported-claimants-ignored",
+    "A coordinator heeds only the claims that it has heard itself.",
+    LOOKUP,
+    "this.#askClaimants(reply.claimants)",
+    "void reply",
+  ),
+  foundIn("a conditional write is stored once after a kill")(
+    "down-claimant-ignored",
+    "A refused connection is taken for proof that nothing was applied.",
+    LOOKUP,
+    "!view.planned.has(node)",
+    "this.#set.isDown(node)",
+  ),
+  foundIn("a retry asks a claimant that stands aside")(
+    "aside-claimant-ignored",
+    "A retry skips the first coordinator because it stands aside.",
+    LOOKUP,
+    "node === id ||",
+    "node === id || this.spared.includes(node) ||",
+  ),
+  foundIn("a retry asks a claimant that stands aside")(
+    "claim-awaits-far-node",
+    "Every PATCH waits for a node that stands aside.",
+    LOOKUP,
+    'has(versions.of(node), "claims"));',
+    "false);",
+  ),
+  foundIn("a member that was removed holds up no retry")(
+    "removed-claimant-awaited",
+    "A retry waits for a member that was removed.",
+    LOOKUP,
+    " || !view.planned.has(node)",
+    "",
+  ),
+  foundIn("an attempt that its retry has overtaken gets no version")(
+    "claim-cancels-nothing",
+    "An attempt goes on after its node has told the retry that it has none.",
+    CLAIMS,
+    "row.epoch++;\n    const others",
+    "const others",
+  ),
+  foundIn("a second attempt at the same node does not revive the first")(
+    "second-attempt-revives-first",
+    "A node's new attempt undoes the cancellation of its earlier one.",
+    CLAIMS,
+    "return new Claim(",
+    "row.epoch = 0;\n    return new Claim(",
+  ),
+  foundIn("a dead coordinator holds up one key for ten minutes")(
+    "retries-keep-dead-claimant",
+    "Each retry extends the claims of all nodes.",
+    CLAIMS,
+    "const others = claimantsOf(row, nowMs, from);",
+    "for (const one of row.claimants) one.untilMs = row.untilMs;\n    const others = claimantsOf(row, nowMs, from);",
+  ),
+  foundIn("a request that has waited in a node for ten minutes is refused")(
+    "long-pause-forgotten",
+    "A request that has waited for ten minutes counts again.",
+    "keys/replicated/choose-coordinator",
+    "node.cluster.claims.expectAwake();",
+    "void node;",
+  ),
+  foundIn("a claim needs a majority in each active layout")(
+    "claim-in-read-layout-only",
+    "The replicas that take a key over know no claim of it.",
+    LOOKUP,
+    "claim === undefined ? [set.owners] : set.ownerSets",
+    "[set.owners]",
+  ),
+  foundIn("an older node is asked by a read, also while it stands aside")(
+    "older-node-spared",
+    "A retry skips an older node, which claims nothing.",
+    LOOKUP,
+    'has(versions.of(node), "claims"));',
+    "true);",
+  ),
+  foundIn("an older node is asked by a read, also while it stands aside")(
+    "claim-to-older-node",
+    "An older node gets a request that it does not know.",
+    LOOKUP,
+    " || isOlder",
+    "",
+  ),
+  foundIn("a stored write leaves no claim, and a refused one does")(
+    "claims-outlive-write",
+    "Stored writes fill the table, and evict the claims that matter.",
+    "local/node/take-state",
+    "this.#node.cluster.claims.settle(side.key, durable);",
+    "void side;",
+  ),
+];

@@ -1,0 +1,264 @@
+/** A coordinator falls silent at the worst moment, and the retry goes to another (docs/decisions/writes.md#claims). */
+import { deepStrictEqual as same, ok } from "node:assert";
+import { WAKING_MS } from "../../../src/cluster/local/replica/claims.ts";
+import { IDEMPOTENCY_WINDOW_MS } from "../../../src/cluster/local/replica/idempotency.ts";
+import { CAPABILITIES } from "../../../src/cluster/peers/capabilities.ts";
+import { failedReply } from "../../../src/cluster/peers/peer-failure.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
+import { announceRelease } from "../../support/announce-release.ts";
+import {
+  ScriptedCluster,
+  type ScriptedNode,
+  codeOf,
+  errorOf,
+  every,
+} from "../../support/scripted-cluster.ts";
+import { holdLease } from "../../support/scripted-health.ts";
+
+const ONCE = { idempotencyKey: "once" };
+const ONE_MORE = { increment: 1 };
+const CREATE = { ...ONCE, condition: { kind: "if-none-match", etags: "*" } } as const;
+const UNKNOWN = "write-indeterminate";
+const PAUSE_MS = 15_000;
+const MINUTE_MS = 60_000;
+const OLDER_VERSION = CAPABILITIES.claims.version - 1;
+
+const outcomeOf = (write: Promise<unknown>): Promise<string> =>
+  write.then(
+    () => "accepted",
+    ({ code }) => code,
+  );
+const increment = (node: ScriptedNode) => node.begin.patch("k", ONE_MORE, ONCE);
+const create = (node: ScriptedNode) => node.begin.put("k", "v", CREATE);
+const retry = (node: ScriptedNode): string => node.cluster.run(outcomeOf(increment(node)));
+const countAt = (node: ScriptedNode): string => node.values("k", { level: "ALL" }).join();
+
+/** The preference list of the key. Every node has taken a PATCH, and so has the format for it. */
+function formed(nodes = 3, properties = {}): ScriptedNode[] {
+  const cluster = new ScriptedCluster(nodes);
+  cluster.nodes[0].setBucket("demo", properties);
+  cluster.pass(1000);
+  for (const node of cluster.nodes) node.patch(`other-${node.name}`, ONE_MORE, { level: "ALL" });
+  return cluster.walk("k");
+}
+
+/** Each strikes a node, and returns what brings it back. */
+const FAULTS: Record<string, (node: ScriptedNode) => () => void> = {
+  pause({ cluster, index }) {
+    cluster.sim.machines[index].pause(PAUSE_MS);
+    return () => cluster.pass(PAUSE_MS);
+  },
+  cut: ({ cluster, index }) => cluster.sim.cutOff([index]),
+  kill(node) {
+    // Its log has the write by then.
+    node.cluster.sim.after(10, () => node.cluster.sim.crash(node.index));
+    return () => node.cluster.up(node);
+  },
+};
+
+/** The fault strikes when `node` has applied the write and begins to replicate it. Returns when it is marked down. */
+function strikeAsItSends(node: ScriptedNode, fault: string, write = increment): () => void {
+  const { cluster } = node;
+  const { intercept } = cluster;
+  let bringBack: (() => void) | undefined;
+  cluster.intercept = (sent) => {
+    if (sent.from !== node || sent.request.side === undefined) return intercept?.(sent);
+    bringBack ??= FAULTS[fault](node);
+    return "lost";
+  };
+  void outcomeOf(write(node));
+  const others = cluster.nodes.filter((other) => other !== node);
+  cluster.until("it is down", () => others.every(({ local }) => !local.view.isUp(node.id)));
+  ok(bringBack !== undefined, "the write was not applied");
+  return () => {
+    cluster.intercept = intercept;
+    bringBack();
+    cluster.serving(node);
+  };
+}
+
+function silentCoordinator(fault: string, write: typeof increment, [a, b, c] = formed()): void {
+  const { cluster } = a;
+  const bringBack = strikeAsItSends(a, fault, write);
+  for (const node of [b, c]) {
+    const error = errorOf(() => cluster.run(write(node)));
+    same([error?.code, error?.message.includes(`node "${a.name}"`)], [UNKNOWN, true]);
+  }
+  b.patch("beside", ONE_MORE, ONCE);
+  bringBack();
+  ok(cluster.run(write(b)).isReplay);
+  same(countAt(c), write === increment ? "1" : "v");
+}
+
+/** The bucket is on its way from three replicas to four, and the handover cannot end. */
+function changing(properties = {}): ScriptedNode[] {
+  const nodes = formed(4, properties);
+  const { cluster } = nodes[0];
+  cluster.intercept = ({ request }) =>
+    ["repair", "ship"].includes(request.kind) ? "lost" : undefined;
+  void cluster.sim.send(0, "/v1/buckets/demo", { method: "PATCH", body: `{"n":4}` });
+  cluster.until("the change begins", () => nodes.every(({ local }) => local.view.isChanging));
+  return nodes;
+}
+
+/** The first replica still waits for the third, when the second one takes the retry. No merge reaches the first. */
+function overtaken(meanwhile: (first: ScriptedNode) => void): void {
+  const [a, b, c] = formed();
+  const { cluster } = a;
+  cluster.intercept = ({ from, to, request }) =>
+    (from === a && to === c) || (to === a && request.kind === "merge") ? "lost" : undefined;
+  const first = outcomeOf(increment(a));
+  cluster.pass(20);
+  holdLease(b, a, "slow");
+  same(retry(b), "accepted");
+  meanwhile(a);
+  same(cluster.run(first), UNKNOWN);
+  cluster.intercept = undefined;
+  same(countAt(c), "1");
+}
+
+const AIMED = Object.keys(FAULTS).flatMap((fault) => [
+  [`an increment counts once after a ${fault}`, () => silentCoordinator(fault, increment)],
+  [`a conditional write is stored once after a ${fault}`, () => silentCoordinator(fault, create)],
+]);
+
+export const CLAIM_SCENES: Record<string, () => void> = {
+  ...Object.fromEntries(AIMED),
+  "one replica that has the claim is enough"() {
+    for (const missing of [1, 2]) {
+      const nodes = formed();
+      nodes[0].cluster.intercept = ({ from, to, request }) =>
+        from === nodes[0] && to === nodes[missing] && request.kind === "claim" ? "full" : undefined;
+      silentCoordinator("cut", increment, nodes);
+    }
+  },
+  "a retry asks a claimant that stands aside"() {
+    const [a, b] = formed();
+    const { cluster } = a;
+    cluster.intercept = ({ request }) => (request.side === undefined ? undefined : "full");
+    same(cluster.run(outcomeOf(create(a))), UNKNOWN);
+    cluster.intercept = undefined;
+    holdLease(b, a, "far");
+    ok(cluster.run(create(b)).isReplay);
+    cluster.sent.length = 0;
+    b.patch("beside", ONE_MORE, ONCE);
+    same(cluster.countSent("claim", a), 0);
+  },
+  "an attempt that its retry has overtaken gets no version": () => overtaken(() => undefined),
+  "a second attempt at the same node does not revive the first": () =>
+    overtaken((a) => {
+      const { cluster } = a;
+      const { intercept } = cluster;
+      cluster.intercept = (sent) => (sent.request.kind === "claim" ? "lost" : intercept(sent));
+      void outcomeOf(increment(a));
+    }),
+  "two attempts that cancel each other both fail, and the next one succeeds"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    holdLease(b, a, "slow");
+    holdLease(b, c, "slow");
+    cluster.intercept = ({ to, request }) =>
+      request.kind === "claim" ? (to === c ? 40 : 10) : undefined;
+    const both = Promise.all([a, b].map((node) => outcomeOf(increment(node))));
+    same(cluster.run(both), [UNKNOWN, UNKNOWN]);
+    same([retry(b), retry(a), countAt(c)], ["accepted", "accepted", "1"]);
+  },
+  "a dead coordinator holds up one key for ten minutes"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    const startMs = cluster.nowMs;
+    strikeAsItSends(a, "kill", create);
+    const outcome = (): string => cluster.run(outcomeOf(create(c)));
+    b.delete("k", { idempotencyKey: "another", condition: CREATE.condition });
+    cluster.pass(startMs + IDEMPOTENCY_WINDOW_MS - MINUTE_MS / 2 - cluster.nowMs);
+    same(outcome(), UNKNOWN);
+    cluster.pass(MINUTE_MS);
+    same(outcome(), "accepted");
+  },
+  "a request that has waited in a node for ten minutes is refused"() {
+    const [a, b, c] = formed();
+    const { cluster } = a;
+    const { sim } = cluster;
+    const headers = { "Idempotency-Key": ONCE.idempotencyKey };
+    const init = { method: "PATCH", body: JSON.stringify(ONE_MORE), headers };
+    const pauseMs = IDEMPOTENCY_WINDOW_MS + MINUTE_MS / 2;
+    sim.machines[a.index].pause(pauseMs);
+    // The node reads it a moment after it has woken up.
+    const request = new Request("http://localhost/v1/kv/demo/k", init);
+    const late = sim.ask(a.index, request, async ({ status }) => status, pauseMs + WAKING_MS / 2);
+    cluster.until("it is down", () => !b.local.view.isUp(a.id));
+    same(retry(b), "accepted");
+    same(cluster.run(late, 2 * pauseMs), 503);
+    cluster.pass(WAKING_MS);
+    a.patch("beside", ONE_MORE, ONCE);
+    same(countAt(c), "1");
+  },
+  "a member that was removed holds up no retry"() {
+    const [a, b] = formed(4);
+    const { cluster } = a;
+    strikeAsItSends(a, "kill");
+    same(retry(b), UNKNOWN);
+    cluster.sim.goes(a.index);
+    ok(cluster.run(new SimOperator(cluster.sim).remove(a.index)));
+    cluster.until("the change ends", () => cluster.sim.isOneLayout());
+    same([retry(b), countAt(b)], ["accepted", "1"]);
+  },
+  "an increment counts once after a cut during a layout change": () =>
+    silentCoordinator("cut", increment, changing()),
+  "a claim needs a majority in each active layout"() {
+    const [a, b, c, d] = changing({ strict: true });
+    const { cluster } = a;
+    const { intercept, minted } = cluster;
+    const loseAt = (...nodes: ScriptedNode[]): void => {
+      cluster.intercept = (sent) =>
+        sent.request.kind === "claim" && nodes.includes(sent.to) ? "full" : intercept(sent);
+    };
+    for (const node of [b, c]) holdLease(a, node, "slow");
+    loseAt(a, c, d);
+    same([retry(a), cluster.minted], ["unavailable", minted]);
+    loseAt(c);
+    a.patch("k", ONE_MORE, { idempotencyKey: "next" });
+    same(cluster.minted, minted + 1);
+  },
+  "an older node is asked by a read, also while it stands aside"() {
+    const [a, , older] = formed();
+    const { cluster } = a;
+    announceRelease(cluster.sim, older.index, OLDER_VERSION);
+    older.mintAlone("k", "v", CREATE);
+    holdLease(a, older, "far");
+    ok(cluster.run(create(a)).isReplay);
+    same(cluster.countSent("claim", older), 0);
+  },
+  "a node of an unknown version that refuses a claim is asked by a read"() {
+    const [a, , older] = formed();
+    const { cluster } = a;
+    older.mintAlone("k", "v", CREATE);
+    cluster.tamper = (reply, { to, request }) =>
+      to === older && request.kind === "claim" ? failedReply("not-implemented", "Upgrade") : reply;
+    ok(cluster.run(create(a)).isReplay);
+  },
+  "a stored write leaves no claim, and a refused one does"() {
+    const nodes = formed(4);
+    const [a, , c] = nodes;
+    const { cluster } = a;
+    const sizes = (): number[] => {
+      cluster.pass(200);
+      return nodes.filter((node) => node.isRunning).map(({ local }) => local.cluster.claims.size);
+    };
+    // The claim reaches the third replica after the write.
+    cluster.intercept = every("claim", cluster.sim.config.replicaTimeoutMs + 100, c);
+    cluster.run(create(a));
+    cluster.intercept = undefined;
+    same(sizes(), [0, 0, 0, 0]);
+    cluster.down(c);
+    a.put("k", "w", { idempotencyKey: "hinted", condition: { kind: "if-match", etags: "*" } });
+    same(sizes(), [0, 0, 0]);
+    const refused = codeOf(() => a.put("k", "v", { ...CREATE, idempotencyKey: "refused" }));
+    same([refused, sizes()], ["precondition-failed", [1, 1, 1]]);
+  },
+};
+
+export const NAMED_SCENES: Scenes = {
+  claims: scenariosOf(Object.entries(CLAIM_SCENES)),
+};
