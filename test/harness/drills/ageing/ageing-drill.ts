@@ -5,8 +5,9 @@
  *                rest: the disk space has to return (`rest.ts`), and then the new values are read
  *   at the end   every key is read
  *
- * A violation is a refused or failed write, a lost or resurrected value, or disk space that stays in use. The drill goes on after
- * one. It throws if an operation of the calendar fails, or requests are slow or repeated too often (`requests.ts`).
+ * A violation is a refused or failed write, a lost or resurrected value, disk space that stays in use, or a large step
+ * of compaction. The drill goes on after one.
+ * It throws if an operation of the calendar fails, or requests are slow or repeated too often (`requests.ts`).
  */
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
@@ -54,6 +55,9 @@ const TENANTS_AT_ONCE = 4;
 const TENANT_VALUE_BYTES = [100, 100, 1000, 1000, 3500, 20_000];
 const TTL_SECONDS = 1;
 const PHOTO_BYTES = 50_000;
+/** 32 SSTables of the target level, and a level 0 of 16 MiB. */
+const STEP_BYTES_MAX = 48 * TABLE_BYTES;
+const STEP_POLL_MS = 200;
 
 /** A bucket that is filled and dropped. */
 interface Doomed {
@@ -62,8 +66,16 @@ interface Doomed {
   readonly valueBytes: number;
 }
 
+/** From `/v1/admin/storage`. */
+interface StoreCounts {
+  readonly levels: readonly { readonly bytes: number }[];
+  readonly compactions: number;
+  readonly compactionBytesRead: number;
+}
+
 const EVENTS: Doomed = { name: "events", keyCount: 4000, valueBytes: 1000 };
 const PAGES: Doomed = { name: "pages", keyCount: 1200, valueBytes: 3500 };
+const ARCHIVE: Doomed = { name: "archive", keyCount: 8000, valueBytes: 10_000 };
 
 export class AgeingDrill {
   readonly #options: AgeingOptions;
@@ -79,6 +91,9 @@ export class AgeingDrill {
   #month = 0;
   /** Unix ms after which no value with a TTL is left. */
   #expiredAtMs = 0;
+  /** The node snapshot that each node has. */
+  #snapshot: string | undefined;
+  #snapshotCount = 0;
 
   readonly #events: Readonly<Record<AgeingEvent, () => Promise<void>>> = {
     "store 50 KB values": () => this.#application.writeAll(this.#writes("scans", 250, PHOTO_BYTES)),
@@ -86,6 +101,8 @@ export class AgeingDrill {
     "drop 1 KB values": () => this.#fillAndDrop([EVENTS]),
     "drop 3.5 KB values": () => this.#fillAndDrop([PAGES]),
     "drop 1 KB and 3.5 KB values": () => this.#fillAndDrop([EVENTS, PAGES]),
+    "drop beside rotating snapshots": () => this.#dropBesideSnapshots(),
+    "thin out a large store": () => this.#thinOut(),
     "grow to five": () => this.#grow(),
     "shrink to three": () => this.#shrink(),
     "raise n": () => this.#raiseN(),
@@ -166,6 +183,7 @@ export class AgeingDrill {
   async #rest({ compacts }: Month): Promise<void> {
     await this.#settle();
     await this.#expectReclaimed(AT_REST, this.#options.restMs);
+    if (this.#snapshot !== undefined) await this.#endSnapshots();
     if (compacts === true) {
       await Promise.all(this.#cluster.names.map((name) => this.#run(name, "maintain", "compact")));
       await this.#expectReclaimed(COMPACTED, REMOVAL_MS);
@@ -237,6 +255,67 @@ export class AgeingDrill {
       await this.#application.writeAll(this.#writes(bucketOf(name), keyCount, valueBytes));
     await this.#onEachNode("compact");
     await Promise.all(buckets.map(({ name }) => this.#application.drop(bucketOf(name))));
+  }
+
+  /** The last snapshot has all the dead values, and stays for the month's rest. */
+  async #dropBesideSnapshots(): Promise<void> {
+    await this.#rotateSnapshots();
+    await this.#fillAndDrop([EVENTS, PAGES]);
+    await this.#rotateSnapshots();
+  }
+
+  async #rotateSnapshots(): Promise<void> {
+    const before = this.#snapshot;
+    this.#snapshot = `rotation-${++this.#snapshotCount}`;
+    await this.#run("n1", "snapshot", "take", this.#snapshot);
+    if (before !== undefined) await this.#run("n1", "snapshot", "rm", before, "--yes");
+  }
+
+  async #endSnapshots(): Promise<void> {
+    await this.#run("n1", "snapshot", "rm", this.#snapshot!, "--yes");
+    this.#snapshot = undefined;
+  }
+
+  /**
+   * A compacted store loses a fifth of its keys, and reclaims them under load. A store of this size is merged before
+   * level 0 is full, so the size of the steps is checked too.
+   */
+  async #thinOut(): Promise<void> {
+    const { name, keyCount, valueBytes } = ARCHIVE;
+    const bucket = `${name}-${this.#month}`;
+    const writes = this.#writes(name, keyCount, valueBytes);
+    await this.#application.writeAll(
+      writes.map((write, index) => (index % 5 === 0 ? { ...write, bucket } : write)),
+    );
+    await this.#onEachNode("compact");
+    const freedBytesMin = (writes.length * valueBytes) / 10;
+    await Promise.all([
+      ...this.#cluster.names.map((node) => this.#expectSmallSteps(node, freedBytesMin)),
+      this.#application.drop(bucket),
+    ]);
+  }
+
+  /** Watches the compactions of a node until its last level has shrunk by `freedBytes`. */
+  async #expectSmallSteps(name: string, freedBytes: number): Promise<void> {
+    const read = (): Promise<StoreCounts> => this.#cluster.json(name, "/v1/admin/storage");
+    const first = await read();
+    let [last, stepBytes] = [first, 0];
+    const hasShrunk = async (): Promise<boolean> => {
+      const now = await read();
+      const stepCount = Math.max(1, now.compactions - last.compactions);
+      stepBytes = Math.max(
+        stepBytes,
+        (now.compactionBytesRead - last.compactionBytesRead) / stepCount,
+      );
+      last = now;
+      return now.levels.at(-1)!.bytes < first.levels.at(-1)!.bytes - freedBytes;
+    };
+    await until(`${name} reclaims under load`, hasShrunk, Boolean, SETTLE_MS, STEP_POLL_MS);
+    this.#note(`${name} has merged in steps of up to ${mib(stepBytes)} MiB`);
+    if (stepBytes > STEP_BYTES_MAX)
+      this.#violations.push(
+        `month ${this.#month}: ${name} has merged ${mib(stepBytes)} MiB in one step`,
+      );
   }
 
   async #grow(): Promise<void> {

@@ -6,6 +6,8 @@ export type AgeingEvent =
   | "drop 1 KB values"
   | "drop 3.5 KB values"
   | "drop 1 KB and 3.5 KB values"
+  | "drop beside rotating snapshots"
+  | "thin out a large store"
   | "grow to five"
   | "shrink to three"
   | "raise n"
@@ -22,7 +24,7 @@ export interface AgeingPlan {
   readonly months: readonly Month[];
   /** The least duration of a month's load. */
   readonly loadMs: number;
-  /** Multiplies the numbers of keys. At 1, a node holds up to about 25 MiB. */
+  /** Multiplies the numbers of keys. At 1, a node holds up to about 25 MiB, and 80 MiB more in a large store. */
   readonly scale: number;
   /** They stay until the next month. */
   readonly tenantsPerMonth: number;
@@ -36,14 +38,14 @@ export const YEAR: AgeingPlan = {
     { events: ["drop 1 KB values"] },
     { events: ["drop 3.5 KB values"] },
     { events: ["drop 50 KB values"] },
-    { events: ["scrub"] },
+    { events: ["drop beside rotating snapshots", "scrub"] },
     { events: ["grow to five"], compacts: true },
     { events: ["raise n"] },
     { events: ["drop 50 KB values", "scrub"] },
     { events: ["shrink to three"] },
     { events: ["flip a bit"] },
     { events: ["drop 1 KB and 3.5 KB values"] },
-    { events: ["scrub"] },
+    { events: ["scrub", "thin out a large store"] },
     { events: [], compacts: true },
   ],
   loadMs: 15_000,
