@@ -1,5 +1,6 @@
 /** SIGTERM and a new start of the replica that runs the commands of two busy keys. */
 import { expect, test } from "bun:test";
+import { untilAllUp } from "../../harness/cluster-eyes.ts";
 import { withCluster } from "../../harness/node-process.ts";
 import { until } from "../../harness/until.ts";
 
@@ -20,6 +21,8 @@ async function keysOfFirstNode(url: string): Promise<string[]> {
 
 test("an orderly restart loses no acknowledged member of a set", () =>
   withCluster(3, async (cluster) => {
+    // The nodes of a new cluster do not wait for each other, so at first they differ on who serves.
+    await untilAllUp(cluster);
     const keys = await keysOfFirstNode(cluster.url(1));
     const run = (node: number, ...words: string[]) =>
       fetch(`${cluster.url(node)}/redis/app`, { method: "POST", body: JSON.stringify(words) });
