@@ -30,11 +30,13 @@ export const LATENCY_ROWS: readonly LatencyRow[] = [
 
 export class Latencies {
   readonly #driver: Driver;
+  readonly #executable: string;
   /** hutch has no leader, so one run serves both rows. */
   #ofHutch: Measured | undefined;
 
-  constructor(driver: Driver) {
+  constructor(driver: Driver, executable: string) {
     this.#driver = driver;
+    this.#executable = executable;
   }
 
   async measure({ name, what, etcd }: LatencyRow): Promise<RowResult> {
@@ -49,6 +51,7 @@ export class Latencies {
       fault: "loss5",
       isEtcdSecure: true,
       checkouts: [],
+      executable: this.#executable,
       kinds: ["get", "put"],
       nodeCount: 3,
       roundTripMs: 2,

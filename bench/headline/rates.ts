@@ -18,7 +18,7 @@ const LEAD_SECONDS = 0.2;
 /** Not counting refusals, which are the right response of a saturated store. The README states both. */
 const FAILED_SHARE_MAX = 0.01;
 const REFUSAL = /overloaded|\b503\b|gRPC status 8\b/;
-export const WRONG_RESPONSE = /wrong|not found|404|partial/;
+const WRONG_RESPONSE = /wrong|not found|404|partial/;
 
 type Slice = (seconds: number) => Promise<Tally>;
 /** Writes the row's data. */
@@ -108,6 +108,14 @@ export async function measureRate(
 
 /** Throws if the rounds give no honest rate. */
 export function ratesOf(system: string, tallies: readonly Tally[]): Measured {
+  const counts = callsOf(system, tallies);
+  if (tallies.some(({ succeeded }) => succeeded === 0))
+    throw new Error(`${system} completed no call in a round`);
+  return { figures: tallies.map(({ rate }) => Number(rate.toFixed(1))), ...counts };
+}
+
+/** Throws for one wrong response, or for many errors. */
+export function callsOf(system: string, tallies: readonly Tally[]): Omit<Measured, "figures"> {
   const failed = tallies.reduce((sum, tally) => sum + tally.failed, 0);
   const calls = tallies.reduce((sum, tally) => sum + tally.succeeded, failed);
   const errors = tallies
@@ -116,7 +124,5 @@ export function ratesOf(system: string, tallies: readonly Tally[]): Measured {
   const errorCount = errors.reduce((sum, [, count]) => sum + count, 0);
   if (errors.some(([name]) => WRONG_RESPONSE.test(name)) || errorCount > FAILED_SHARE_MAX * calls)
     throw new Error(`${system} failed ${failed} of ${calls} calls: ${JSON.stringify(errors)}`);
-  if (tallies.some(({ succeeded }) => succeeded === 0))
-    throw new Error(`${system} completed no call in a round`);
-  return { figures: tallies.map(({ rate }) => Number(rate.toFixed(1))), calls, failed };
+  return { calls, failed };
 }

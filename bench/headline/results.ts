@@ -1,4 +1,4 @@
-/** The file of results, and the README's table of them. */
+/** The files of results, and the README's table of them. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { inMs, median, perSecond } from "../support/figures.ts";
@@ -6,6 +6,8 @@ import { inMs, median, perSecond } from "../support/figures.ts";
 export const RESULTS_FILE = join(import.meta.dir, "results.json");
 /** `bench builds` writes it. */
 export const ONE_NODE_FILE = join(import.meta.dir, "one-node.json");
+/** The aim for one node, in requests a second. */
+const ONE_NODE_AIM = 6000;
 const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
 
 export interface Measured {
@@ -18,6 +20,8 @@ export interface Measured {
 export interface RowResult {
   readonly name: string;
   readonly what: string;
+  /** Results of one name are parts of one run, and share a line of the table. */
+  readonly part?: string;
   readonly unit: "a second" | "ms";
   readonly hutch: Measured;
   readonly etcd: Measured;
@@ -48,49 +52,79 @@ export interface OneNodeResult extends Origin {
 }
 
 export const readResults = (): Results => JSON.parse(readFileSync(RESULTS_FILE, "utf8"));
+export const readOneNode = (): OneNodeResult => JSON.parse(readFileSync(ONE_NODE_FILE, "utf8"));
 
 /** How many times as fast as etcd hutch is, given a figure of each. */
 export function speedupOf({ unit }: RowResult, hutch: number, etcd: number): number {
   return unit === "ms" ? etcd / hutch : hutch / etcd;
 }
 
-export function lineOf({ what, unit, hutch, etcd }: RowResult): string {
-  const cellOf = ({ figures }: Measured): string => {
-    const figure = median(figures);
-    if (unit === "ms") return `${inMs(figure)} ms`;
-    return figure === 0 ? "no rate held" : `${perSecond(figure)}/s`;
-  };
-  return `| ${what} | ${cellOf(hutch)} | ${cellOf(etcd)} |`;
+export function labelOf(parts: readonly RowResult[]): string {
+  const { what, part } = parts[0]!;
+  return part === undefined ? what : `${what}, ${parts.map((each) => each.part).join(" and ")}`;
 }
 
+export function lineOf(parts: readonly RowResult[]): string {
+  const cellOf = (system: "hutch" | "etcd"): string => {
+    const figures = parts.map((part) => median(part[system].figures));
+    if (parts[0]!.unit === "ms") return `${figures.map(inMs).join(" and ")} ms`;
+    return `${figures.map(perSecond).join(" and ")}/s`;
+  };
+  return `| ${labelOf(parts)} | ${cellOf("hutch")} | ${cellOf("etcd")} |`;
+}
+
+const linesOf = ({ rows }: Results): RowResult[][] => [
+  ...Map.groupBy(rows, ({ name }) => name).values(),
+];
+
+const commitOf = ({ commit, isModified }: Origin): string =>
+  `\`${commit}\`${isModified ? " with uncommitted changes" : ""}`;
+
 function captionOf(results: Results): string {
-  const { commit, isModified, isSmokeRun, cores, processor, stolenPercent, rows } = results;
-  const failures = rows.flatMap((row) =>
+  const { isSmokeRun, cores, processor, stolenPercent } = results;
+  const failures = linesOf(results).flatMap(([row]) =>
     (["hutch", "etcd"] as const)
-      .filter((system) => row[system].failed > 0)
+      .filter((system) => row![system].failed > 0)
       .map(
         (system) =>
-          `In "${row.what}", ${system} failed ${row[system].failed} of ${row[system].calls} calls.`,
+          `In "${row!.what}", ${system} failed ${row![system].failed} of ${row![system].calls} calls.`,
       ),
   );
   return [
     ...(isSmokeRun ? ["**These figures are from a smoke run, and say nothing about speed.**"] : []),
-    `[\`bun run bench headline\`](bench/README.md#the-headline) ran at \`${commit}\`${isModified ? " with uncommitted changes" : ""}.`,
+    `[\`bun run bench headline\`](bench/README.md#the-headline) ran the default build at ${commitOf(results)}.`,
     `All nodes and clients shared ${cores} cores (${processor}), with ${stolenPercent} % steal time.`,
-    "For the rates, each node holds a million values of 1 KB of JSON, which fit into the page cache.",
-    "The first row holds its p99 for a minute that includes a flush.",
-    "The rows on packet loss have small stores. They begin ten seconds after the loss does, and leave out the clients of the lossy node.",
+    "Each node holds a million values of 1 KB of JSON, which fit into the page cache.",
+    "The p99 at 500 requests a second covers a minute with a flush, and five reads for each write.",
+    "The rows on packet loss have small stores instead.",
+    "They begin ten seconds after the loss does, and leave out the clients of the lossy node.",
     ...failures,
   ].join(" ");
 }
 
+function oneNodeText(result: OneNodeResult): string {
+  const rate =
+    result.rate === 0
+      ? "at none of the rates tried"
+      : `up to ${perSecond(result.rate)} requests a second`;
+  return [
+    ...(result.isSmokeRun
+      ? ["**This figure is from a smoke run, and says nothing about speed.**"]
+      : []),
+    `One node alone, with 1 GB on disk and no TLS, holds a p99 of 10 ms for a minute ${rate},`,
+    `with five reads for each write. The aim is ${perSecond(ONE_NODE_AIM)} a second.`,
+    `[\`bun run bench builds\`](bench/README.md#the-two-builds) ran the default build at ${commitOf(result)}.`,
+  ].join(" ");
+}
+
 /** Replaces the text between the README's two markers. */
-export function withHeadline(readme: string, results: Results): string {
+export function withHeadline(readme: string, results: Results, oneNode: OneNodeResult): string {
   if (!SECTION.test(readme)) throw new Error("Cannot find the headline's markers in README.md");
   const table = [
     `| measurement | hutch | etcd ${results.etcd} |`,
     "|---|--:|--:|",
-    ...results.rows.map(lineOf),
+    ...linesOf(results).map(lineOf),
   ];
-  return readme.replace(SECTION, () => `\n${table.join("\n")}\n\n${captionOf(results)}\n\n`);
+  const paragraphs = [table.join("\n"), captionOf(results), oneNodeText(oneNode)];
+  return readme.replace(SECTION, () => `\n${paragraphs.join("\n\n")}\n\n`);
 }

@@ -9,15 +9,10 @@ import { untilIdle } from "../shapes/gauges.ts";
 import { CallLoad, type StoreLoad } from "../support/call-load.ts";
 import type { Endpoint } from "../support/caller.ts";
 import { temporaryDirectory } from "../support/cleanup.ts";
-import {
-  CHECKOUT,
-  ETCD_QUOTA_BYTES,
-  Processes,
-  asksAt,
-  complaintAboutAcks,
-} from "../support/clusters.ts";
+import { ETCD_QUOTA_BYTES, Processes, asksAt, complaintAboutAcks } from "../support/clusters.ts";
 import { etcdTlsFlags, initMachines, tokenIn, trustIn } from "../support/credentials.ts";
 import { etcdClient, requireToken } from "../support/etcd-client.ts";
+import { asHutch } from "../support/executables.ts";
 import type { RunningLoad } from "../support/run-load.ts";
 
 /** Each machine needs an address of its own, but all certificates are also valid for `HOST`. */
@@ -43,8 +38,12 @@ export class SecureCluster extends Contestant {
   readonly #started: Started;
 
   /** @param scale multiplies the keys of large data sets */
-  static async start(name: "hutch" | "etcd", scale: number): Promise<SecureCluster> {
-    return new SecureCluster(name, await (name === "hutch" ? startHutch() : startEtcd()), scale);
+  static async ofHutch(executable: string, scale: number): Promise<SecureCluster> {
+    return new SecureCluster("hutch", await startHutch(executable), scale);
+  }
+
+  static async ofEtcd(scale: number): Promise<SecureCluster> {
+    return new SecureCluster("etcd", await startEtcd(), scale);
   }
 
   private constructor(name: string, started: Started, scale: number) {
@@ -121,11 +120,11 @@ async function newMachines() {
   return { directory, targets, machines };
 }
 
-async function startHutch(): Promise<Started> {
+async function startHutch(executable: string): Promise<Started> {
   const { directory, targets, machines } = await newMachines();
   const seeds = machines.map(({ peer }) => peer).join();
   const commands = machines.map(({ own, client, peer }) => [
-    ...[process.execPath, join(CHECKOUT, "src", "cli", "main.ts"), "serve"],
+    ...[...asHutch(executable), "serve"],
     ...["--config", join(own, "hutch.toml"), "--data-dir", join(own, "data")],
     ...["--listen", client, "--peer", peer, "--advertise", peer, "--seeds", seeds],
   ]);

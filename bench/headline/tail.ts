@@ -1,63 +1,65 @@
 /**
- * The headline's highest rate of the reference workload with a p99 below 10 ms, over a minute that includes a flush.
+ * The headline's p99 of reads and of writes under the reference workload, over a minute that includes a flush.
  *
- * At such a rate a memtable takes many minutes to fill. So both systems first get the same overwrites, which fill most
+ * At this rate a memtable takes many minutes to fill. So both systems first get the same overwrites, which fill half
  * of an empty memtable, and one node of hutch is told to flush early in the minute. Replicas do not flush together.
  */
+import type { Tally } from "../../src/load/tally.ts";
 import type { Driver } from "../support/driver.ts";
-import { highestRate } from "../support/highest-rate.ts";
 import { runLoad } from "../support/run-load.ts";
-import { WRONG_RESPONSE } from "./rates.ts";
+import { callsOf } from "./rates.ts";
 import type { Measured, RowResult } from "./results.ts";
 import type { SecureCluster } from "./secure-clusters.ts";
 import { STORED, loadsOn } from "./stored-data.ts";
 
-export const TAIL_ROW = {
-  name: "reference",
-  what: "five reads for each write, p99 below 10 ms",
-} as const;
+const RATE = 500;
+export const TAIL_ROW = { name: "tail", what: `p99 at ${RATE} requests a second` } as const;
 
 /** Half of a memtable. It is flushed by itself from three quarters on. */
 const OVERWRITTEN_KEYS = 30_000;
 const FLUSH_AT_SHARE = 1 / 12;
-/** Before each attempt, for its new connections. */
+/** For the new connections. */
 const LEAD_SECONDS = 2;
 
 export async function measureTail(
   driver: Driver,
   hutch: SecureCluster,
   etcd: SecureCluster,
-): Promise<RowResult> {
-  return {
+): Promise<RowResult[]> {
+  const ofHutch = await minuteOf(driver, hutch, etcd);
+  const ofEtcd = await minuteOf(driver, etcd, hutch);
+  return (["read", "write"] as const).map((kind) => ({
     ...TAIL_ROW,
-    unit: "a second",
-    hutch: await search(driver, hutch, etcd),
-    etcd: await search(driver, etcd, hutch),
-  };
+    part: `${kind}s`,
+    unit: "ms",
+    hutch: p99Of("hutch", ofHutch, kind),
+    etcd: p99Of("etcd", ofEtcd, kind),
+  }));
 }
 
-/** The figure is 0 if no rate holds. */
-async function search(
+async function minuteOf(
   driver: Driver,
   cluster: SecureCluster,
   other: SecureCluster,
-): Promise<Measured> {
+): Promise<Tally> {
   const loadAt = loadsOn(cluster, "reference");
   const seconds = driver.number("hold");
   await other.untilQuiet();
-  const { warmupSeconds } = driver;
-  const closed = await runLoad(loadAt(), { seconds: driver.seconds, warmupSeconds });
-  const held = await highestRate(cluster.name, closed.rate, seconds, async (rate, isDecided) => {
-    await cluster.flush();
-    await cluster.overwrite(STORED, Math.ceil(OVERWRITTEN_KEYS * cluster.setup.scale));
-    await cluster.untilQuiet();
-    const [tally] = await Promise.all([
-      runLoad(loadAt(rate), { seconds, warmupSeconds: LEAD_SECONDS, isDecided }),
-      Bun.sleep(1000 * (LEAD_SECONDS + FLUSH_AT_SHARE * seconds)).then(() => cluster.flush([0])),
-    ]);
-    if (tally.problems.keys().some((name) => WRONG_RESPONSE.test(name)))
-      throw new Error(`${cluster.name} gave wrong responses${tally.problemText()}`);
-    return tally;
-  });
-  return { figures: [Math.round(held?.rate ?? 0)], calls: held?.succeeded ?? 0, failed: 0 };
+  await runLoad(loadAt(), { seconds: driver.warmupSeconds, warmupSeconds: 0 });
+  await cluster.flush();
+  await cluster.overwrite(STORED, Math.ceil(OVERWRITTEN_KEYS * cluster.setup.scale));
+  await cluster.untilQuiet();
+  const [tally] = await Promise.all([
+    runLoad(loadAt(RATE), { seconds, warmupSeconds: LEAD_SECONDS }),
+    Bun.sleep(1000 * (LEAD_SECONDS + FLUSH_AT_SHARE * seconds)).then(() => cluster.flush([0])),
+  ]);
+  return tally;
+}
+
+/** The calls are those of both kinds, because a failure is not counted by its kind. */
+export function p99Of(system: string, tally: Tally, kind: "read" | "write"): Measured {
+  const latencies = tally.latencies[kind];
+  if (latencies.count === 0)
+    throw new Error(`${system} completed no ${kind}${tally.problemText()}`);
+  return { figures: [Number(latencies.quantileMs(0.99).toFixed(2))], ...callsOf(system, [tally]) };
 }

@@ -26,6 +26,8 @@ export interface Plan {
   readonly store: "hutch" | "etcd" | "etcd-follower";
   /** The checkout of each node by its index. A node without one runs this checkout. */
   readonly checkouts: readonly string[];
+  /** Every node runs it instead of a checkout. */
+  readonly executable?: string;
   readonly fault: string;
   readonly kinds: readonly KindName[];
   readonly nodeCount: number;

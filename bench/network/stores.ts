@@ -14,6 +14,7 @@ import { CHECKOUT, asks, asksAt, etcdLeaderOf } from "../support/clusters.ts";
 import type { Endpoint } from "../support/caller.ts";
 import { TLS_FILES, etcdTlsFlags, tokenIn, trustIn } from "../support/credentials.ts";
 import { type EtcdClient, etcdClient, requireToken } from "../support/etcd-client.ts";
+import { asHutch } from "../support/executables.ts";
 import { BUCKETS, PlainBucket, hutchKind } from "./hutch-kinds.ts";
 import { type Kind, type Read, type Write, deletes, reads, writes } from "./ledgers.ts";
 import { CallFailure } from "./open-loop.ts";
@@ -136,9 +137,11 @@ export class HutchStore extends Store {
 
   #startNode(host: number): void {
     const checkout = this.plan.checkouts[host - 1] ?? CHECKOUT;
+    const { executable } = this.plan;
+    const source = [process.execPath, join(checkout, "src", "cli", "main.ts")];
     const [own, bound] = [join(this.directory, `n${host}`), boundAddressOf(host)];
     this.spawn(host, [
-      ...[process.execPath, join(checkout, "src", "cli", "main.ts"), "serve"],
+      ...[...(executable === undefined ? source : asHutch(executable)), "serve"],
       ...["--config", join(own, "hutch.toml"), "--data-dir", join(own, "data")],
       ...["--listen", `${bound}:${CLIENT_PORT}`, "--peer", `${bound}:${PEER_PORT}`],
       ...["--advertise-client", `${routedAddressOf(host)}:${CLIENT_PORT}`],

@@ -18,6 +18,7 @@ import { HOST } from "../depth/depth-node.ts";
 import { BUCKET, VALUE_BYTES, VALUE_WINDOWS } from "../depth/records.ts";
 import { removeDirectory, temporaryDirectory } from "../support/cleanup.ts";
 import { Processes, asks, complaintAboutAcks, urlOf } from "../support/clusters.ts";
+import { asHutch } from "../support/executables.ts";
 import { ApplicationLoad } from "./application/application-load.ts";
 import { warmPageCache } from "./page-cache.ts";
 import type { Plan, Rate } from "./plan.ts";
@@ -120,7 +121,7 @@ function wordsOf(plan: Plan, program: Program, directory: string): string[] {
     (name) => name.startsWith("HUTCH_") || name in RUNTIME_SETTINGS,
   );
   const env = ["env", ...hidden.flatMap((name) => ["-u", name])];
-  if ("executable" in program) return [...env, "-u", "BUN_BE_BUN", program.executable];
+  if ("executable" in program) return [...env, ...asHutch(program.executable)];
   const variables: string[] = [];
   const preloads: string[] = [];
   if (plan.mappedTerabytes > 0) {

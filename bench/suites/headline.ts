@@ -4,7 +4,8 @@
  * A run without options writes `bench/headline/results.json`, and from it the README's table and chart. Any other run
  * writes them only with `--write`, and marks them as a smoke run. If a row fails, nothing is written.
  *
- * The rates share two clusters, with 1 GB on each node. The latencies need root and a C compiler.
+ * hutch is the default executable of this checkout. The rates and the tail share two clusters, with 1 GB on each node.
+ * The rows on packet loss need root and a C compiler.
  */
 import { whyNoBadNetwork } from "../../test/harness/bad-network/bad-network.ts";
 import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
@@ -17,10 +18,11 @@ import { TAIL_ROW, measureTail } from "../headline/tail.ts";
 import { LockedFiles } from "../soak/page-cache.ts";
 import { HAS_ETCD } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
+import { executableOf } from "../support/executables.ts";
 import { refuse } from "../support/options.ts";
 
 export const suite: Suite = {
-  rows: [TAIL_ROW, ...RATE_ROWS, ...LATENCY_ROWS].map(({ name }) => name),
+  rows: [...RATE_ROWS, TAIL_ROW, ...LATENCY_ROWS].map(({ name }) => name),
   defaults: { seconds: 2, warmup: 10, hold: 60, scale: 1, write: false },
   quick: { scale: 0.02, hold: 1 },
   measure,
@@ -44,21 +46,24 @@ async function measure(driver: Driver): Promise<void> {
 
 /** The first row that fails ends the process. */
 async function measureRows(driver: Driver): Promise<RowResult[]> {
+  const executable = await executableOf("jit");
   const rows: RowResult[] = [];
-  const add = async (name: string, measured: Promise<RowResult>): Promise<void> => {
-    const row = await measured.catch((error) => {
+  const add = async (name: string, measured: Promise<RowResult | RowResult[]>): Promise<void> => {
+    const result = await measured.catch((error) => {
       driver.fail(`the row ${name}, so nothing is written`, error);
       return process.exit();
     });
-    rows.push(row);
+    const parts = [result].flat();
+    const { hutch, etcd } = parts[0]!;
+    rows.push(...parts);
     console.log(
-      `${lineOf(row)} at ${elapsedSeconds()} s, with ${row.hutch.failed} and ${row.etcd.failed} failed calls`,
+      `${lineOf(parts)} at ${elapsedSeconds()} s, with ${hutch.failed} and ${etcd.failed} failed calls`,
     );
   };
   const rates = RATE_ROWS.filter(({ name }) => driver.wants(name));
   if (rates.length > 0 || driver.wants(TAIL_ROW.name)) {
-    const hutch = await SecureCluster.start("hutch", driver.number("scale"));
-    const etcd = await SecureCluster.start("etcd", driver.number("scale"));
+    const hutch = await SecureCluster.ofHutch(executable, driver.number("scale"));
+    const etcd = await SecureCluster.ofEtcd(driver.number("scale"));
     for (const cluster of [etcd, hutch]) {
       await cluster.load(STORED);
       await cluster.flush();
@@ -66,12 +71,13 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
       console.log(`${cluster.name} has its data at ${elapsedSeconds()} s`);
     }
     using _locked = new LockedFiles([hutch.directory, etcd.directory]);
+    // The tail is measured before the rates, whose writes leave compactions behind.
     if (driver.wants(TAIL_ROW.name)) await add(TAIL_ROW.name, measureTail(driver, hutch, etcd));
     for (const row of rates) await add(row.name, measureRate(driver, row, hutch, etcd));
     await Promise.all([hutch.discard(), etcd.discard()]);
   }
-  const latencies = new Latencies(driver);
+  const latencies = new Latencies(driver, executable);
   for (const row of LATENCY_ROWS)
     if (driver.wants(row.name)) await add(row.name, latencies.measure(row));
-  return rows;
+  return suite.rows.flatMap((name) => rows.filter((row) => row.name === name));
 }

@@ -16,3 +16,6 @@ export async function executableOf(name: BuildName): Promise<string> {
   await runProgram([process.execPath, script, "--outfile", file, ...FLAGS[name]]);
   return file;
 }
+
+/** The words that start an executable. With the variable that every server of a bench gets, it would act as Bun. */
+export const asHutch = (executable: string): string[] => ["env", "-u", "BUN_BE_BUN", executable];

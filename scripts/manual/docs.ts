@@ -1,7 +1,7 @@
 /** `bun run docs` writes these pages from the code, and `test/docs/reference.test.ts` keeps them current. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readResults, withHeadline } from "../../bench/headline/results.ts";
+import { readOneNode, readResults, withHeadline } from "../../bench/headline/results.ts";
 import { ratios } from "./draw-ratios.ts";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
 import { commandsPage } from "./reference/commands.ts";
@@ -14,7 +14,8 @@ import { systemdModule } from "./systemd-files.ts";
 const ROOT = join(import.meta.dir, "..", "..");
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
-  "README.md": () => withHeadline(readFileSync(join(ROOT, "README.md"), "utf8"), readResults()),
+  "README.md": () =>
+    withHeadline(readFileSync(join(ROOT, "README.md"), "utf8"), readResults(), readOneNode()),
   "docs/images/ratios.svg": () => ratios(readResults()).toString(),
   "docs/bucket-properties.md": bucketPropertiesPage,
   "docs/commands.md": commandsPage,

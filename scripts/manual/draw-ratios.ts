@@ -1,17 +1,15 @@
 /** The README's chart. A bar is the ratio of the table's two figures, and its line is the range of the rounds. */
-import { type Results, speedupOf } from "../../bench/headline/results.ts";
+import { type Results, labelOf, speedupOf } from "../../bench/headline/results.ts";
 import { asRatio, median } from "../../bench/support/figures.ts";
 import { Svg } from "./svg.ts";
 
 const [WIDTH, LABELS, LEFT, RIGHT, TOP, ROW] = [760, 350, 365, 690, 54, 26];
 
 export function ratios({ rows, isSmokeRun }: Results): Svg {
-  // A system that has held no rate gives no ratio.
-  const rated = rows.filter(({ hutch, etcd }) => ![...hutch.figures, ...etcd.figures].includes(0));
-  const bars = rated.map((row) => {
+  const bars = rows.map((row) => {
     const [hutch, etcd] = [row.hutch.figures, row.etcd.figures];
     const rounds = hutch.map((figure, round) => speedupOf(row, figure, etcd[round]!));
-    return { label: row.what, ratio: speedupOf(row, median(hutch), median(etcd)), rounds };
+    return { label: labelOf([row]), ratio: speedupOf(row, median(hutch), median(etcd)), rounds };
   });
   const all = [0.5, 2, ...bars.flatMap(({ rounds }) => rounds)];
   const [least, most] = [Math.min(...all), Math.max(...all)];

@@ -1,7 +1,8 @@
 /** The README shows the headline's results, and the driver treats its contestants alike. */
 import { expect, spyOn, test } from "bun:test";
 import { ratesOf } from "../../bench/headline/rates.ts";
-import { readResults, withHeadline } from "../../bench/headline/results.ts";
+import { readOneNode, readResults, withHeadline } from "../../bench/headline/results.ts";
+import { p99Of } from "../../bench/headline/tail.ts";
 import { suite } from "../../bench/suites/headline.ts";
 import { Driver } from "../../bench/support/driver.ts";
 import { highestRate } from "../../bench/support/highest-rate.ts";
@@ -10,12 +11,13 @@ import { Tally } from "../../src/load/tally.ts";
 import { pageText } from "../harness/pages.ts";
 
 const results = readResults();
+const oneNode = readOneNode();
 const readme = pageText("README.md");
 
 test("the README's table and chart have the results of every row", () => {
-  expect(results.rows.map(({ name }) => name)).toEqual(suite.rows);
+  expect([...new Set(results.rows.map(({ name }) => name))]).toEqual(suite.rows);
   expect(suite.rows.length).toBeLessThanOrEqual(8);
-  expect(readme).toBe(withHeadline(readme, results));
+  expect(readme).toBe(withHeadline(readme, results, oneNode));
   expect(readme).toContain("(docs/images/ratios.svg)");
   expect(pageText("docs/images/ratios.svg")).toBe(ratios(results).toString());
 });
@@ -28,19 +30,42 @@ test("a cell is the median, and the caption admits a smoke run and failed calls"
     isSmokeRun: false,
     rows: [{ what: "wait", unit: "ms", hutch, etcd }],
   };
-  const page = withHeadline(readme, other);
+  const page = withHeadline(readme, other, { ...oneNode, isSmokeRun: false });
   expect(page).toContain("| wait | 2.00 ms | 8.00 ms |");
   expect(page).toContain("hutch failed 3 of 100 calls");
   expect(page).not.toContain("smoke run");
-  expect(withHeadline(readme, { ...other, isSmokeRun: true })).toContain("smoke run");
+  expect(withHeadline(readme, { ...other, isSmokeRun: true }, oneNode)).toContain(
+    "figures are from a smoke run",
+  );
   expect(ratios(other).toString()).toContain(">4.00x<");
 });
 
-test("a system that holds no rate gets no figure and no bar", () => {
-  const [hutch, etcd] = [0, 300].map((rate) => ({ figures: [rate], calls: rate, failed: 0 }));
-  const other = { ...results, rows: [{ what: "tail", unit: "a second", hutch, etcd }] };
-  expect(withHeadline(readme, other)).toContain("| tail | no rate held | 300/s |");
-  expect(ratios(other).toString()).not.toMatch(/tail|NaN|Infinity/);
+test("the p99s of reads and of writes share a line, and each has a bar", () => {
+  const tally = new Tally();
+  tally.latencies.read.record(2);
+  expect(() => p99Of("hutch", tally, "write")).toThrow("no write");
+  tally.latencies.write.record(4);
+  tally.problem("overloaded");
+  const etcd = { figures: [8], calls: 2, failed: 0 };
+  const rows = ["read", "write"].map((kind) => {
+    const hutch = p99Of("hutch", tally, kind);
+    return { name: "tail", what: "p99", part: `${kind}s`, unit: "ms", hutch, etcd };
+  });
+  const page = withHeadline(readme, { ...results, rows }, oneNode);
+  expect(page).toContain("| p99, reads and writes | 2.00 and 4.00 ms | 8.00 and 8.00 ms |");
+  expect(page.match(/hutch failed 1 of 3 calls/g)).toHaveLength(1);
+  expect(ratios({ ...results, rows }).toString()).toMatch(
+    /reads<[^]*>4.00x<[^]*writes<[^]*>2.00x</,
+  );
+  tally.problem("wrong body");
+  expect(() => p99Of("hutch", tally, "read")).toThrow("wrong body");
+});
+
+test("the rate of one node has its own commit, and admits a smoke run or that no rate held", () => {
+  const pageWith = (fields) => withHeadline(readme, results, { ...oneNode, ...fields });
+  expect(pageWith({ rate: 4321, commit: "0123abcd" })).toMatch(/up to 4,321 .*6,000.*`0123abcd`/);
+  expect(pageWith({ rate: 0 })).toContain("at none of the rates tried");
+  expect(pageWith({ isSmokeRun: true })).toContain("figure is from a smoke run");
 });
 
 test.each([
