@@ -4,6 +4,7 @@
  * also mask one another.
  */
 import type { Prng } from "../base/prng.ts";
+import { GC_DELAY_MS, type Outline } from "./draw-outline.ts";
 import {
   FAULT_KINDS,
   type Fault,
@@ -13,9 +14,9 @@ import {
   SICK_KINDS,
   SYNC_KINDS,
 } from "./plan.ts";
-import { drawTrigger, type TriggerName, TRIGGERS } from "./triggers.ts";
+import { CHANGE_TRIGGERS, drawTrigger, type TriggerName, TRIGGERS } from "./triggers.ts";
 
-export interface FaultDraws {
+interface FaultDraws {
   readonly nodes: number;
   readonly durationMs: number;
   /** How long a fault of a disk, and any other, lasts. */
@@ -34,6 +35,18 @@ export interface FaultDraws {
   readonly triggers?: readonly TriggerName[];
 }
 
+/** Where tombstones are collected, only the long faults outlast gc-delay. */
+const BRIEF_FAULTS = { diskForMsMax: 2000, forMsMax: 3500 };
+/** Elsewhere, the longest fault lasts for this share of the run. */
+const LONGEST_SHARE = 0.3;
+/** These also wait for the phases of a layout change. */
+const STEP_KINDS: readonly FaultKind[] = ["crash", "power loss", "torn", "pause", "isolate"];
+/** During these, another node may have one of the `SECOND_KINDS`. */
+const FIRST_KINDS: readonly FaultKind[] = ["firewall", "isolate", "long outage", "long partition"];
+const SECOND_KINDS: readonly FaultKind[] = ["crash", "pause"];
+const SECOND_CHANCE = 0.5;
+/** A node notices a pause of more than a second. */
+const SECOND_FOR_MS = 1200;
 const ALL_CRASH_CHANCE = 0.15;
 /** A cluster that is never up for longer than its startup serves no requests, and proves nothing. */
 const ALL_CRASH_EVERY_MS_MIN = 4000;
@@ -79,16 +92,50 @@ const SOUND_PATHS = {
   jitterMs: 0,
 };
 
-export function drawFaults(prng: Prng, draws: FaultDraws): Fault[] {
-  const timed = FAULT_KINDS.flatMap((kind) =>
-    LONG_KINDS.includes(kind) ? [] : drawTimed(kind, prng.fork(kind), draws),
-  );
-  const triggered = drawTriggered(prng.fork("triggered"), draws);
-  return [...timed, ...triggered, ...drawRareSync(prng.fork("rare sync"), draws)];
+export function drawFaults(prng: Prng, outline: Outline): Fault[] {
+  const { nodes, durationMs, isLong, collectsTombstones, faultKinds: kinds } = outline;
+  const longestMs = Math.round(durationMs * LONGEST_SHARE);
+  const draws: FaultDraws = {
+    nodes,
+    durationMs,
+    ...(collectsTombstones ? BRIEF_FAULTS : { diskForMsMax: longestMs, forMsMax: longestMs }),
+    // Two clocks are never further apart than `drift-max`: beyond it merges are refused, by design.
+    clockOffsetMsMax: collectsTombstones ? 400 : 4800,
+    kinds,
+    areAll: outline.options.faults !== undefined || outline.isGray,
+    timedChance: collectsTombstones ? 0.1 : 0.5,
+    triggeredMax: isLong ? 4 : 8,
+  };
+  const timed = [
+    ...(isLong ? drawLongFaults(prng.fork("long"), draws) : []),
+    ...FAULT_KINDS.flatMap((kind) =>
+      LONG_KINDS.includes(kind) ? [] : drawTimed(kind, prng.fork(kind), draws),
+    ),
+  ];
+  const stepKinds = STEP_KINDS.filter((kind) => kinds.includes(kind));
+  const steps = { ...draws, kinds: stepKinds, triggeredMax: 4, triggers: CHANGE_TRIGGERS };
+  return [
+    ...timed,
+    ...drawTriggered(prng.fork("triggered"), draws),
+    ...drawRareSync(prng.fork("rare sync"), draws),
+    ...timed.flatMap((first) => drawSecond(prng.fork(`second/${first.chance}`), first, draws)),
+    ...(outline.changeKinds.length > 0 ? drawTriggered(prng.fork("steps"), steps) : []),
+  ];
+}
+
+/** In the second half of a lasting fault, another node crashes or pauses. */
+function drawSecond(prng: Prng, first: Fault, { nodes, kinds }: FaultDraws): Fault[] {
+  const { when, forMs, chance } = first;
+  const kind = prng.pick(SECOND_KINDS);
+  const isDrawn = FIRST_KINDS.includes(first.kind) && prng.chance(SECOND_CHANCE);
+  if (!isDrawn || !kinds.includes(kind) || !("atMs" in when)) return [];
+  const atMs = when.atMs + prng.between(forMs >> 1, forMs);
+  const other = ((first.nodes[0] ?? 0) + prng.between(1, Math.max(1, nodes - 1))) % nodes;
+  return [{ kind, when: { atMs }, forMs: SECOND_FOR_MS, nodes: [other], chance }];
 }
 
 /** Each long fault comes at most once. An outage and a partition may strike the same node, one after the other. */
-export function drawLongFaults(prng: Prng, gcDelayMs: number, draws: FaultDraws): Fault[] {
+function drawLongFaults(prng: Prng, draws: FaultDraws): Fault[] {
   const kinds = draws.kinds.filter((kind) => LONG_KINDS.includes(kind));
   if (kinds.length === 0) return [];
   const certain = prng.pick(kinds);
@@ -101,10 +148,10 @@ export function drawLongFaults(prng: Prng, gcDelayMs: number, draws: FaultDraws)
     if (kind === "wrong clock") {
       const offsetMs = own.pick([-1, 1]) * own.between(HOUR_MS, 3 * HOUR_MS);
       const when = { atMs: own.below(draws.durationMs / 2) };
-      return [{ ...fault, when, forMs: own.between(1000, gcDelayMs), offsetMs }];
+      return [{ ...fault, when, forMs: own.between(1000, GC_DELAY_MS), offsetMs }];
     }
-    const forMs = own.between(2 * gcDelayMs, 3 * gcDelayMs);
-    const when = { atMs: own.between(0, Math.max(0, draws.durationMs - forMs - gcDelayMs / 2)) };
+    const forMs = own.between(2 * GC_DELAY_MS, 3 * GC_DELAY_MS);
+    const when = { atMs: own.between(0, Math.max(0, draws.durationMs - forMs - GC_DELAY_MS / 2)) };
     const count = kind === "long partition" ? own.between(1, Math.max(1, draws.nodes >> 1)) : 1;
     return [{ ...fault, when, forMs, nodes: order.slice(0, count) }];
   });

@@ -65,12 +65,11 @@ export const GRAY_KINDS: readonly FaultKind[] = [
   "flood",
 ];
 
-/** These need a run that is several times as long as gc-delay (`draw-plan.ts`). */
+/** These need a run that is several times as long as gc-delay (`draw-outline.ts`). */
 export const LONG_KINDS: readonly FaultKind[] = ["long outage", "long partition", "wrong clock"];
 
-/** Only the plans of `hutch sim` draw these unasked (`draw-features.ts`). */
+/** These trouble the network of one node for much of a run. */
 export const SICK_KINDS: readonly FaultKind[] = ["lossy node", "far node", "wrong mtu"];
-export const BASIC_FAULTS = FAULT_KINDS.filter((kind) => !SICK_KINDS.includes(kind));
 
 /** What a firewall in front of one node can drop. A call is a link that one side opens. */
 export const FIREWALL_RULES = ["datagrams in", "datagrams out", "calls in", "calls out"] as const;
@@ -101,7 +100,7 @@ export const CHANGE_WORDS = {
 } as const;
 export type ChangeKind = keyof typeof CHANGE_WORDS;
 export const CHANGE_KINDS = Object.keys(CHANGE_WORDS) as ChangeKind[];
-/** Only the plans of `hutch sim` draw the others unasked. */
+/** The others are rarer, and take the place of some of these. */
 export const BASIC_CHANGES = Object.keys(BASIC_CHANGE_WORDS) as ChangeKind[];
 /** The changes that lose the data of a disk. */
 export const LOSING_CHANGES: readonly ChangeKind[] = [

@@ -41,7 +41,7 @@ const TIMEOUT_MS = 2000;
 const NODE_DRAWS = 1000;
 
 /** With one replica, no second source hides the mistake of the first. */
-export const SCANNED_BUCKET: PlannedBucket = {
+const SCANNED_BUCKET: PlannedBucket = {
   name: "scanned",
   conflicts: "siblings",
   blindPut: "supersede",
@@ -49,18 +49,26 @@ export const SCANNED_BUCKET: PlannedBucket = {
   n: 1,
 };
 
+export type Keys = Pick<Plan, "buckets" | "clients" | "scans">;
+export type Disturbances = Pick<Plan, "changes" | "faults">;
+
 /** Adds scans of one bucket, and a client that writes each of its keys once, so that their presence is certain. */
-export function withScans(prng: Prng, plan: Plan): Plan {
-  const hasOwn = mayMoveOnlyReplica(plan) && prng.chance(0.5);
-  const all = hasOwn ? [...plan.buckets, SCANNED_BUCKET] : plan.buckets;
-  const bucket = hasOwn ? plan.buckets.length : prng.below(all.length);
+export function withScans(
+  prng: Prng,
+  keys: Keys,
+  durationMs: number,
+  disturbances: Disturbances,
+): Keys {
+  const hasOwn = mayMoveOnlyReplica(disturbances) && prng.chance(0.5);
+  const all = hasOwn ? [...keys.buckets, SCANNED_BUCKET] : keys.buckets;
+  const bucket = hasOwn ? keys.buckets.length : prng.below(all.length);
   const name =
     all[bucket]!.name + (prng.fork("grouped").chance(GROUPED_CHANCE) ? GROUPED_SUFFIX : "");
   const buckets = all.with(bucket, { ...all[bucket]!, name });
-  const length = Math.floor(plan.durationMs / SCAN_EVERY_MS);
+  const length = Math.floor(durationMs / SCAN_EVERY_MS);
   const scans = Array.from({ length }, (_, at) => ({
     // Most layout changes begin in the first seconds of a run, so most scans do too.
-    atMs: FIRST_SCAN_MS + Math.floor((at / length) ** 2 * plan.durationMs),
+    atMs: FIRST_SCAN_MS + Math.floor((at / length) ** 2 * durationMs),
     kind: prng.pick(SCAN_KINDS),
     bucket,
     node: prng.below(NODE_DRAWS),
@@ -71,16 +79,11 @@ export function withScans(prng: Prng, plan: Plan): Plan {
     isReverse: prng.chance(0.5),
     withValues: prng.chance(0.5),
   }));
-  return {
-    ...plan,
-    buckets,
-    scans,
-    clients: [...plan.clients, drawWriter(prng, bucket, plan.durationMs)],
-  };
+  return { buckets, scans, clients: [...keys.clients, drawWriter(prng, bucket, durationMs)] };
 }
 
 /** A run without faults allows no failed write, and only an operator can end the damage to an only replica. */
-function mayMoveOnlyReplica({ changes, faults }: Plan): boolean {
+function mayMoveOnlyReplica({ changes, faults }: Disturbances): boolean {
   return faults.length > 0 && changes.length > 0 && changes.every(({ kind }) => kind !== "damage");
 }
 

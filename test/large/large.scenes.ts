@@ -68,7 +68,7 @@ export class LargeRun {
 
   constructor(seed: number | string) {
     this.#prng = new Prng(`large/${seed}`);
-    const knobs = { ...SHORT_DELAYS, ...BLOBS, gcDelayMs: `${GC_DELAY_MS}ms` };
+    const knobs = { ...SHORT_DELAYS, ...BLOBS, partitions: "16", gcDelayMs: `${GC_DELAY_MS}ms` };
     const changes = this.#prng.chance(0.4) ? CHANGES : [];
     this.#plan = drawPlan(`large/${seed}`, { changes, knobs, clients: 0, counters: 0 });
     const { nodes, racks, knobs: flags } = this.#plan;

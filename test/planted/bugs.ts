@@ -271,7 +271,6 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "sibling-forgotten",
     what: "A merge takes only the first of the entries that are left on one side.",
-    firstSeed: 26,
     edits: [
       {
         file: "causality/siblings.ts",
@@ -499,6 +498,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "delete-ignores-context",
     what: "A delete removes all that its coordinator holds, also what its client has never seen.",
+    foundBy: "feature keys",
     edits: [
       {
         file: "cluster/local/replica/write-decision.ts",

@@ -54,12 +54,15 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "A trickle of expiring values keeps the horizon from a full replica.",
     [RESERVE, "horizon.isOverdue &&", "false &&"],
   ),
-  bug(
-    "horizon-waits-for-expired",
-    "The horizon waits until a full replica has stored expired values.",
-    [RESERVE, "return isKept &&", "return false &&"],
-    "strains",
-  ),
+  {
+    ...bug(
+      "horizon-waits-for-expired",
+      "The horizon waits until a full replica has stored expired values.",
+      [RESERVE, "return isKept &&", "return false &&"],
+      "endings",
+    ),
+    scenario: "values expire on full disks",
+  },
   bug("full-replica-skips-live", "The horizon passes a live value that a full replica lacks.", [
     RESERVE,
     "deathOf(encoded) >= node.nowMs() - node.config.driftMaxMs",

@@ -5,14 +5,14 @@
  *   --seed 1        the first seed       --step 2    from one seed to the next
  *   --seeds 100     how many at most     --all       does not end at the first broken run
  *   --words 40      tells the story of a broken run on standard error, with so many lines of the logs
- *   --run NAME      a scene (`scenes.ts`), "SCENE: SCENARIO", or "feature NAME" for the plans of `hutch sim --features NAME`
+ *   --run NAME      a scene (`scenes.ts`), "SCENE: SCENARIO", or "feature NAME" for `hutch sim --features NAME`;
+ *                   without it, the plans of `hutch sim`
  *   --for-ms 5000   starts no further seed after this much CPU time; the first one always runs
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
 import "../../src/bun/native-kernels.ts";
 import { SimCrash } from "../../src/simulated-world/crash.ts";
-import { drawComposedPlan } from "../../src/simulator/draw-features.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { FEATURE_NAMES } from "../../src/simulator/plan.ts";
 import { runPlan } from "../../src/simulator/run.ts";
@@ -44,8 +44,7 @@ async function runSeed(seed: number): Promise<Pick<Verdict, "violations" | "told
   const { run } = values;
   if (run === "") return runPlan(drawPlan(seed), { words });
   const feature = FEATURE_NAMES.find((name) => run === `feature ${name}`);
-  if (feature !== undefined)
-    return runPlan(drawComposedPlan(seed, { features: [feature] }), { words });
+  if (feature !== undefined) return runPlan(drawPlan(seed, { features: [feature] }), { words });
   const scene = sceneOf(scenes, run);
   if (scene === undefined)
     throw new Error(`Cannot run "${run}": want ${[...scenes.keys()].join(", ")}`);

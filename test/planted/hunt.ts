@@ -1,8 +1,7 @@
 /**
  * Looks for the first seed of the simulator that a planted bug breaks: processes side by side, each with every n-th seed, until one of them has it.
  *
- * The runs are those of `drawPlan`, which `hutch sim` varies in shape, with the same judges, where a bug does not name others. Only here is said how a process with a bug is
- * started.
+ * The runs are those of `hutch sim`, unless the bug names a scene or a workload.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
@@ -21,7 +20,7 @@ export interface HuntedRun {
 export interface Hunt {
   /** "" for none: then nothing may be found. */
   readonly bug: string;
-  /** If omitted, the run that the bug names, or the plans of `drawPlan`. */
+  /** If omitted, the run that the bug names, or the plans of `hutch sim`. */
   readonly run?: RunName | undefined;
   readonly firstSeed: number;
   /** How many at most. */

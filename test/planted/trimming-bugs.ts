@@ -84,8 +84,8 @@ export const TRIMMING: readonly PlantedBug[] = [
   ),
   {
     name: "live-values-trimmed",
-    what: "A value with an expiry is trimmed at once. The plans of `hutch sim` find that too.",
-    foundBy: "strains",
+    what: "A value with an expiry is trimmed at once.",
+    foundBy: "feature keys",
     edits: [
       { file: TRIMMER, find: "unprovenMs(payload) <= 0", replace: "true" },
       {

@@ -30,7 +30,7 @@ function planOf(seed: number | string): Plan {
   const isChanging = new Prng(`strong/${seed}`).chance(0.5);
   return drawPlan(`strong/${seed}`, {
     changes: isChanging ? CHANGES : [],
-    knobs: { gcDelayMs: isChanging ? "12s" : "1d" },
+    knobs: { partitions: "16", gcDelayMs: isChanging ? "12s" : "1d" },
     clients: 0,
     counters: 0,
   });
@@ -80,7 +80,11 @@ function runStrongPlan(
  */
 export function runStrongBesideSlowLeader(seed: number): string {
   const options = { nodes: 3, changes: [], clients: 0, counters: 0, durationMs: SLOW_LEADER_MS };
-  const plan = drawPlan(`strong/${seed}`, { ...options, faults: ["cut link", "crash"] });
+  const plan = drawPlan(`strong/${seed}`, {
+    ...options,
+    faults: ["cut link", "crash"],
+    knobs: { partitions: "16" },
+  });
   const later = plan.faults.flatMap((fault) =>
     "atMs" in fault.when
       ? [{ ...fault, when: { atMs: (SLOW_LEADER_MS + fault.when.atMs) / 2 } }]

@@ -8,7 +8,7 @@
 
 import { basename, join, dirname } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { drawComposedPlan } from "../../simulator/draw-features.ts";
+import { drawPlan } from "../../simulator/draw-plan.ts";
 import { type Plan, writePlan } from "../../simulator/plan.ts";
 import { type ShrinkStep, type Shrunk as Smaller, shrink } from "../../simulator/shrink.ts";
 import { sizesOf, tellPlan } from "../../simulator/tell-plan.ts";
@@ -32,7 +32,7 @@ const SHRINK_MS_MAX = 10 * 60_000;
 
 /** The simulator, as far as a run needs it. */
 const LABORATORY = {
-  draw: drawComposedPlan,
+  draw: drawPlan,
   run: runPlan,
   shrink,
   nowMs: () => performance.now(),

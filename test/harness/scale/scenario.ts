@@ -60,7 +60,8 @@ export function runScenario(
     ended("each node has restarted");
     if (cluster.nowMs > plan.durationMs) throw cluster.broken("the clients run until the end");
   };
-  return runPlan(plan, { script });
+  // Every seed measures the same cluster.
+  return runPlan({ ...plan, hasKey: false, olderNodes: [] }, { script });
 }
 
 /** Returns when every running node reads from a layout that contains the new nodes. */

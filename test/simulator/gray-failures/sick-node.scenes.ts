@@ -120,6 +120,7 @@ export function runPlanBesideFaults(seed: number): string {
     faults: [],
     changes: [],
     durationMs: 20_000,
+    knobs: { partitions: "16" },
   });
   const script = (sim, troubles) => {
     troubles.cut(Infinity);

@@ -3,9 +3,11 @@
  * The scenarios bring about the moments that such plans seldom meet. Each returns what is wrong, "" for nothing.
  */
 import { messageOf } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { drawOutagePlan } from "../../../src/simulator/draw-plan.ts";
+import { drawPlan, possibleKind } from "../../../src/simulator/draw-plan.ts";
+import type { Change, Plan } from "../../../src/simulator/plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { announceRelease } from "../../support/announce-release.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -24,6 +26,38 @@ const CLOCKS = Array.from({ length: 8 }, () => ({ offsetMs: 0, driftPpm: 0 }));
 const KEYS = Array.from({ length: 32 }, (_, i) => `k${i}`);
 const NAMES = Array.from({ length: 8 }, (_, i) => `n${i + 1}`);
 const CHANGE_MS_MAX = 40_000;
+
+/**
+ * A plan whose layout changes run while nodes are dead or cut off. Every second seed has no other faults, and there
+ * each change that keeps its majorities has to complete before the nodes return.
+ */
+export function drawOutagePlan(seed: number): Plan {
+  const prng = new Prng(`outages/${seed}`);
+  const hasFaults = seed % 2 === 1;
+  const small = prng.pick([3, 4, 5, 5]);
+  // Above eight nodes, progress is spread through an aggregator.
+  const nodes = seed % 10 >= 8 ? 10 : small;
+  const plan = drawPlan(seed, {
+    nodes,
+    durationMs: 25_000,
+    changes: ["join", "join", "leave", "reweigh", ...(nodes > 3 ? (["replace"] as const) : [])],
+    knobs: { partitions: "16", passOverAfterMs: prng.pick(["200ms", "1s", "2s"]) },
+    ...(!hasFaults && { faults: [] }),
+  });
+  const hasMajorities = plan.buckets.every(({ n = 3 }) => n >= 3);
+  let size = nodes;
+  const changes = plan.changes.map((change): Change => {
+    const kind = possibleKind(change.kind, size, Math.max(6, nodes + 1));
+    const away = size >= 5 && prng.chance(0.2) ? 2 : 1;
+    size += Number(kind === "join") - Number(kind === "leave");
+    // A replaced node is a second missing replica of some partitions.
+    const mustComplete = !hasFaults && hasMajorities && away === 1 && kind !== "replace";
+    const how = prng.pick(["dead", "cut off"] as const);
+    const outage = { how, nodes: away, mustComplete, afterMs: prng.pick([0, 500, 2000, 9000]) };
+    return { ...change, kind, isAlongside: false, outage };
+  });
+  return { ...plan, changes };
+}
 
 export function runAbsent(seed: number, words = 0): string {
   const { violations, told, story } = runPlan(drawOutagePlan(seed), { words });

@@ -1,11 +1,10 @@
 import { expect, test } from "bun:test";
 import { Changes } from "../../../src/simulator/changes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { drawOutagePlan } from "../../../src/simulator/draw-plan.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { changeOf } from "../../support/models/arbitrary-plan.ts";
-import { runAbsentScenarios } from "./absent.scenes.ts";
+import { drawOutagePlan, runAbsentScenarios } from "./absent.scenes.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");

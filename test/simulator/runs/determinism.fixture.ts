@@ -26,7 +26,11 @@ import { runPlan } from "../../../src/simulator/run.ts";
 
 const RUNS = {
   world: (seed) => runWorld(seed),
-  cluster: (seed) => runPlan(drawPlan(seed, { changes: CHANGE_KINDS, durationMs: 4000 })),
+  cluster: (seed) => {
+    const options = { changes: CHANGE_KINDS, durationMs: 4000, knobs: { partitions: "16" } };
+    const { faultyHost: _, ...plan } = drawPlan(seed, options);
+    return runPlan(plan);
+  },
   planted: (seed) => plantedRun(seed),
 } satisfies Record<string, (seed: number) => unknown>;
 

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Heard } from "../../../src/simulator/clients.ts";
-import { drawComposedPlan } from "../../../src/simulator/draw-features.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { BucketChanges } from "../../../src/simulator/features/bucket-changes.ts";
 import { Crdts } from "../../../src/simulator/features/crdts.ts";
 import { LargeValues } from "../../../src/simulator/features/large-values.ts";
@@ -13,7 +13,7 @@ import { strongKeys } from "../../../src/simulator/features/strong-keys.ts";
 import { SHARED } from "../../../src/simulator/features/workload-run.ts";
 
 const PLAN = {
-  ...drawComposedPlan(1, { features: ["keys"], nodes: 3, faults: [], changes: [] }),
+  ...drawPlan(1, { features: ["keys"], nodes: 3, faults: [], changes: [] }),
   durationMs: 2000,
   olderNodes: [],
   knobs: { repairIntervalMs: "15s" },

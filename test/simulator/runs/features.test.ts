@@ -1,6 +1,6 @@
 /** The plans of `hutch sim`, whose workloads compose (src/simulator/features). */
 import { expect, test } from "bun:test";
-import { drawComposedPlan } from "../../../src/simulator/draw-features.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import {
   BOUND_NAMES,
   CHANGE_KINDS,
@@ -21,7 +21,7 @@ const SEEDS = Array.from({ length: 120 }, (_, seed) => seed);
 const namesOf = ({ features = [] }: Plan) => features.map(({ name }) => name);
 
 test("the seeds draw every workload, change, fault, bound and placement, and a saved plan keeps them", () => {
-  const plans = SEEDS.map((seed) => drawComposedPlan(seed));
+  const plans = SEEDS.map((seed) => drawPlan(seed));
   const drawn = (of) => [...new Set(plans.flatMap(of))].sort();
   expect(drawn(namesOf)).toEqual(FEATURE_NAMES.toSorted());
   expect(drawn(({ changes }) => changes.map(({ kind }) => kind))).toEqual(CHANGE_KINDS.toSorted());
@@ -40,19 +40,19 @@ test("the seeds draw every workload, change, fault, bound and placement, and a s
 test("a workload file runs alone, unless features are named too", () => {
   const own = { workload: DEFAULT_WORKLOAD, durationMs: 1000 };
   for (const seed of SEEDS.slice(0, 20)) {
-    const { features, changes } = drawComposedPlan(seed, own);
+    const { features, changes } = drawPlan(seed, own);
     expect(features).toBeUndefined();
     expect(changes.filter(({ kind }) => kind.startsWith("change "))).toEqual([]);
   }
-  const both = drawComposedPlan(1, { ...own, features: ["keys", "strong"] });
+  const both = drawPlan(1, { ...own, features: ["keys", "strong"] });
   expect([namesOf(both), both.clients.length > 0]).toEqual([["keys", "strong"], true]);
-  expect(drawComposedPlan(1, { features: ["strong"] }).clients).toEqual([]);
+  expect(drawPlan(1, { features: ["strong"] }).clients).toEqual([]);
 });
 
 test("all workloads hold side by side during a change of n and of kind, and each judges something", () => {
   const changes = ["change n", "change kind"] as const;
   const options = { features: FEATURE_NAMES, nodes: 3, clients: 1, durationMs: 4000, changes };
-  const plan = drawComposedPlan(2, { ...options, faults: [] });
+  const plan = drawPlan(2, { ...options, faults: [] });
   const planned = changes.map((kind) => ({ kind, pauseMs: 300, isAlongside: true, chance: "" }));
   const knobs = { ...plan.knobs, partitions: "16", gcDelayMs: "12s" };
   const { story, features, faults } = runPlan({ ...plan, knobs, changes: planned });
@@ -64,7 +64,7 @@ test("all workloads hold side by side during a change of n and of kind, and each
 test("a move is reverted, passes over a member, and loses a disk", () => {
   const kinds = ["revert", "pass over", "lose disk"] as const;
   const options = { features: ["deletions"], nodes: 4, durationMs: 16_000, faults: [] } as const;
-  const plan = drawComposedPlan(2, { ...options, changes: kinds });
+  const plan = drawPlan(2, { ...options, changes: kinds });
   const changes = kinds.map((kind) => ({ kind, pauseMs: 200, isAlongside: false, chance: "1" }));
   const knobs = { ...plan.knobs, partitions: "16", passOverAfterMs: "200ms" };
   const { story, faults } = runPlan({ ...plan, knobs, changes });
@@ -81,18 +81,18 @@ test.each([1, 2])(
       faults: [],
       durationMs: 2500,
     } as const;
-    const { story, faults, plan } = runPlan(drawComposedPlan(1, { ...options, nodes }));
+    const { story, faults, plan } = runPlan(drawPlan(1, { ...options, nodes }));
     expect(plan.clients[0].steps.some(({ level }) => level.endsWith("=3"))).toBe(true);
     expect([story, faults]).toEqual(["", {}]);
   },
 );
 
 test.each(freshSeeds(sliced(12, 1)))("every invariant holds for the workloads of seed %d", (seed) =>
-  expect(runPlan(drawComposedPlan(seed)).story).toBe(""),
+  expect(runPlan(drawPlan(seed)).story).toBe(""),
 );
 
 test("a failing run shrinks to the workloads and bounds that matter", () => {
-  const drawn = drawComposedPlan(1, { features: FEATURE_NAMES, durationMs: 2000 });
+  const drawn = drawPlan(1, { features: FEATURE_NAMES, durationMs: 2000 });
   const plan = { ...drawn, parameters: { watchQueueKeys: 1, pointPageKeys: 2 } };
   const broken = failedReport("", "").verdict;
   const run = (own: Plan) => {

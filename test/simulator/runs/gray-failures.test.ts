@@ -73,7 +73,9 @@ test("a cut link parts two nodes, and no others", () => {
 });
 
 test.each(freshSeeds(1))("safety, progress and recovery hold under all of them: seed %d", (seed) =>
-  expect(runPlan(drawPlan(seed, { faults: GRAY_KINDS, changes: [] })).story).toBe(""),
+  expect(
+    runPlan(drawPlan(seed, { features: ["keys"], faults: GRAY_KINDS, changes: [] })).story,
+  ).toBe(""),
 );
 
 test.each(freshSeeds(1))(

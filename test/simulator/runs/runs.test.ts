@@ -19,7 +19,7 @@ const OK_SHARE_ONE_MIN = 0.1;
 
 /** All that held; throws with the whole story of the first that did not. */
 function held(seed: number | string, options: DrawOptions = {}): Verdict {
-  const verdict = runPlan(drawPlan(seed, options));
+  const verdict = runPlan(drawPlan(seed, { features: ["keys"], ...options }));
   if (verdict.violations.length > 0)
     throw new Error(`seed ${seed}\n  ${verdict.told.join("\n  ")}\n${verdict.story}`);
   return verdict;
@@ -47,7 +47,8 @@ describe("every invariant holds:", () => {
   }, 600_000);
 
   test("counts: each has what was acknowledged, and nothing that nobody has asked for", () => {
-    for (const seed of freshSeeds(1)) held(seed, { changes: [], counters: 3 });
+    const options: DrawOptions = { features: ["keys", "crdts"], changes: [], counters: 3 };
+    for (const seed of freshSeeds(1)) expect(held(seed, options).plan.counters).toHaveLength(3);
   });
 
   test("seven nodes in three racks", () => {
@@ -73,7 +74,7 @@ test("a ring that changes costs nobody a request, as long as nothing else goes w
 });
 
 describe("plans", () => {
-  const short: DrawOptions = { durationMs: 4000 };
+  const short: DrawOptions = { features: ["keys"], durationMs: 4000 };
 
   test("the same plan gives the same trace, and another plan another one", () => {
     const first = held("twice", short);
@@ -93,8 +94,8 @@ describe("plans", () => {
 
   test("leaving out a fault shifts no other fault, no change and no client", () => {
     const kinds = ["crash", "pause", "partition"] as const;
-    const all = drawPlan(7, { faults: kinds, changes: [] });
-    const fewer = drawPlan(7, { faults: ["crash", "partition"], changes: [] });
+    const all = drawPlan(7, { features: ["keys"], faults: kinds, changes: [] });
+    const fewer = drawPlan(7, { features: ["keys"], faults: ["crash", "partition"], changes: [] });
     const timed = ({ faults }: typeof all) =>
       faults.filter(({ when, kind }) => !("on" in when) && kind !== "pause");
     expect(timed(fewer)).toEqual(timed(all));

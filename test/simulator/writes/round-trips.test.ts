@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { drawStrainedPlan } from "../../../src/simulator/draw-strain.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { EARLY_RESPONSE_SCENES } from "./early-response.scenes.ts";
 import { PAGE, tableOfRoundTrips } from "./round-trips.ts";
@@ -18,6 +18,6 @@ test.each(Object.keys(EARLY_RESPONSE_SCENES))("%s", (name) => EARLY_RESPONSE_SCE
 
 test("all checkers hold with a distance between the nodes", () => {
   const options = { nodes: 3, clients: 4, durationMs: 3000, changes: [], distanceMs: 8 };
-  const { story, plan } = runPlan(drawStrainedPlan(1, options));
+  const { story, plan } = runPlan(drawPlan(1, options));
   expect([story, plan.distanceMs]).toEqual(["", 8]);
 });
