@@ -215,7 +215,11 @@ export class Changes {
     const subject = move === "join" ? cluster.names.length : index;
     const lossCount = this.losses.all.length;
     const moved = move === "join" ? this.#join(NODES_MAX) : this.#carryOutAt(move, index, prng);
-    if (await cluster.until(() => this.#isMoving, MOVING_MS_MAX)) {
+    await cluster.until(() => this.#isMoving, MOVING_MS_MAX);
+    // Beside an absent member, the request for a move can take longer than that.
+    if (kind === "pass over" && !this.#isMoving)
+      await Promise.race([moved, cluster.until(() => this.#isMoving, FOLLOW_MS_MAX)]);
+    if (this.#isMoving) {
       await cluster.sleep(prng.between(0, prng.pick(INTERFERE_MS_MAX)));
       if (kind === "pass over") this.#troubles.begins(kind, `during the ${move}`);
       else if (kind === "revert") await this.#revert(move);
