@@ -15,7 +15,7 @@ import type { Troubles } from "./troubles.ts";
 const DEPARTURES: readonly ChangeKind[] = ["leave", "remove", "fence", "replace", "wipe", "revert"];
 /** The changes that begin a move, and then interfere with it. */
 const INTERFERING: readonly ChangeKind[] = ["revert", "pass over", "lose disk"];
-/** The default replication factor. No node leaves if fewer would remain, and a smaller cluster loses no disk. */
+/** The default replication factor. No node leaves if fewer would remain. */
 const N = 3;
 /** No node joins a cluster of this size. A plan with outages limits its joins itself. */
 const NODES_MAX = 6;
@@ -162,7 +162,6 @@ export class Changes {
     if (kind === "fence" && others.length > 0) return false;
     if (["leave", "remove", "fence"].includes(kind) && !this.#hasSpareNode) return false;
     if (!LOSING_CHANGES.includes(kind)) return true;
-    if (this.#cluster.present.length < N) return false;
     return this.#troubles.held.size === 0 && this.leaving.size === 0 && this.#isCalm();
   }
 

@@ -15,6 +15,7 @@ import {
   type ChangeKind,
   FIREWALL_RULES,
   type FeatureName,
+  LOSING_CHANGES,
   PLAN_FORMAT,
   type Plan,
   SECOND_EVENTS,
@@ -104,7 +105,7 @@ function drawChanges(prng: Prng, outline: Outline): Change[] {
     ...(features === undefined ? [] : (["change n", "change n", "change kind"] as const)),
   ];
   let size = outline.nodes;
-  return Array.from({ length: prng.between(3, 7) }, (_, i) => {
+  const changes = Array.from({ length: prng.between(3, 7) }, (_, i) => {
     const own = prng.fork(`${i}`);
     let kind = own.pick(changeKinds);
     const pauseMs = own.between(0, 1500);
@@ -114,6 +115,8 @@ function drawChanges(prng: Prng, outline: Outline): Change[] {
     size += Number(kind === "join") - Number(["leave", "remove", "fence"].includes(kind));
     return { kind, ...rest };
   });
+  // With fewer than three nodes, one lost disk may take an acknowledged write.
+  return changes.filter(({ kind }) => outline.nodes >= 3 || !LOSING_CHANGES.includes(kind));
 }
 
 /** A change that the size of the cluster rules out would only wait, and use up the run. */
