@@ -152,7 +152,8 @@ export const EARLY_RESPONSE_SCENES: Record<string, () => void> = {
   },
   "the lookup and the read run together"() {
     const { cluster, coordinator, ask } = apart();
-    cluster.intercept = every("read", 100);
+    cluster.intercept = ({ request }) =>
+      ["read", "claim"].includes(request.kind) ? 100 : undefined;
     const startMs = cluster.nowMs;
     ok(ask(put({ ...CREATE.headers, "Idempotency-Key": "a" }), coordinator).status < 300);
     ok(cluster.nowMs - startMs < 200);
