@@ -98,7 +98,7 @@ function firstBroken(
       isPassedOver = false;
     }
     const count = holders.length + look.downCount;
-    fewestNodes = Math.min(fewestNodes, look.known.size + look.downCount);
+    fewestNodes = Math.min(fewestNodes, Math.max(1, look.known.size + look.downCount));
     if (count >= Math.min(write.ok, fewestNodes)) continue;
     const period = { fromMs: sinceMs, untilMs: look.atMs };
     const counted = isPassedOver ? majorityOf(write) : countedOf(write, period, options);
