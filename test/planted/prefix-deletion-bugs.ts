@@ -25,6 +25,18 @@ export const PREFIX_DELETIONS: readonly PlantedBug[] = [
     edits: [{ file, find: "hlc > job.startHlc", replace: "hlc < 0" }],
   },
   {
+    name: "deletion-misses-new-member",
+    what: "A member that was passed over begins a deletion by prefix under its old layout.",
+    foundBy: "stale deletion",
+    edits: [
+      {
+        file: "cluster/whole-buckets/deletion/prefix-deletions.ts",
+        find: "      else await this.#layouts?.refresh();\n",
+        replace: "",
+      },
+    ],
+  },
+  {
     name: "paged-delete-takes-later-writes",
     what: "A deletion by prefix does the same for the keys of a page.",
     foundBy: "prefix deletions",

@@ -151,6 +151,36 @@ function staleCoordinator(seed: number): void {
   for (const key of acknowledged) expectNotMissing(cluster, far, `stale-${key}`);
 }
 
+/**
+ * A member that was passed over accepts a deletion by prefix before the others have told it of a new member. Its clock
+ * is a little ahead, and the new member coordinates writes right after the response.
+ */
+export function runStaleDeletion(seed: number): string {
+  const cluster = formed(`stale deletion/${seed}`, 3);
+  const [away, joined] = [seed % 3, 3];
+  cut(cluster, [away]);
+  joinWithout(cluster, away);
+  const { layouts, local } = cluster.clusterOf(away);
+  const { merge } = layouts;
+  layouts.merge = () => Promise.resolve();
+  cluster.heal();
+  cluster.world.run(3000);
+  const keys = KEYS.filter((key) => !cluster.ownersOf("b", key, joined).includes(away));
+  if (local.view.planned.size !== 3) return "the member has learned the layout too early";
+  layouts.merge = merge;
+  cluster.machines[away]!.clock.step(300);
+  const begun = cluster.request(away, "/v1/deletions/b?prefix=k", { method: "POST" });
+  if (begun.status !== 202) return `the deletion is refused: ${begun.text}`;
+  const sent = keys.map((key) => cluster.send(joined, `/v1/kv/b/${key}`, putOf("QUORUM")));
+  for (const answer of cluster.world.runUntil(Promise.all(sent)))
+    if (typeof answer === "string" || answer.status !== 204) return "a later write has failed";
+  const stateOf = (): string =>
+    cluster.json<{ state: string }>(away, begun.headers.get("Location")!).state;
+  cluster.waitFor("the deletion ends", () => stateOf() === "done", CHANGE_MS_MAX);
+  const lost = keys.filter((key) => read(cluster, joined, key, "QUORUM") !== 200);
+  return lost.length === 0 ? "" : `the deletion took the later writes of ${lost.join(", ")}`;
+}
+
 /** Two members are the only ones that have some quorum writes, and die. A join has to wait for them. */
 function missingMajority(seed: number): void {
   const cluster = formed(`minority/${seed}`, 5);
@@ -265,4 +295,5 @@ function expectNotMissing(cluster: SimCluster, at: number, key: string): void {
 export const NAMED_SCENES: Scenes = {
   absent: (seed, words) => runAbsent(seed, words),
   "absent scenarios": (seed) => runAbsentScenarios(seed),
+  "stale deletion": (seed) => runStaleDeletion(seed),
 };

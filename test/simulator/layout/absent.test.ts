@@ -4,7 +4,7 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { Nemesis } from "../../../src/simulator/nemesis.ts";
 import { runPlan } from "../../../src/simulator/run.ts";
 import { changeOf } from "../../support/models/arbitrary-plan.ts";
-import { drawOutagePlan, runAbsentScenarios } from "./absent.scenes.ts";
+import { drawOutagePlan, runAbsentScenarios, runStaleDeletion } from "./absent.scenes.ts";
 
 test("a stale member is fenced, keeps its writes, resurrects nothing, and a minority moves nothing", () => {
   expect(runAbsentScenarios(1)).toBe("");
@@ -36,4 +36,8 @@ test("the next outage begins when the returning member has caught up, and its ch
   const both = ["1", "2"].map((chance) => changeOf({ pauseMs: 0, chance, outage }));
   cluster.world.runUntil(changes.run(both), 120_000);
   expect([absentCounts, changes.outages.violations]).toEqual([[0, 0], []]);
+});
+
+test("a deletion by prefix at a member that was passed over keeps the later writes of a new member", () => {
+  expect([1, 2, 3].map(runStaleDeletion)).toEqual(["", "", ""]);
 });

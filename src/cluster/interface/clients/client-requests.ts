@@ -119,7 +119,7 @@ export class ClientRequests implements Mechanism {
       this.backups,
     );
     const paged = new PagedDeletes({ shared, gate, bounded });
-    this.deletions = new PrefixDeletions(node, this, paged, exchange);
+    this.deletions = new PrefixDeletions(node, this, paged, exchange, layouts);
     this.topics = {
       ...sizes.topics,
       ...this.#kinds.topics,

@@ -95,6 +95,11 @@ export class LayoutManager {
     void this.spreading.differs(other);
   }
 
+  /** A node that was passed over may serve for a moment without knowing of new members. This ends that. */
+  refresh(): Promise<void> {
+    return this.spreading.refresh();
+  }
+
   /** The node has left the cluster, so its messages are ignored. */
   isRemoved(node: NodeId): boolean {
     return this.current.removed.has(node);

@@ -20,6 +20,8 @@ type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "ports" | "view"
 
 /** During a change in a large cluster, a node follows up one difference from gossip in this many gossip intervals. */
 const COMPARE_EVERY_INTERVALS = 10;
+/** A refresh asks two members, because one of them may have been passed over too. */
+const REFRESH_MEMBERS_MAX = 2;
 
 /** Merges the layout state of `node`. Resolves when it is durable and in use. */
 export type MergeLayouts = (theirs: LayoutState, node: NodeId) => Promise<void>;
@@ -86,6 +88,13 @@ export class LayoutSpread {
     this.asked.add(other);
     await this.send(other, "compare");
     this.asked.delete(other);
+  }
+
+  /** Learns the layouts that members have applied without this node, before gossip shows them. Never rejects. */
+  async refresh(): Promise<void> {
+    const { view } = this.node;
+    const asked = view.others.filter((other) => view.isUp(other)).slice(0, REFRESH_MEMBERS_MAX);
+    await Promise.all(asked.map((other) => this.send(other, "compare")));
   }
 
   /** Makes a step of this node known. The step must be durable. Never rejects. */

@@ -16,6 +16,7 @@ import {
 import { commonTimestamp } from "../../local/clocks/common-timestamp.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { Mechanism } from "../../local/node/mechanism.ts";
+import type { LayoutManager } from "../../membership/layout/layout-manager.ts";
 import { Pace } from "../../peers/pacing/pace.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { DeletionRun, type RunParts } from "./deletion-run.ts";
@@ -35,6 +36,7 @@ const UNSAVED_PAUSE_MS = 5000;
 
 export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
   readonly #parts: RunParts;
+  readonly #layouts: LayoutManager | undefined;
   readonly #runs = new Map<string, { readonly run: DeletionRun; readonly ended: Promise<void> }>();
   /** Jobs that are accepted and not yet durable. */
   #beginningCount = 0;
@@ -45,7 +47,9 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     requests: KeyOperations,
     paged: PagedDeletes,
     exchange: BucketExchange,
+    layouts?: LayoutManager,
   ) {
+    this.#layouts = layouts;
     const table = new DeletionTable(node);
     this.#parts = { node, requests, paged, exchange, table, pace: new Pace(BURST_MS) };
     node.data.state.afterRestore(DELETIONS, () => this.#failRunning());
@@ -110,6 +114,8 @@ export class PrefixDeletions implements Mechanism, PrefixDeletionApi {
     this.#beginningCount++;
     try {
       if (plan === "flush") await requests.buckets.flushCache(bucket);
+      // A member that this node does not know would date its later writes before the timestamp.
+      else await this.#layouts?.refresh();
       const startHlc = plan === "flush" ? node.tick() : await commonTimestamp(node);
       job = { ...this.#newJob(bucket, prefix), startHlc, state };
       await table.save(job);
