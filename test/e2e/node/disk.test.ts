@@ -365,7 +365,7 @@ test("near the end of its memory the node sheds bodies with 503 and goes on read
   const roomy = await start(dataDir);
   expect((await fetch(roomy.key("b", "k"), { method: "PUT", body: "1" })).status).toBe(204);
   await roomy.end("SIGTERM");
-  const node = await start(dataDir, "--memory-limit", "16MiB");
+  const node = await start(dataDir, "--memory-limit", "4MiB");
   const answer = await fetch(node.key("b", "k"), { method: "PUT", body: "2" });
   expect(answer.status).toBe(503);
   expect(await problemCode(answer)).toBe("overloaded");

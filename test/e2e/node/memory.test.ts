@@ -132,6 +132,6 @@ test("doctor names a lasting lack of memory", async () => {
       const { exitCode, stdout } = await hutch(["doctor", "--url", node.url]);
       expect([exitCode, stdout]).toEqual([1, expect.stringContaining("lack of memory")]);
     },
-    ["--memory-limit", "16MiB"],
+    ["--memory-limit", "4MiB"],
   );
 });
