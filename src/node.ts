@@ -356,6 +356,7 @@ function appOptionsOf(
       watchesMax: config.watchesMax,
       requestTimeoutMs: config.requestTimeoutMs,
       requestTimeoutMsMax: config.requestTimeoutMaxMs,
+      idleTimeoutMs: config.idleTimeoutMs,
     },
   };
 }

@@ -155,3 +155,15 @@ test("a client that takes a large value more slowly is let go, and sooner where 
     expect(allowed).toBe(1);
   }
 });
+
+test.each([
+  [75_000, 75],
+  [10_000, 35],
+])("a long timeout only lengthens an idle timeout of %d ms", async (idleTimeoutMs, seconds) => {
+  const { app } = fixture({ limits: { idleTimeoutMs } });
+  const allowed: number[] = [];
+  const beneath = { timeout: (_: Request, silence: number) => void allowed.push(silence) };
+  const init = { method: "PUT", body: "v", headers: { "X-Timeout": "30s" } };
+  const answer = await app.fetch(new Request("http://localhost/v1/kv/demo/k", init), beneath);
+  expect([answer.status, ...new Set(allowed)]).toEqual([204, seconds]);
+});

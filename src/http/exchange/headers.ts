@@ -150,7 +150,9 @@ export function hasOwnTimeout(exchange: Exchange): boolean {
  * meanwhile.
  */
 function leftOf(exchange: Exchange, timeoutMs: number): number {
-  if (timeoutMs > SILENCE_MS) exchange.allowSilence(Math.ceil(timeoutMs / 1000) + 5);
+  // A batch takes several timeouts if its operations wait for each other, so the idle timeout is never shortened.
+  const silenceMs = Math.max(timeoutMs + 5000, exchange.services.limits.idleTimeoutMs);
+  if (timeoutMs > SILENCE_MS) exchange.allowSilence(Math.ceil(silenceMs / 1000));
   return exchange.queuedMs === 0
     ? timeoutMs
     : Math.max(1, Math.ceil(timeoutMs - exchange.queuedMs));

@@ -41,6 +41,8 @@ export const DEFAULT_HTTP_LIMITS = {
   requestTimeoutMs: 2000,
   /** A longer timeout is shortened to it; one that is also above the default gets 400 `bad-timeout`. */
   requestTimeoutMsMax: 60_000,
+  /** The server closes a connection that is silent for so long. */
+  idleTimeoutMs: 75_000,
   /** Average rate that a request body must keep after `bodyGraceMs`; below: 408 `body-timeout`. */
   bodyBytesPerSecondMin: 4096,
   bodyGraceMs: 5000,
