@@ -24,7 +24,17 @@ answer() { printf '\\n${MARK} %d\\n' "\${BASH_LINENO[1]}"; }
 curl() {
   # Who watches a bucket is told at once that it does, and then nothing for as long as it stays.
   case "$1" in */v1/watch/*) set -- "$@" --max-time 3 ;; esac
-  answer; command curl --max-time 20 --silent --show-error --include "$@"
+  answer
+  case "$*" in *v1/buckets/*force=1*) voted "$@" ;; *) request "$@" ;; esac
+}
+request() { command curl --max-time 20 --silent --show-error --include "$@"; }
+# Nodes that start on copied data abstain from votes on the layout for some seconds.
+voted() {
+  for _ in {1..60}; do
+    response=$(request "$@")
+    case "$response" in *'"granted":'*) sleep 0.5 ;; *) break ;; esac
+  done
+  printf '%s\\n' "$response"
 }
 hutch() { answer; eval "$HUTCH"' "$@"'; }
 `;
