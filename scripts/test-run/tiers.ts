@@ -16,7 +16,7 @@ export type Tier = "core" | "system";
 const CORE_SECONDS_MAX = 2;
 
 /** For the recorded times of a tier's files together: their sum when it was set, and a tenth. */
-export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 400, system: 5000 };
+export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 241, system: 5010 };
 
 /** Folders and files below `test`, without their suffix. The longest entry that matches a file decides. */
 export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
