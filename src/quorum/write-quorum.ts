@@ -101,7 +101,8 @@ export class WriteQuorum implements AckCounts {
  * one. An acknowledgement counts in each replica set that contains the replica for which it was given.
  *
  * The client is told the `acks` and counts of the set with the fewest acknowledgements, because some replicas of the
- * other sets may be about to drop their data. On a tie, the set that reads use is reported.
+ * other sets may be about to drop their data. On a tie, the set with the fewest replicas among them is reported, and
+ * then the one that reads use.
  */
 export class WriteQuorums {
   /** The first quorum belongs to the replica set that reads use. */
@@ -120,7 +121,7 @@ export class WriteQuorums {
     let fewest = this.sets[0]!;
     for (const quorum of this.sets) {
       if (quorum.state !== "reached") return quorum;
-      if (quorum.ok < fewest.ok) fewest = quorum;
+      if ((quorum.ok - fewest.ok || quorum.primary - fewest.primary) < 0) fewest = quorum;
     }
     return fewest;
   }

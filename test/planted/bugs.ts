@@ -58,6 +58,7 @@ import { RELAY_BUGS } from "./relay-bugs.ts";
 import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
 import { CROSSING_BUGS } from "./crossing-bugs.ts";
 import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
+import { MOVING_READ_BUGS } from "./moving-read-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
@@ -296,12 +297,13 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "no-write-back",
     what: "A read answers with the merge of what it heard, and leaves the copies as they are.",
-    foundBy: "uneven copies",
+    foundBy: "moving reads",
+    scenario: "a state is on a majority before a read returns it",
     edits: [
       {
         file: "cluster/keys/replicated/coordinate-get.ts",
-        find: '    if (this.isDifferent) this.repair();\n    else this.resolve("");',
-        replace: `    this.resolve(this.isDifferent ? "done" : "");`,
+        find: "else this.repair(merged, moving);",
+        replace: 'else this.resolve("done");',
       },
     ],
   },
@@ -373,13 +375,13 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "write-back-later",
     what: "A read answers before what it mends is mended.",
-    foundBy: "uneven copies",
+    foundBy: "moving reads",
+    scenario: "a state is on a majority before a read returns it",
     edits: [
       {
         file: "cluster/keys/replicated/coordinate-get.ts",
-        find: "    this.writeBack(stale, value, needed - holders, deadlineMonoMs);",
-        replace: `    this.repairLater(stale, value);
-    this.resolve("done");`,
+        find: "const isHeld = areHeld(wanted, holders);",
+        replace: "const isHeld = true;",
       },
     ],
   },
@@ -763,6 +765,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SECOND_TROUBLE_BUGS,
   ...IDLE_FAULT_BUGS,
   ...HANDOVER_GAP_BUGS,
+  ...MOVING_READ_BUGS,
   ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,

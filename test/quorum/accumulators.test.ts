@@ -109,6 +109,22 @@ test("the state never leaves reached or unreachable, whatever arrives later", ()
   );
 });
 
+test("of two sets with equal counts, the one that needed a fallback node is reported", () => {
+  const quorums = new WriteQuorums(level({}), [
+    ["a", "b", "c"],
+    ["a", "b", "d"],
+  ]);
+  for (const owner of ["a", "c"]) quorums.send(`n${owner}`, "primary", owner);
+  quorums.send("ne", "fallback", "d");
+  for (const [node, owner] of [
+    ["na", "a"],
+    ["nc", "c"],
+    ["ne", "d"],
+  ])
+    quorums.acknowledge(node, owner, true);
+  expect(quorums.counts()).toMatchObject({ ok: 2, primary: 1 });
+});
+
 test("while owners change, what is told is of the set with the fewest acknowledgements", () => {
   const quorums = new WriteQuorums(level({}), [
     ["a", "b", "c"],

@@ -29,7 +29,8 @@ export const RESPONSE_HEADERS = {
     "`exact` if the condition was an atomic compare-and-swap, as in strong buckets and caches. `advisory` if a " +
     "concurrent write could also have passed it.",
   "X-Replies": "The replies to a read: `ok` of `n`, of which `primary` came from replicas.",
-  "X-Read-Repair": "The replicas differed, and read repair is `done` or `incomplete`.",
+  "X-Read-Repair":
+    "The replicas differed or are moving, and read repair is `done` or `incomplete`.",
   "X-Age":
     "With `X-Max-Staleness`, the time since the read of the replicas began, such as `120ms`, rounded up.",
   "X-Expires-In":

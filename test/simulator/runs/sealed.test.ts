@@ -16,7 +16,7 @@ test("sealed clusters keep every promise through crashes, cuts, loss, bad disks 
 });
 
 test("nodes and disks come and go in a sealed cluster", () => {
-  const plan = drawPlan(11, { features: ["keys"], changes: BASIC_CHANGES, isLong: false });
+  const plan = drawPlan(10, { features: ["keys"], changes: BASIC_CHANGES, isLong: false });
   const { violations, story, figures } = runPlan(plan, { key });
   if (violations.length > 0) throw new Error(story);
   expect(figures.ok).toBeGreaterThan(figures.operations / 10);

@@ -38,9 +38,8 @@ export class ClientReads {
   }
 
   read(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
-    const { view, store } = this.node;
-    if (!view.isWhole && !this.isEnough(place, request)) return this.readSeveral(place, request);
-    const fetching = store.whenCached(place.internalKey);
+    if (!this.isAlone && !this.isEnough(place, request)) return this.readSeveral(place, request);
+    const fetching = this.node.store.whenCached(place.internalKey);
     if (fetching === undefined) return this.readCached(place, request);
     return this.readFetched(fetching, place, request);
   }
@@ -59,7 +58,7 @@ export class ClientReads {
 
   /** Decides again, because the key may have moved to other replicas during a wait. */
   private readCached(place: KeyPlace, request: ReadRequest): KeyAnswer | Promise<KeyAnswer> {
-    if (this.node.view.isWhole) return this.readHere(place, request, true);
+    if (this.isAlone) return this.readHere(place, request, true);
     if (!this.isEnough(place, request)) return this.readSeveral(place, request);
     try {
       return this.readHere(place, request, false);
@@ -70,13 +69,20 @@ export class ClientReads {
     }
   }
 
+  private get isAlone(): boolean {
+    const { view } = this.node;
+    return view.isWhole && !view.isChanging;
+  }
+
   /**
    * True if one response is enough, this node is a replica in the read layout, and there are no more replicas than the
-   * request's `n`.
+   * request's `n`. A quorum of one is not enough for a key that is moving, because the read has to write it back.
    */
   private isEnough(place: KeyPlace, { consistency, session }: ReadRequest): boolean {
     const { view } = this.node;
     if (consistency.r !== 1 || session !== "" || !view.isServing(view.self)) return false;
+    const isQuorum = consistency.n === 1 && consistency.level !== "ONE";
+    if (isQuorum && view.isChanging && view.holdersOf(place).length > 1) return false;
     const owners = view.ownersOf(place);
     return owners.length <= consistency.n && owners.includes(view.self);
   }
@@ -163,7 +169,16 @@ class ClientRead implements Reader {
     const { consistency, isSatisfied } = shared.sessions.needs(place, request);
     const deadlineMonoMs = shared.node.clock.monoMs() + timeoutMs;
     this.place = place;
-    this.options = { consistency, deadlineMonoMs, timeoutMs, isSatisfied, trace, waits };
+    const isForClient = true;
+    this.options = {
+      consistency,
+      deadlineMonoMs,
+      timeoutMs,
+      isSatisfied,
+      isForClient,
+      trace,
+      waits,
+    };
     this.#shared = shared;
     this.#session = request.session;
     this.#waiter = waiter;

@@ -7,6 +7,7 @@
  *   enough replies, and the session is satisfied      replies are equal: respond
  *                                                     replies differ: write the merge back until a quorum holds it
  *                                                     (read repair), then respond
+ *                                                     the key is moving: do so under each active layout
  *
  * These replies count (proven absence): any state from a serving replica, including an absence, and a value, but never
  * an absence, from a fallback node whose replica is down. A value from a syncing replica does not count.
@@ -35,6 +36,7 @@ import type { ActingReplica, ReplicaSet } from "../../local/view/replica-set.ts"
 import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
 import { notOwner } from "../../local/replica/replica-rules.ts";
+import { areHeld, majorityOf, writeBack } from "./write-back.ts";
 
 /** No hedged request is sent earlier, because smaller differences in latency are noise. */
 const HEDGE_MS_MIN = 5;
@@ -56,6 +58,8 @@ export interface ReadOptions {
   readonly timeoutMs: number;
   /** Replies are gathered until their merge satisfies it. */
   readonly isSatisfied?: ((record: Record) => boolean) | undefined;
+  /** A client will see the state, so it is written back under every active layout. */
+  readonly isForClient?: boolean;
   readonly trace?: TraceContext | undefined;
   readonly waits?: WaitObserver | undefined;
 }
@@ -338,8 +342,10 @@ export class ReadOperation implements Expiring {
       return;
     }
     this.stopWaiting();
-    if (this.isDifferent) this.repair();
-    else this.resolve("");
+    const { merged, isDifferent } = this;
+    const moving = this.movingSet();
+    if (merged === undefined || (!isDifferent && moving === undefined)) this.resolve("");
+    else this.repair(merged, moving);
   }
 
   private record(): Record {
@@ -365,56 +371,49 @@ export class ReadOperation implements Expiring {
     return repliesTimedOut(this.quorum, consistency.r, timeoutMs - leftMs);
   }
 
+  /** For a client's read of a key that is moving: its replicas as of now, which other nodes may read. */
+  private movingSet(): ReplicaSet | undefined {
+    const { node, set, options } = this;
+    if (options.isForClient !== true || options.consistency.level === "ONE") return undefined;
+    const now = node.view === set.view ? set : node.cluster.replicaSets.of(this.place);
+    return now.ownerSets.length > 1 || now.view.readLayout !== set.view.readLayout
+      ? now
+      : undefined;
+  }
+
   /** Read repair: no client sees a state that the next read might not find. */
-  private repair(): void {
-    const { consistency, deadlineMonoMs } = this.options;
-    const value = this.merged!;
-    const needed = quorumOf(consistency.n);
-    const copies = this.candidates.map((replica) => ({ replica, value: this.heardFrom(replica) }));
-    const stale = copies.filter((copy) => !isSame(copy.value, value));
-    const holders = copies.length - stale.length;
-    if (consistency.r < needed || holders >= needed) {
-      this.repairLater(stale, value);
-      this.resolve(holders >= needed ? "done" : "");
-      return;
+  private repair(value: Uint8Array, moving: ReplicaSet | undefined): void {
+    const { node, place, options, candidates, quorum } = this;
+    const { owners } = this.set;
+    const { n, r, isSloppy, level } = options.consistency;
+    const holders = this.replies
+      .filter((reply) => isSame(reply.value, value))
+      .map(({ replica }) => replica.node);
+    const stale = candidates.filter((replica) => !holders.includes(replica.node));
+    const acting = { nodes: candidates.map((replica) => replica.node), needed: quorumOf(n) };
+    const ofReplicas = [{ ...acting, nodes: owners }, ...(moving?.ownerSets ?? []).map(majorityOf)];
+    // A read that has counted a fallback node says so in its reply counts, and promises nothing.
+    const wanted = quorum.primary === quorum.ok ? ofReplicas : [acting];
+    const done = this.isDifferent ? "done" : "";
+    const isHeld = areHeld(wanted, holders);
+    if (isHeld || r < quorumOf(n)) {
+      const copies = stale.map((replica) => ({ replica, value: undefined }));
+      if (this.isDifferent) this.repairLater(copies, value);
+      return this.resolve(isHeld ? done : "");
     }
-    this.writeBack(stale, value, needed - holders, deadlineMonoMs);
-  }
-
-  private heardFrom({ node }: ActingReplica): Uint8Array | undefined {
-    return this.replies.find(({ replica }) => replica.node === node)?.value;
-  }
-
-  /** Writes to all acting nodes. A fallback node stores a hint, so that the read succeeds while replicas are down. */
-  private writeBack(
-    stale: readonly Reply[],
-    value: Uint8Array,
-    missing: number,
-    deadlineMonoMs: number,
-  ): void {
-    const startedMonoMs = this.node.clock.monoMs();
-    let stillMissing = missing;
-    let left = stale.length;
-    let isAnswered = false;
-    const answer = (isWritten: boolean): void => {
-      if (isAnswered) return;
-      isAnswered = true;
-      cancel();
-      this.options.waits?.waited("repair", this.node.clock.monoMs() - startedMonoMs, "");
-      if (isWritten) this.resolve("done", value);
-      else if (this.options.consistency.level !== "") this.waiter.reject(incomplete());
-      else this.resolve("incomplete", value);
-    };
-    const cancel = this.node.work.deadlines.alarm(deadlineMonoMs, () => answer(false));
-    const settle = (isWritten: boolean): void => {
-      left--;
-      if (isWritten) stillMissing--;
-      if (stillMissing <= 0) answer(true);
-      else if (left < stillMissing) answer(false);
-    };
-    if (left < stillMissing) answer(false);
-    for (const { replica } of stale)
-      void this.shared.repairs.repair(this.place, replica, value).then(settle);
+    const others = moving?.primaries.filter(
+      (replica) => !owners.includes(replica.node) && !moving.isReplicaDown(replica),
+    );
+    const recipients = [...stale, ...(others ?? [])];
+    const required = isSloppy ? [acting] : wanted;
+    const { deadlineMonoMs } = options;
+    const plan = { place, value, owners, holders, recipients, wanted, required, deadlineMonoMs };
+    const startedMonoMs = node.clock.monoMs();
+    writeBack(this.shared, plan, (outcome) => {
+      options.waits?.waited("repair", node.clock.monoMs() - startedMonoMs, "");
+      if (outcome === "failed" && level !== "") this.waiter.reject(incomplete());
+      else this.resolve(outcome === "done" ? done : "incomplete", value);
+    });
   }
 
   /** @param value the state that was written back, without later replies */
@@ -523,6 +522,6 @@ function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
 function incomplete(): HutchError {
   return new HutchError(
     "unavailable",
-    "Cannot respond: replicas differ, and the merged value could not be written back to a quorum in time",
+    "Cannot respond: replicas differ or are moving, and the value could not be written back to a quorum in time",
   );
 }

@@ -17,6 +17,9 @@ import { purposeOfMissed } from "../../local/node/disk-reserve.ts";
 const REPAIRS_PER_SECOND = 1000;
 const REPAIRS_AT_ONCE_MAX = 256;
 
+/** `stored` means that the node has at least the state on disk. */
+export type RepairResult = "stored" | "not-owner" | "failed";
+
 export class ReadRepair {
   readonly counters = { blocking: 0, background: 0, skipped: 0 };
   private readonly node: LocalNode;
@@ -29,8 +32,8 @@ export class ReadRepair {
     this.earnedMs = node.clock.monoMs();
   }
 
-  /** True when `replica` has at least `value` on disk. Never rejects. */
-  repair(place: KeyPlace, replica: ActingReplica, value: Uint8Array): Promise<boolean> {
+  /** Never rejects. */
+  repair(place: KeyPlace, replica: ActingReplica, value: Uint8Array): Promise<RepairResult> {
     this.counters.blocking++;
     return this.bring(place, replica, value);
   }
@@ -52,19 +55,19 @@ export class ReadRepair {
     place: KeyPlace,
     replica: ActingReplica,
     value: Uint8Array,
-  ): Promise<boolean> {
+  ): Promise<RepairResult> {
     try {
       return replica.node === this.node.id
         ? await this.bringHere(place, replica, value)
         : await this.bringThere(place, replica, value);
     } catch (thrown) {
       // The replica is unreachable or cannot store the state now. A later read or anti-entropy repairs it.
-      if (thrown instanceof PeerError) return false;
+      if (thrown instanceof PeerError) return "failed";
       if (!(thrown instanceof HutchError))
         this.node.logger.error("read_repair_failed", {
           reason: messageOf(thrown),
         });
-      return false;
+      return "failed";
     }
   }
 
@@ -72,7 +75,7 @@ export class ReadRepair {
     place: KeyPlace,
     { owner }: ActingReplica,
     value: Uint8Array,
-  ): Promise<boolean> {
+  ): Promise<RepairResult> {
     const { id } = this.node;
     const { replica, hints } = this.node.data;
     const options = { encoded: value, isFromPeer: true };
@@ -81,16 +84,16 @@ export class ReadRepair {
     this.node.store.expectRoomFor(purposeOfMissed(this.node, place.internalKey, value));
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
     // The read may have begun under an older layout, and this node may have dropped the partition since.
-    else if (!this.node.cluster.isOwner(place)) return false;
+    else if (!this.node.cluster.isOwner(place)) return "not-owner";
     else await replica.merge(place, decodeRecord(value), options);
-    return true;
+    return "stored";
   }
 
   private async bringThere(
     { internalKey }: KeyPlace,
     { node, owner }: ActingReplica,
     record: Uint8Array,
-  ): Promise<boolean> {
+  ): Promise<RepairResult> {
     const { cluster, config, view } = this.node;
     const side = undefined;
     const message: PeerRequest =
@@ -106,6 +109,7 @@ export class ReadRepair {
           };
     const timeoutMs = timeoutForBytes(config.replicaTimeoutMs, record.length);
     const reply = await cluster.relay.call(node, message, timeoutMs, "repair");
-    return reply.kind === "stored";
+    if (reply.kind === "stored") return "stored";
+    return reply.kind === "failed" && reply.code === "not-owner" ? "not-owner" : "failed";
   }
 }

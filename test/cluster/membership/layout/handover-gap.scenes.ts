@@ -5,42 +5,9 @@ import { differencesIn } from "../../../../src/simulator/contents.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
 import { ScriptedCluster, type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
 import type { Scenes } from "../../../planted/scenes.ts";
+import { clusterWith, holdHandover, leave, post, syncOf, untilChanged } from "./layout-steps.ts";
 
 const isHint = ({ request }) => request.purpose === "handoff";
-const syncOf = ({ local, id }: ScriptedNode) => local.view.state.trackers.of(id).sync;
-
-function post({ cluster, index }: ScriptedNode, path: string, json = {}) {
-  const init = {
-    method: "POST",
-    body: JSON.stringify(json),
-    headers: { "Content-Type": "application/json" },
-  };
-  const { status, text } = cluster.sim.request(index, `/v1/cluster/${path}`, init);
-  ok(status < 300, text);
-}
-
-function leave(node: ScriptedNode) {
-  node.cluster.sim.mayEnd.add(node.index);
-  post(node, `nodes/${node.name}/leave`);
-}
-
-function untilChanged({ cluster, local }: ScriptedNode, limitMs = 60_000) {
-  cluster.until("the change ends", () => !local.view.isChanging, limitMs);
-}
-
-/** The node's handovers do not begin until the returned function is called. */
-function holdHandover({ parts }: ScriptedNode) {
-  const { handover } = parts.layouts;
-  handover.run = async () => false;
-  return () => delete handover.run;
-}
-
-function clusterWith(count: number, properties: object, flags = {}) {
-  const cluster = new ScriptedCluster(count, { flags });
-  cluster.nodes[0].setBucket("demo", properties);
-  for (const node of cluster.nodes) untilChanged(node);
-  return cluster;
-}
 
 /** Only the hints of one fallback node have the write. Their targets serve, and no hint is delivered. */
 function onlyHinted(n: number, write = (node) => node.put("k", "new", { level: "ONE" })) {

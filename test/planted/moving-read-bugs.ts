@@ -1,0 +1,60 @@
+/** Quorum reads that step back, or fail for nothing, while a key moves. */
+import type { PlantedBug } from "./bugs.ts";
+import { bugsFoundBy } from "./one-edit.ts";
+
+const bug = bugsFoundBy("moving reads", "cluster/keys/replicated/");
+const ONLY_REPLICA =
+  "the only replica of a moving key writes back, and a new one that does not know the layout fails no read";
+
+export const MOVING_READ_BUGS: readonly PlantedBug[] = [
+  {
+    ...bug(
+      "write-back-under-one-layout",
+      "A read writes back only to the replicas of the layout that it reads.",
+      "client-reads",
+      "const isForClient = true;",
+      "const isForClient = false;",
+    ),
+    scenario: "a state that was read under the old layout is found under the new one",
+  },
+  {
+    ...bug(
+      "old-layout-forgotten-by-reads",
+      "A read under the newest layout writes nothing back, although others still read an older one.",
+      "coordinate-get",
+      "now.ownerSets.length > 1 ||",
+      "now.view.readLayout !== now.view.layout ||",
+    ),
+    scenario: "a read under the new layout promises nothing while other nodes read the old one",
+  },
+  {
+    ...bug(
+      "hint-completes-write-back",
+      "A hint counts as a replica that holds the state which a read returns.",
+      "coordinate-get",
+      "[{ ...acting, nodes: owners },",
+      "[acting,",
+    ),
+    scenario: "a hint does not complete the write-back of a read that counts only replicas",
+  },
+  {
+    ...bug(
+      "unaware-replica-fails-read",
+      "A strict read fails because a new replica has not heard of the layout.",
+      "write-back",
+      " || isNeedless) holders",
+      ") holders",
+    ),
+    scenario: ONLY_REPLICA,
+  },
+  {
+    ...bug(
+      "only-replica-responds-at-once",
+      "The only replica of a moving key responds to a quorum read without a write-back.",
+      "client-reads",
+      "if (isQuorum && view.isChanging",
+      "if (false && view.isChanging",
+    ),
+    scenario: ONLY_REPLICA,
+  },
+];
