@@ -210,9 +210,10 @@ export class PeerRelay {
   /** Everything arrives again; what was held first, or, with `reset`, nothing that began before. */
   heal(mode: CutMode = "hold"): void {
     const cuts = [...this.cuts].map((cut) => cut.split(">").map(Number));
+    // A reset ends one socket before the other, which would get the held bytes if the cut had already healed.
+    if (mode === "reset") for (const [from, to] of cuts) this.resetBetween(from!, to!);
     this.cuts.clear();
     this.uncallable.clear();
-    if (mode === "reset") for (const [from, to] of cuts) this.resetBetween(from!, to!);
     for (const passage of this.passages) {
       if (passage.callee === undefined) void this.dial(passage);
       passage.flush();
