@@ -147,8 +147,10 @@ class Collected {
     resolve();
   }
 
-  async until(text: string): Promise<string> {
-    while (!this.#isOver && !this.#text.includes(text)) await this.#changed.promise;
+  /** Without `text`, it waits for the end. */
+  async until(text?: string): Promise<string> {
+    while (!this.#isOver && (text === undefined || !this.#text.includes(text)))
+      await this.#changed.promise;
     return this.#text;
   }
 }
@@ -183,12 +185,12 @@ export interface StartOptions {
 export class NodeProcess {
   readonly url: string;
   readonly child: Bun.Subprocess<"ignore", "pipe", "pipe">;
-  readonly #stderr: Promise<string>;
+  readonly #stderr: Collected;
 
   private constructor(url: string, child: Bun.Subprocess<"ignore", "pipe", "pipe">) {
     this.url = url;
     this.child = child;
-    this.#stderr = child.stderr.text();
+    this.#stderr = new Collected(child.stderr);
     void child.stdout.text();
   }
 
@@ -222,7 +224,7 @@ export class NodeProcess {
 
   async #isReady(): Promise<boolean> {
     const end = this.child.exitCode ?? this.child.signalCode;
-    if (end !== null) throw new Error(`the node ended with ${end}: ${await this.#stderr}`);
+    if (end !== null) throw new Error(`the node ended with ${end}: ${await this.log()}`);
     const signal = AbortSignal.timeout(READY_ANSWER_MS);
     return fetch(`${this.url}/readyz`, { signal, tls: { rejectUnauthorized: false } }).then(
       ({ ok }) => ok,
@@ -244,8 +246,9 @@ export class NodeProcess {
     return (kibOf("VmHWM") - kibOf("RssFile")) / 1024;
   }
 
-  log(): Promise<string> {
-    return this.#stderr;
+  /** The log, once it contains `text` or the node has ended. */
+  log(text?: string): Promise<string> {
+    return this.#stderr.until(text);
   }
 
   key(bucket: string, key: string): string {

@@ -124,8 +124,9 @@ test(
         const init = { method: "PUT", body: "x", headers: { "X-TTL": "30m" } };
         expect((await fetch(cluster.key(2, "sessions", "k0"), init)).status).toBe(503);
         await writeSessions(cluster, 0, "while wrong");
-        await cluster.kill(2, "SIGTERM");
-        expect(await node.log()).toContain("not valid yet: compare the clocks");
+        // The node learns the cause when another one calls it, which they do after a pause.
+        const cause = "not valid yet: compare the clocks";
+        expect(await node.log(cause)).toContain(cause);
       } finally {
         await cluster.stop();
       }
