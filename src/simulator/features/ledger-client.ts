@@ -205,7 +205,8 @@ export class LedgerClient {
     if (at !== 0) return at === -1 ? "the deleted key is there without its tombstone" : "";
     const body = JSON.stringify(["EXISTS", key]);
     const exists = this.caller.insist("POST", `/redis/${bucket}`, { body });
-    return exists.text === `{"result":0}` ? "" : `Redis has the deleted key: ${exists.text}`;
+    const { result } = JSON.parse(exists.text) as { result?: unknown }; // by the OpenAPI document
+    return result === 0 ? "" : `Redis has the deleted key: ${exists.text}`;
   }
 
   async #call(method: string, entry: Entry, call: Call): Promise<Reply> {

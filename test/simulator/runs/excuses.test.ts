@@ -64,6 +64,24 @@ describe("the ledger", () => {
     expect(faultOf(entry, [entry.value], 9500)).toContain("has the key that ended");
   });
 
+  test("a deleted key that has returned passes only if it is absent for Redis", () => {
+    const { stage, client, run } = ledger();
+    const entry = run(client.put(SHARED.name, "returned"));
+    entry.isSingle = false;
+    run(client.delete(entry));
+    const text = JSON.stringify({ siblings: [{ deleted: true }, { value: entry.value }] });
+    tamper(stage, (heard, request) =>
+      request.startsWith("GET") ? { ...heard, status: 300, text } : heard,
+    );
+    client.checkReturned();
+    expect(client.findings.violations).toEqual([]);
+    tamper(stage, (heard) => ({ ...heard, text: heard.text.replace('"result":0', '"result":1') }));
+    client.checkReturned();
+    expect(client.findings.violations).toMatchObject([
+      { message: expect.stringContaining("Redis has") },
+    ]);
+  });
+
   test("two lost disks excuse an absent or a deleted value, but no foreign, expired or refused one", () => {
     const { stage, client, run, faultOf } = ledger();
     const [kept, deleted] = ["a", "b"].map((key) => run(client.put(SHARED.name, key)));
