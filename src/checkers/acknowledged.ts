@@ -12,10 +12,11 @@
  *   garbage-collected data     as decided by the amnesty
  *   fewer nodes than copies    after a reverted join, the cluster may be smaller than the number
  *
- * Three more cases lower the number for a write, but only until all its replicas have it again:
+ * Four more cases lower the number for a write, but only until all its replicas have it again:
  *
  *   a lost disk                if that disk had the write
  *   a hint for one that left   it goes to the replicas, and is dropped when a majority of them has it
+ *   a hint for a full replica  the same once it is old, if its value is dead or the layout changes (hint delivery)
  *   a member is passed over    it gets no handover, so only a majority of the new replicas has a key that moves
  */
 import type { Amnesty } from "./amnesty.ts";
@@ -41,6 +42,9 @@ export interface Holdings {
   readonly replicasOf?: ((write: Operation) => readonly string[]) | undefined;
   /** Does the write's key move? It is `undefined` unless a layout change has passed over a member. */
   readonly movesBesideAbsent?: ((write: Operation) => boolean) | undefined;
+  /** Has a replica of the write's key had a full disk since the last look? It is `undefined` if no node has. */
+  readonly hasFullReplica?: ((write: Operation) => boolean) | undefined;
+  readonly isChanging?: boolean;
 }
 
 export interface AcknowledgedOptions {
@@ -50,6 +54,7 @@ export interface AcknowledgedOptions {
   readonly losses?: readonly LostCopies[];
   /** The periods in which nodes were leaving the layout. */
   readonly departures?: readonly Period[];
+  readonly hintTtlMs?: number;
 }
 
 /** A disk that was lost, wiped, corrupted or rolled back. */
@@ -87,21 +92,24 @@ function firstBroken(
   // Only the events since this time can have cost the write a copy.
   let sinceMs = write.startMs;
   let isPassedOver = false;
+  let isBypassed = false;
   let fewestNodes = Infinity;
   for (const look of options.looks) {
     if (look.atMs < write.startMs) continue;
     isPassedOver ||= look.movesBesideAbsent?.(write) === true;
     if (look.atMs < write.endMs) continue;
+    isBypassed ||= mayBypass(write, look, options);
     const holders = holdersOf(write, place, look);
     if (look.replicasOf?.(write).every((name) => holders.includes(name)) === true) {
       sinceMs = look.atMs;
-      isPassedOver = false;
+      isPassedOver = isBypassed = false;
     }
     const count = holders.length + look.downCount;
     fewestNodes = Math.min(fewestNodes, Math.max(1, look.known.size + look.downCount));
     if (count >= Math.min(write.ok, fewestNodes)) continue;
     const period = { fromMs: sinceMs, untilMs: look.atMs };
-    const counted = isPassedOver ? majorityOf(write) : countedOf(write, period, options);
+    const isRerouted = isBypassed || options.departures?.some((own) => overlap(own, period));
+    const counted = isPassedOver ? majorityOf(write) : countedOf(write, isRerouted === true);
     if (count >= counted - lostCountOf(write, place, period, options)) continue;
     if (options.amnesty?.covers(place, write.dot, look.atMs) !== true) return look;
   }
@@ -112,8 +120,14 @@ const majorityOf = ({ ok, bucket }: Operation): number => Math.min(ok, quorumOf(
 
 const overlap = (a: Period, b: Period): boolean => a.fromMs <= b.untilMs && b.fromMs <= a.untilMs;
 
-function countedOf(write: Operation, period: Period, options: AcknowledgedOptions): number {
-  const isRerouted = options.departures?.some((departure) => overlap(departure, period)) === true;
+function mayBypass(write: Operation, look: Holdings, options: AcknowledgedOptions): boolean {
+  const ageMs = look.atMs - write.startMs;
+  const isDead = write.kind === "delete" || (write.ttlMs > 0 && ageMs >= write.ttlMs);
+  const isOld = ageMs > (options.hintTtlMs ?? Infinity);
+  return isOld && (isDead || look.isChanging === true) && look.hasFullReplica?.(write) === true;
+}
+
+function countedOf(write: Operation, isRerouted: boolean): number {
   return isRerouted ? Math.max(write.primary, majorityOf(write)) : write.ok;
 }
 

@@ -11,6 +11,7 @@ import { addressOf, bucketPrefix, partitionBitsOf } from "../ring/partition.ts";
 import { firstPreferred } from "../ring/preference-list.ts";
 import type { SimCluster } from "./cluster.ts";
 import { hasLosses, holdingsOf } from "./contents.ts";
+import { ROOMY_BYTES } from "./disks.ts";
 
 const NOTICE_EVERY_MS = 5;
 const LOOK_EVERY_MS = 200;
@@ -27,6 +28,8 @@ export class DisksWatch {
   private readonly cluster: SimCluster;
   private started: ReadonlySet<number> = new Set();
   private nextMs = 0;
+  /** The names of the nodes whose disk has been full since the last look. */
+  private full = new Set<string>();
   /** The layout at the last look without a layout change or an absent member. */
   private settled: Layout | undefined;
   private isOver = false;
@@ -51,9 +54,24 @@ export class DisksWatch {
     const started = new Set(cluster.present.filter((index) => cluster.isStarted(index)));
     const hasRestart = [...started].some((index) => !this.started.has(index));
     this.started = started;
+    for (const index of started)
+      if (cluster.machines[index]!.disk.faults.quotaBytes < ROOMY_BYTES)
+        this.full.add(cluster.names[index]!);
     if (!hasRestart && cluster.nowMs < this.nextMs) return;
     this.nextMs = cluster.nowMs + spaced(LOOK_EVERY_MS, cluster.present.length);
-    this.looks.push({ ...holdingsOf(cluster), ...this.placement([...started]) });
+    const indexes = [...started];
+    this.looks.push({ ...holdingsOf(cluster), ...this.placement(indexes), ...this.space(indexes) });
+  }
+
+  private space(started: readonly number[]): Pick<Holdings, "hasFullReplica" | "isChanging"> {
+    const { cluster, full } = this;
+    if (full.size === 0) return {};
+    this.full = new Set();
+    const views = started.map((index) => cluster.clusterOf(index).view);
+    const layouts = views.flatMap((view) => view.layouts);
+    const hasFullReplica = (write: Operation): boolean =>
+      layouts.some((layout) => replicasIn(layout, write).some((name) => full.has(name)));
+    return { hasFullReplica, isChanging: views.some((view) => view.isChanging) };
   }
 
   private placement(

@@ -117,6 +117,20 @@ describe("what acknowledgements are worth", () => {
     expect(messages([absent(100, true), whole, short])).toHaveLength(1);
   });
 
+  test("an old hint may bypass a full replica, if its value is dead or the layout changes", () => {
+    const full = { ...short, hasFullReplica: () => true };
+    const count = (ttlMs: number, at: Holdings, hintTtlMs = 100) => {
+      const story = new Story();
+      story.put("x", `${A}.7`, KNOWS, { ok: 3, primary: 2, startMs: 10, endMs: 20, ttlMs });
+      return checkAcknowledged(story.history, { looks: [at], hintTtlMs }).length;
+    };
+    expect([count(50, full), count(0, { ...full, isChanging: true })]).toEqual([0, 0]);
+    expect([count(0, full), count(5000, full), count(50, short), count(50, full, 5000)]).toEqual([
+      1, 1, 1, 1,
+    ]);
+    expect(count(50, { ...look(300, KNOWS, OLDER, OLDER), hasFullReplica: () => true })).toBe(1);
+  });
+
   test("reads, and writes without an answer, promise nothing", () => {
     const story = new Story();
     story.get([], KNOWS, { ok: 3, startMs: 1, endMs: 2 });

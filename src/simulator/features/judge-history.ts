@@ -56,6 +56,7 @@ export function judgeHistory(evidence: Evidence): { violations: Violation[]; bur
       amnesty,
       losses: changes.losses.all,
       departures: changes.departures,
+      hintTtlMs: cluster.config.hintTtlMs,
     }),
     ...checkAtMostOnce(history, book),
     ...checkDots(history, book),
