@@ -4,7 +4,16 @@
  *   used    the sizes of its SSTables and blobs on the file system
  *   live    the SSTables, and the parts of blobs that they refer to, after a full compaction of a copy of its files
  */
-import { copyFileSync, readdirSync, rmSync, statSync } from "node:fs";
+import {
+  closeSync,
+  copyFileSync,
+  openSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { BunClock } from "../../../../src/bun/clock/clock.ts";
 import { BunDisk } from "../../../../src/bun/disk/disk.ts";
@@ -39,20 +48,31 @@ export async function diskUseOf(dataDir: string): Promise<DiskUse> {
   return use;
 }
 
-/** False if a flush or a compaction has ended meanwhile. Otherwise the copy is a state that a crash could leave. */
+/**
+ * False if a flush or a compaction has ended while the files were opened. Otherwise the copy is a state that a crash
+ * could leave. SSTables and blobs are read afterwards, because a node that reclaims ends a step during any long copy.
+ */
 function tryToCopy(dataDir: string, copy: string): boolean {
   for (const name of readdirSync(copy)) rmSync(join(copy, name));
-  const isWhole = unlessGone(() => {
-    const before = manifestsIn(dataDir);
-    // A log refers only to values that its blob already has, so the logs go first.
-    const numbered = (["manifest", "wal", "table", "blob"] as const).flatMap((kind) =>
-      namesIn(dataDir, kind),
-    );
-    for (const name of [IDENTITY_FILE, CURRENT_FILE, ...numbered])
-      copyFileSync(join(dataDir, name), join(copy, name));
-    return manifestsIn(dataDir) === before;
-  });
-  return isWhole ?? false;
+  const opened = new Map<string, number>();
+  try {
+    const isWhole = unlessGone(() => {
+      const before = manifestsIn(dataDir);
+      const namesOf = (...kinds: string[]) => kinds.flatMap((kind) => namesIn(dataDir, kind));
+      // A log refers only to values that its blob already has, so the logs go first.
+      for (const name of [IDENTITY_FILE, CURRENT_FILE, ...namesOf("manifest", "wal")])
+        copyFileSync(join(dataDir, name), join(copy, name));
+      for (const name of namesOf("table", "blob"))
+        opened.set(name, openSync(join(dataDir, name), "r"));
+      return manifestsIn(dataDir) === before;
+    });
+    if (isWhole !== true) return false;
+    for (const [name, descriptor] of opened)
+      writeFileSync(join(copy, name), readFileSync(descriptor));
+    return true;
+  } finally {
+    for (const descriptor of opened.values()) closeSync(descriptor);
+  }
 }
 
 /** Returns `undefined` if the node has removed a file between its listing and its use. */
