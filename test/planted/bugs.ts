@@ -350,6 +350,7 @@ const FURTHER: readonly PlantedBug[] = [
   {
     name: "count-taken-over",
     what: "An increment lets go of all totals that it sees, not of its own alone.",
+    foundBy: "merging",
     edits: [
       {
         file: "causality/change-parts.ts",

@@ -59,9 +59,9 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
       "horizon-waits-for-expired",
       "The horizon waits until a full replica has stored expired values.",
       [RESERVE, "return isKept &&", "return false &&"],
-      "endings",
+      "full nodes",
     ),
-    scenario: "values expire on full disks",
+    scenario: "horizonBesideFullNode",
   },
   bug("full-replica-skips-live", "The horizon passes a live value that a full replica lacks.", [
     RESERVE,

@@ -138,8 +138,8 @@ export const REMOVALS: readonly PlantedBug[] = [
   {
     name: "no-write-lease",
     what: "A node that is cut off from its peers acknowledges writes until it is removed, and afterwards.",
-    foundBy: "endings",
-    scenario: "a host is cut off",
+    foundBy: "automatic removal",
+    scenario: "a node that is cut off refuses durable writes until it is back",
     edits: [{ file: LEASE, find: "removeDeadAfterMs > 0;", replace: "removeDeadAfterMs < 0;" }],
   },
   {

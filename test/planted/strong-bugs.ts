@@ -61,7 +61,7 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "no-witness",
     what: "A leader trusts its own copy of a key that is new in its term.",
-    foundBy: "strong",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: LEADER,

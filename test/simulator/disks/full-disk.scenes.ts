@@ -257,5 +257,5 @@ export const runFullDisks = (seed: number): string => firstFailure(FULL_DISK_SCE
 
 export const NAMED_SCENES: Scenes = {
   "full disks": (seed) => runFullDisks(seed),
-  "full nodes": scenariosOf([fullNodesServeAgain, smallValueIsTrimmed]),
+  "full nodes": scenariosOf(FULL_DISK_SCENARIOS),
 };
