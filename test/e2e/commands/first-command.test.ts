@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../../harness/free-port.ts";
 import { hutch, startCommand, withDirectory } from "../../harness/node-process.ts";
+import { until } from "../../harness/until.ts";
 
 const MAIN = join(import.meta.dir, "../../../src/cli/main.ts");
 
@@ -79,6 +80,12 @@ test("a node of a running cluster is killed and started again by its name", asyn
     // A script must not take it for a list of all keys.
     expect(await list()).toMatchObject({ exitCode: 69, stderr: expect.stringContaining("gaps") });
     expect((await order("--start", "n2")).exitCode).toBe(0);
+    // If n1 has noticed that it was alone, it syncs when n2 returns, and may end that after n2.
+    await until(
+      "n1 and n2 serve",
+      async () => (await (await fetch(`http://127.0.0.1:${port}/v1/cluster/nodes`)).json()).nodes,
+      (nodes) => nodes.every(({ id, state }) => id === "n3" || state === "up"),
+    );
     expect((await list()).exitCode).toBe(0);
     expect(await cluster.end("SIGTERM")).toBe(0);
   });
