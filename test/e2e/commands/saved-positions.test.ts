@@ -18,8 +18,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { NodeProcess, hutch, startCommand } from "../../harness/node-process.ts";
+import { until } from "../../harness/until.ts";
 
 const RECORD_COUNT = 4000;
+const LAST_KEY = "k03999";
+/** An export has written a bookmark long before these last bytes. */
+const HELD_BYTES = 1000;
 let directory = "";
 let here: NodeProcess;
 let elsewhere: NodeProcess;
@@ -40,14 +44,35 @@ afterAll(async () => {
 const run = (node: NodeProcess, ...args: readonly string[]) =>
   hutch(args, { environment: { HUTCH_URL: node.url } });
 
-/** Starts a command and kills it as soon as it has written its bookmark. */
+/** A proxy that holds the last page of an import and the end of an export, so that neither can finish. */
+function holdingProxy(): Bun.Server<undefined> {
+  return Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    idleTimeout: 0,
+    async fetch(request) {
+      const { pathname, search } = new URL(request.url);
+      const { method, headers } = request;
+      const body = method === "GET" ? null : await request.text();
+      if (body?.includes(LAST_KEY)) return new Promise(() => undefined);
+      const answer = await fetch(here.url + pathname + search, { method, headers, body });
+      if (!pathname.startsWith("/v1/export/")) return answer;
+      const passed = (await answer.bytes()).subarray(0, -HELD_BYTES);
+      const endless = new ReadableStream({ start: (controller) => controller.enqueue(passed) });
+      return new Response(endless, { headers: { "X-Node": "n1" } });
+    },
+  });
+}
+
+/** Starts a command, and kills it when it has written its bookmark. */
 async function cutShort(bookmark: string, args: readonly string[]): Promise<void> {
-  const command = startCommand([...args, "--url", here.url]);
-  const isOver = command.exited.then(() => true);
-  while (!existsSync(bookmark))
-    if (await Promise.race([isOver, Bun.sleep(1).then(() => false)]))
-      throw new Error(`it ended without ${bookmark}`);
-  await command.end("SIGKILL");
+  using proxy = holdingProxy();
+  const command = startCommand([...args, "--url", proxy.url.origin]);
+  try {
+    await until(`${bookmark} is written`, () => existsSync(bookmark));
+  } finally {
+    await command.end("SIGKILL");
+  }
 }
 
 describe("an import that was cut short", () => {
