@@ -6,7 +6,7 @@
  * - `console stops all`: Ctrl-C in each of these terminals, the youngest first; each has to end with 0.
  * - `sh no-run: why` is not run.
  *
- * `npx`, `bun` and `hutch` are this checkout's program. Ports of the page (7001 to 7009, 7101 to 7109) become free ones, and are turned back in what is printed.
+ * `npx`, `bun` and `hutch` are this checkout's program. Ports of the page (7001 to 7009, 7101 to 7109, and 8001 to 8009 of a second cluster) become free ones, and are turned back in what is printed.
  */
 
 import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -22,6 +22,7 @@ const PORTS = 9;
 const PROBLEM = "urn:hutch:problem:";
 const CLIENT_BASE = 7001;
 const PEER_BASE = 7101;
+const SECOND_BASE = 8001;
 /** On a machine that may be busy. */
 const STEP_MS_MAX = 45_000;
 const LOOK_EVERY_MS = 150;
@@ -36,6 +37,8 @@ export class Walk {
   readonly #directory: string;
   readonly #ports = new Map<string, string>();
   readonly #bound = new Map<string, string>();
+  /** The options that move a second cluster to free ports. */
+  readonly #secondPorts: string;
   readonly #environment: Record<string, string>;
   readonly #shell: Shell;
   readonly #terminals: { readonly command: string; readonly terminal: Terminal }[] = [];
@@ -48,7 +51,10 @@ export class Walk {
     const client = freeRow();
     let peer = freeRow();
     while (Math.abs(peer - client) < PORTS) peer = freeRow();
+    const second = freeRow();
+    this.#secondPorts = `--base-port ${second} --peer-base-port ${freeRow()}`;
     for (let index = 0; index < PORTS; index++) {
+      this.#ports.set(String(SECOND_BASE + index), String(second + index));
       this.#ports.set(String(CLIENT_BASE + index), String(client + index));
       this.#ports.set(String(PEER_BASE + index), String(peer + index));
     }
@@ -147,7 +153,9 @@ export class Walk {
 
   /** A command of the page with the ports and words of this run. */
   #own(command: string): string {
-    const own = command.replaceAll(/(?<=:)7[01]0[1-9]\b/g, (port) => this.#ports.get(port)!);
+    const own = command
+      .replaceAll(/(?<=:)(?:7[01]|80)0[1-9]\b/g, (port) => this.#ports.get(port)!)
+      .replace(`--base-port ${SECOND_BASE}`, this.#secondPorts);
     return own.replaceAll(/(?<![\w:.-])[\w.-]+/g, (word) => this.#bound.get(word) ?? word);
   }
 
