@@ -29,8 +29,15 @@ export interface ContractNode {
   call(method: string, path: string, options?: Call): Promise<Answer>;
   /** `call` with a body of JSON. */
   json(method: string, path: string, body: unknown, headers?: Call["headers"]): Promise<Answer>;
-  /** Sends raw bytes and gives what came back until the connection closed or `quietMs` passed. */
-  raw(bytes: string, quietMs?: number): Promise<{ text: string; isClosed: boolean }>;
+  /**
+   * Sends raw bytes and gives what came back until the connection closed or `quietMs` passed. A silence counts only
+   * after `responseCount` responses, because a busy node or disk can be silent for longer.
+   */
+  raw(
+    bytes: string,
+    responseCount: number,
+    quietMs?: number,
+  ): Promise<{ text: string; isClosed: boolean }>;
 }
 
 const retries = ["safe", "safe-with-idempotency-key", "no"];
@@ -99,7 +106,8 @@ export function contractNode(args: readonly string[] = []): ContractNode {
         headers: { "Content-Type": "application/json", ...headers },
         body: JSON.stringify(body),
       }),
-    raw: (bytes, quietMs = 400) => sendRaw(new URL(node.url), bytes, quietMs),
+    raw: (bytes, responseCount, quietMs = 400) =>
+      sendRaw(new URL(node.url), bytes, responseCount, quietMs),
   };
 }
 
@@ -114,7 +122,10 @@ async function bytesOf(response: Response): Promise<Uint8Array> {
   return value ?? new Uint8Array(0);
 }
 
-function sendRaw(url: URL, bytes: string, quietMs: number) {
+export const statusesOf = (text: string): number[] =>
+  [...text.matchAll(/HTTP\/1\.1 (\d{3})/g)].map(([, status]) => Number(status));
+
+function sendRaw(url: URL, bytes: string, responseCount: number, quietMs: number) {
   return new Promise<{ text: string; isClosed: boolean }>((resolve) => {
     let text = "";
     const socket = connect(Number(url.port), url.hostname, () => socket.write(bytes, "latin1"));
@@ -123,11 +134,14 @@ function sendRaw(url: URL, bytes: string, quietMs: number) {
       socket.destroy();
       resolve({ text, isClosed });
     };
-    let timer = setTimeout(() => finish(false), 3 * quietMs);
+    const onQuiet = () => {
+      if (statusesOf(text).length >= responseCount) finish(false);
+    };
+    let timer = setTimeout(onQuiet, 3 * quietMs);
     socket.on("data", (chunk) => {
       text += chunk.toString("latin1");
       clearTimeout(timer);
-      timer = setTimeout(() => finish(false), quietMs);
+      timer = setTimeout(onQuiet, quietMs);
     });
     socket.on("close", () => finish(true));
     socket.on("error", () => finish(true));

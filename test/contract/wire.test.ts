@@ -1,12 +1,10 @@
 /** Section 5 and the rows on HTTP itself: routes, methods, framing, limits; and that a refused request writes nothing. */
 
 import { describe, expect, test } from "bun:test";
-import { contractNode, expectProblem } from "./client.ts";
+import { contractNode, expectProblem, statusesOf } from "./client.ts";
 const { call, json, raw } = contractNode();
 
 const host = "Host: 127.0.0.1\r\n";
-const statusesOf = (text: string) =>
-  [...text.matchAll(/HTTP\/1\.1 (\d{3})/g)].map(([, status]) => Number(status));
 
 async function isAbsent(key: string): Promise<void> {
   expectProblem(await call("GET", `/v1/kv/wire/${key}`), 404, "key-not-found");
@@ -133,7 +131,7 @@ describe("raw HTTP", () => {
       `${put}Content-Length: 1\r\n\r\nx`,
     ];
     for (const bytes of bad) {
-      const { text, isClosed } = await raw(bytes, 300);
+      const { text, isClosed } = await raw(bytes, 0, 300);
       const statuses = statusesOf(text);
       expect([bytes, statuses.length <= 1, isClosed]).toEqual([bytes, true, true]);
       if (statuses.length === 1) expect([bytes, statuses[0]]).toEqual([bytes, 400]);
@@ -142,27 +140,28 @@ describe("raw HTTP", () => {
   });
 
   test("a body shorter than its length writes nothing", async () => {
-    await raw(`PUT /v1/kv/wire/short HTTP/1.1\r\n${host}Content-Length: 10\r\n\r\nxxx`, 100);
+    await raw(`PUT /v1/kv/wire/short HTTP/1.1\r\n${host}Content-Length: 10\r\n\r\nxxx`, 0, 100);
     await isAbsent("short");
   });
 
   test("HTTP/1.0 without Host is no 500", async () => {
-    const { text } = await raw("GET /v1/cluster HTTP/1.0\r\n\r\n", 200);
+    const { text } = await raw("GET /v1/cluster HTTP/1.0\r\n\r\n", 1, 200);
     expect(text).toMatch(/^HTTP\/1\.[01] (400|200|421)/);
   });
 
   test("a header block or a URL above 16 KiB is 431", async () => {
     const header = await raw(
       `GET /v1/cluster HTTP/1.1\r\n${host}X-A: ${"a".repeat(17_000)}\r\n\r\n`,
+      1,
     );
     expect(statusesOf(header.text)).toEqual([431]);
-    const url = await raw(`GET /v1/kv/demo/${"a".repeat(17_000)} HTTP/1.1\r\n${host}\r\n`);
+    const url = await raw(`GET /v1/kv/demo/${"a".repeat(17_000)} HTTP/1.1\r\n${host}\r\n`, 1);
     expect([[431], [414]]).toContainEqual(statusesOf(url.text));
   });
 
   test("150 headers are taken", async () => {
     const many = Array.from({ length: 150 }, (_, index) => `X-H${index}: v\r\n`).join("");
-    const { text } = await raw(`GET /v1/cluster HTTP/1.1\r\n${host}${many}\r\n`, 150);
+    const { text } = await raw(`GET /v1/cluster HTTP/1.1\r\n${host}${many}\r\n`, 1, 150);
     expect(statusesOf(text)).toEqual([200]);
   });
 
@@ -172,12 +171,14 @@ describe("raw HTTP", () => {
     expectProblem(over, 413, "value-too-large");
     const declared = await raw(
       `PUT /v1/kv/wire/over HTTP/1.1\r\n${host}Content-Length: 99000000000\r\n\r\nx`,
+      1,
     );
     expect(statusesOf(declared.text)).toEqual([413]);
     await json("PATCH", "/v1/buckets/wire", { valueBytesMax: 1000 });
     const chunk = `200\r\n${"x".repeat(512)}\r\n`;
     const chunked = await raw(
       `PUT /v1/kv/wire/over HTTP/1.1\r\n${host}Transfer-Encoding: chunked\r\n\r\n${chunk}${chunk}${chunk}0\r\n\r\n`,
+      1,
     );
     expect(statusesOf(chunked.text)).toEqual([413]);
     await isAbsent("over");
@@ -189,16 +190,17 @@ describe("raw HTTP", () => {
     const get = `GET /v1/kv/wire/piped HTTP/1.1\r\n${host}\r\n`;
     await call("PUT", "/v1/kv/wire/piped", { body: "one" });
     const other = `GET /v1/nope HTTP/1.1\r\n${host}\r\n`;
-    const { text } = await raw(get + other + get + put("two"));
+    const { text } = await raw(get + other + get + put("two"), 4);
     expect(statusesOf(text)).toEqual([200, 404, 200, 204]);
     expect((await call("GET", "/v1/kv/wire/piped")).text).toBe("two");
   });
 
   test("a foreign Host is 421 wrong-cluster, a foreign target is never forwarded", async () => {
-    const foreign = await raw("GET /v1/cluster HTTP/1.1\r\nHost: foreign.example\r\n\r\n", 200);
+    const foreign = await raw("GET /v1/cluster HTTP/1.1\r\nHost: foreign.example\r\n\r\n", 1, 200);
     expect(statusesOf(foreign.text)).toEqual([421]);
     const { text } = await raw(
       `GET http://foreign.example/v1/cluster HTTP/1.1\r\n${host}\r\n`,
+      1,
       200,
     );
     expect([[200], [400], [421]]).toContainEqual(statusesOf(text));
@@ -206,7 +208,7 @@ describe("raw HTTP", () => {
 
   test("dots in a path are resolved before they arrive", async () => {
     const put = (path: string, body: string) =>
-      raw(`PUT ${path} HTTP/1.1\r\n${host}Content-Length: ${body.length}\r\n\r\n${body}`, 150);
+      raw(`PUT ${path} HTTP/1.1\r\n${host}Content-Length: ${body.length}\r\n\r\n${body}`, 1, 150);
     await put("/v1/kv/wire/a/../dots", "x");
     expect((await call("GET", "/v1/kv/wire/dots")).text).toBe("x");
     const { text } = await put("/v1/kv/wire/..", "x");
@@ -215,7 +217,7 @@ describe("raw HTTP", () => {
 
   test("TLS and HTTP/2 bytes close the connection", async () => {
     for (const bytes of ["\x16\x03\x01\x00\x05hello", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"]) {
-      const { isClosed } = await raw(bytes, 300);
+      const { isClosed } = await raw(bytes, 0, 300);
       expect(isClosed).toBe(true);
     }
     expect((await call("GET", "/healthz")).status).toBe(200);
