@@ -1,7 +1,8 @@
 /** `hutch link` and `hutch unlink` among three clusters of one node. The tests mostly wait, so they run at once. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { isWorking } from "../../../src/cli/links/link-pair.ts";
 import { Site, type Store, expectExit, expectFailure } from "../../backup/fixture.ts";
-import { eventually } from "../../harness/until.ts";
+import { eventually, until } from "../../harness/until.ts";
 
 setDefaultTimeout(120_000);
 
@@ -52,6 +53,11 @@ test.concurrent("a third cluster is linked to both others", async () => {
   await linkedToUs("group");
   expect(expectExit(await link("group", eu, ap.url), 0).stderr).toContain("are linked too");
   expect(await linksOf(us, "group")).toEqual([eu.url, ap.url]);
+  // The new link to ap has restarted the one to eu, and the command waits only for the new one.
+  await until("us has greeted eu again", async () => {
+    const { links } = await (await us.ask("GET /v1/links")).json();
+    return links.some((one) => one.bucket === "group" && one.cluster === "eu" && isWorking(one));
+  });
   await us.put("group/order", "paid", { "X-Consistency": "EACH_QUORUM" });
   expect((await ap.bodies("group"))["order"]).toBe("paid");
 });
