@@ -3,7 +3,7 @@ import { deepStrictEqual as same, ok } from "node:assert";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { differencesIn } from "../../../../src/simulator/contents.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
-import { ScriptedCluster, type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
+import { type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
 import type { Scenes } from "../../../planted/scenes.ts";
 import { clusterWith, holdHandover, leave, post, syncOf, untilChanged } from "./layout-steps.ts";
 
