@@ -1,7 +1,7 @@
 /** The commands about transfers in a cluster of which two nodes still run the release 0.4.0. */
 import { expect } from "bun:test";
 import { join } from "node:path";
-import { untilAllUp } from "../harness/cluster-eyes.ts";
+import { untilAllUp, untilSeen } from "../harness/cluster-eyes.ts";
 import { type ClusterProcess, hutch, withCluster, withDirectory } from "../harness/node-process.ts";
 import { testUnless } from "../harness/skips.ts";
 import { checkOut, lackingHistory } from "./program.ts";
@@ -25,8 +25,11 @@ async function check(cluster: ClusterProcess): Promise<void> {
   expect(await run(1, "layout limit 2MiB")).toContain("the address of an upgraded node");
   expect(await run(1, "layout")).not.toContain("transfer");
   await cluster.kill(2);
-  for (const index of [0, 1])
-    expect(await run(index, "health --can-stop")).toMatch(/^69 .*Cannot spare.* n3/s);
+  const refusal = /^69 .*Cannot spare.* n3/s;
+  expect(await run(0, "health --can-stop")).toMatch(refusal);
+  // A current node calls the others, whereas the release knows only what gossip has noticed.
+  await untilSeen(cluster, [1], 2, ["suspect", "down"]);
+  expect(await run(1, "health --can-stop")).toMatch(refusal);
 }
 
 testUnless(lackingHistory(RELEASE))(
