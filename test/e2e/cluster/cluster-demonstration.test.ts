@@ -97,6 +97,8 @@ async function aNetworkSplits(cluster: ClusterProcess, relay: PeerRelay): Promis
 
   relay.heal();
   await untilAllUp(cluster);
+  // The larger side has served all the time, and may still lack the write that only n3 has taken.
+  await untilEqual(cluster, "color");
   for (const index of NODES) {
     const answer = await read(cluster, index, "color");
     expect([answer.status, answer.headers.get("x-siblings")]).toEqual([300, "2"]);
