@@ -140,8 +140,13 @@ describe("strangers", () => {
       await untilSeen(cluster, except(4), 4, ["down"]);
       // Long enough for a few rounds of gossip, which reach the stranger.
       await Bun.sleep(1000);
+      // On busy cores a member is suspected now and then, but n5 has to be down at every look.
       for (const index of except(4)) {
-        const states = await statesSeenBy(cluster, index);
+        const states = await until(
+          "the other four are up",
+          () => statesSeenBy(cluster, index),
+          (seen) => seen.startsWith("n1 up, n2 up, n3 up, n4 up") || !seen.endsWith("n5 down"),
+        );
         expect(states).toBe("n1 up, n2 up, n3 up, n4 up, n5 down");
       }
       const theirs = await (await fetch(`http://${url}/v1/cluster`)).json();
