@@ -24,6 +24,7 @@ export const RUN_ALONE: readonly string[] = [
   "test/e2e/cluster/autoscale.test.ts",
   "test/e2e/cluster/nemesis.test.ts",
   "test/e2e/commands/import-busy.test.ts",
+  "test/e2e/security/secure-cluster.test.ts",
   "test/e2e/client/client-distant.test.ts",
 ];
 

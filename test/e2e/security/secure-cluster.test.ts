@@ -9,6 +9,7 @@ import { testTls } from "../../support/test-certificates.ts";
 import { freePort } from "../../harness/free-port.ts";
 import { hutch, startCommand } from "../../harness/node-process.ts";
 import { lackingProc, testUnless } from "../../harness/skips.ts";
+import { until } from "../../harness/until.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hutch-secure-"));
 const security = join(directory, "security");
@@ -37,8 +38,8 @@ const environment = (): Record<string, string> => ({
   HUTCH_TOKEN: secret("admin.token"),
 });
 
-function ask(path: string, token?: string): Promise<Response> {
-  return fetch(`https://localhost:${base + 1}${path}`, {
+function ask(path: string, token?: string, index = 1): Promise<Response> {
+  return fetch(`https://localhost:${base + index}${path}`, {
     headers: token === undefined ? {} : { Authorization: `Bearer ${token}` },
     tls: { ca: secret("ca.pem") },
   });
@@ -137,9 +138,18 @@ test("keys are changed under load, and no member is lost meanwhile", async () =>
     return stdout;
   };
   const tell = async (): Promise<void> => {
+    const names = (JSON.parse(await keys("list", "--json")) as { name: string }[]).map(
+      ({ name }) => name,
+    );
     // One after the other, as a person would.
-    for (const pid of pids) {
+    for (const [index, pid] of pids.entries()) {
       process.kill(pid, "SIGHUP");
+      await until(
+        "the node has read the file",
+        async () => (await ask("/v1/admin/facts", secret("admin.token"), index)).json(),
+        ({ clusterKeys }) => Bun.deepEquals(clusterKeys, names),
+      );
+      // The nodes gossip for a while with different keys.
       await Bun.sleep(150);
     }
   };

@@ -93,7 +93,7 @@ describe("a node with auth-tokens", () => {
       // A file that cannot be used changes nothing.
       writeFileSync(tokens, "{");
       node.child.kill("SIGHUP");
-      await Bun.sleep(300);
+      await node.log("tokens_kept");
       expect((await send("/v1/kv/users/eu/a", ops)).status).toBe(200);
       await node.end("SIGTERM");
       const log = await node.log();
@@ -212,7 +212,7 @@ describe("a node with tls-cert", () => {
         // A key of another certificate is refused and the old pair stays.
         copyFileSync(pem("key-1"), key);
         node.child.kill("SIGHUP");
-        await Bun.sleep(300);
+        await node.log("certificate_kept");
         expect(await handshake(node.url, "TLSv1.3")).toBe("two");
         expect(await node.end("SIGTERM")).toBe(0);
         expect(await node.log()).toContain("certificate_kept");
