@@ -250,12 +250,9 @@ test("a table truncated under a running node: at worst it dies by a signal; the 
       (await fetch(first.key("b", `k${i}`), { method: "PUT", body: `value ${i} `.repeat(20) }))
         .status,
     ).toBe(204);
-  await fetch(`${first.url}/v1/admin/flush`, { method: "POST" });
-  const tableIn = () => readdirSync(dataDir).find((name) => name.endsWith(".sst"));
-  while (tableIn() === undefined) await Bun.sleep(20);
-  // It is read from as soon as the manifest has it.
-  await Bun.sleep(500);
-  const table = tableIn()!;
+  // The command ends when the manifest has the table, which is read from then on.
+  expect(await hutch(["maintain", "flush", "--url", first.url])).toMatchObject({ exitCode: 0 });
+  const table = readdirSync(dataDir).find((name) => name.endsWith(".sst"))!;
   truncateSync(join(dataDir, table), Math.floor(statSync(join(dataDir, table)).size / 2));
   for (let i = 0; i < 300; i += 10) {
     const answer = await fetch(first.key("b", `k${i}`)).catch(() => undefined);

@@ -113,7 +113,10 @@ test("a node that is killed has counted all that it has acknowledged, and nothin
   let [acknowledged, sent] = [0, 0];
   for (const lifeMs of [500, 1000]) {
     const clients = Array.from({ length: 4 }, () => new RedisClient(url, { autoReconnect: false }));
-    const ends = Bun.sleep(lifeMs).then(() => counting.end("SIGKILL"));
+    const before = acknowledged;
+    const ends = until("the node counts", () => acknowledged > before)
+      .then(() => Bun.sleep(lifeMs))
+      .finally(() => counting.end("SIGKILL"));
     const loads = clients.map(async (client) => {
       for (let isAlive = true; isAlive;) {
         sent += 50;

@@ -77,7 +77,15 @@ async function checkTree(cluster: ClusterProcess, spans: readonly Span[]): Promi
       () => spans.filter(isOf(TRACE)).filter(({ name }) => name === wanted),
       ({ length }) => length === 2,
     );
-  const own = spans.filter(isOf(TRACE));
+  // The span of a forwarded write ends after those of its replication, and may be in a later export.
+  const own = await until(
+    "the parent of each span arrives",
+    () => spans.filter(isOf(TRACE)),
+    (all) => {
+      const known = new Set([CALLER, ...all.map(({ spanId }) => spanId)]);
+      return all.every(({ parentSpanId }) => known.has(parentSpanId!));
+    },
+  );
   const parentOf = (span: Span) => own.find(({ spanId }) => spanId === span.parentSpanId);
   const root = own.find(({ name }) => name === "PUT /v1/kv/{bucket}/{key}")!;
   expect(root).toMatchObject({ node: "n1", kind: SERVER, parentSpanId: CALLER });
