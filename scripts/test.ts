@@ -11,9 +11,9 @@ import { parseArgs } from "node:util";
 import type { Build } from "../src/base/build.ts";
 import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
-import { batchesOf } from "./test-run/batches.ts";
+import { type Batch, batchesOf } from "./test-run/batches.ts";
 import { buildOf } from "./test-run/builds.ts";
-import { runTests, type VariablesOf } from "./test-run/test-run.ts";
+import { runTests } from "./test-run/test-run.ts";
 import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
 import { readTimings, writeTimings } from "./test-run/timings.ts";
 import { skipPolicy } from "../test/harness/excuses.ts";
@@ -53,17 +53,21 @@ const batches = batchesOf(files, timings, (file) =>
   buildOf(file, tierOf(file, timings), process.env["TESTED_BUILD"]),
 );
 
-async function prepare(folder: string): Promise<VariablesOf> {
-  const pathOf = (build: Build): string => join(folder, build, "hutch");
+const pathOf = (build: Build, folder: string): string => join(folder, build, "hutch");
+
+async function prepare(folder: string): Promise<void> {
   for (const build of new Set(batches.flatMap((batch) => batch.build ?? [])))
-    await buildExecutable({ outfile: pathOf(build), isAot: build === "aot" });
-  return ({ build }) => ({
+    await buildExecutable({ outfile: pathOf(build, folder), isAot: build === "aot" });
+}
+
+function variablesOf({ build }: Batch, folder: string): Record<string, string> {
+  return {
     // With the settings that a node gives itself, short simulations take a sixth less CPU time.
     ...RUNTIME_SETTINGS,
     TEST_BUILDS: folder,
-    ...(build !== undefined && { TESTED_PROGRAM: pathOf(build) }),
+    ...(build !== undefined && { TESTED_PROGRAM: pathOf(build, folder) }),
     ...(values.tier === "long" && { HUTCH_TESTS: "long" }),
-  });
+  };
 }
 
 const remark = `These were ${files.length} files. \`bun run test:system\` has the other ${all.length - files.length}.`;
@@ -74,6 +78,7 @@ const outcome = await runTests({
   isMeasured: values.measure,
   skips: skipPolicy(),
   prepare,
+  variablesOf,
   ...(isInTier === isCore && filters.length === 0 && { remark }),
 });
 if (values.measure) {

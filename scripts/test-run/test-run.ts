@@ -34,13 +34,12 @@ export interface TestRun {
   readonly isMeasured: boolean;
   /** A skip that this does not accept counts as a failure. */
   readonly skips: SkipPolicy;
-  /** Builds what the tests share into `folder`, and returns the variables that tell a batch of it. */
-  readonly prepare?: (folder: string) => Promise<VariablesOf>;
+  /** Builds what the tests share into `folder`. Simulations need none of it, and begin meanwhile. */
+  readonly prepare?: (folder: string) => Promise<void>;
+  readonly variablesOf?: (batch: Batch, folder: string) => Readonly<Record<string, string>>;
   /** Printed before the closing line. */
   readonly remark?: string;
 }
-
-export type VariablesOf = (batch: Batch) => Readonly<Record<string, string>>;
 
 export interface Outcome {
   readonly exitCode: number;
@@ -83,16 +82,10 @@ async function runBatches(
   progress: Progress,
   checks: Promise<void>,
 ): Promise<void> {
-  const { directory, batches, isMeasured } = run;
+  const { directory, batches, isMeasured, variablesOf } = run;
   const fail = (failure: string, output = ""): void =>
     progress.add("tests", { ...NOTHING, failed: [failure], output });
   if (batches.length === 0) return fail("no test file was selected");
-  let variablesOf: VariablesOf | undefined;
-  try {
-    variablesOf = await run.prepare?.(folder);
-  } catch (thrown) {
-    return fail("the build of the program that the tests start", Bun.inspect(thrown));
-  }
   const {
     alone = [],
     simulations = [],
@@ -102,7 +95,7 @@ async function runBatches(
   const lanes = laneCount(availableParallelism()) + 1;
   const runLane = async (lane: number, next: () => Batch | undefined): Promise<void> => {
     for (let batch = next(); batch !== undefined; batch = next()) {
-      const environment = { ...variablesOf?.(batch), TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
+      const environment = { ...variablesOf?.(batch, folder), TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
       const isBackground = lane === 0 && isSimulated(batch.files);
       const options = { directory, scratch, environment, isMeasured, isBackground };
@@ -110,6 +103,14 @@ async function runBatches(
       progress.add(nameOf(batch), judged(results, run.skips), batch.seconds);
     }
   };
+  const background = runLane(0, () => simulations.pop());
+  try {
+    await run.prepare?.(folder);
+  } catch (thrown) {
+    fail("the build of the program that the tests start", Bun.inspect(thrown));
+    simulations.length = 0;
+    return background;
+  }
   const sideBySide = Array.from({ length: lanes }, (_, lane) =>
     runLane(
       lane,
@@ -117,7 +118,7 @@ async function runBatches(
         (lane === 0 ? undefined : (computing.shift() ?? simulations.shift())) ?? waiting.shift(),
     ),
   );
-  await Promise.all([checks, ...sideBySide, runLane(0, () => simulations.pop())]);
+  await Promise.all([checks, ...sideBySide, background]);
   await runLane(0, () => alone.shift());
 }
 
