@@ -45,16 +45,29 @@ export const trappedNames = (): readonly string[] =>
     sitesAt([place, members]).map(({ name }) => nameOf(place, name)),
   );
 
+/** Puts one value at each site, and returns the values that were there. */
+type Swap = (values: readonly unknown[]) => unknown[];
+
+const TRAPS: readonly unknown[] = SITES.map(({ trap }) => trap);
+const swap: Swap = BUILD === "aot" ? () => [] : swapOf(SITES);
+
 /** Returns a function that restores the originals. */
 export function installTraps(): () => void {
-  const before = SITES.map(({ holder, name }) => holder[name]);
-  for (const { holder, name, trap } of SITES) holder[name] = trap;
-  return () => {
-    for (let i = 0; i < SITES.length; i++) {
-      const { holder, name } = SITES[i]!;
-      holder[name] = before[i];
-    }
-  };
+  const before = swap(TRAPS);
+  return () => void swap(before);
+}
+
+/**
+ * Generates one access for each site, which the runtime can cache. A loop over the sites takes 0.1 ms, and some tests
+ * enter the simulation every virtual millisecond.
+ */
+function swapOf(sites: readonly Site[]): Swap {
+  const places = sites.map(({ name }, index) => `holders[${index}][${JSON.stringify(name)}]`);
+  const writes = places.map((place, index) => `${place} = values[${index}];`);
+  const body = `"use strict"; const before = [${places.join()}]; ${writes.join("")} return before;`;
+  const generated = new Function("holders", "values", body);
+  const holders = sites.map(({ holder }) => holder);
+  return (values) => generated(holders, values);
 }
 
 function sitesAt([place, members]: readonly [string, Members]): Site[] {
