@@ -4,16 +4,25 @@
  */
 
 const PRIME = 0x01000193;
+/** No character has this code. */
+const END_OF_EVENT = 0x1ffff;
 
 export class TraceHash {
   eventCount = 0;
-  private low = 0x811c9dc5;
-  private high = 0x9e3779b9;
+  private low = 0x811c9dc5 | 0;
+  private high = 0x9e3779b9 | 0;
 
   /** Adds one event. */
   add(text: string): void {
-    for (let i = 0; i < text.length; i++) this.mix(text.charCodeAt(i));
-    this.mix(0x1ffff);
+    let { low, high } = this;
+    for (let i = 0; i <= text.length; i++) {
+      const word = i < text.length ? text.charCodeAt(i) : END_OF_EVENT;
+      low = Math.imul(low ^ word, PRIME);
+      // Rotated as well, so that the lanes do not collide together.
+      high = Math.imul(((high << 13) | (high >>> 19)) ^ word, PRIME);
+    }
+    this.low = low;
+    this.high = high;
     this.eventCount++;
   }
 
@@ -21,11 +30,5 @@ export class TraceHash {
   digest(): string {
     const hex = (lane: number): string => (lane >>> 0).toString(16).padStart(8, "0");
     return hex(this.high) + hex(this.low);
-  }
-
-  private mix(word: number): void {
-    this.low = Math.imul(this.low ^ word, PRIME);
-    // Rotated as well, so that the lanes do not collide together.
-    this.high = Math.imul(((this.high << 13) | (this.high >>> 19)) ^ word, PRIME);
   }
 }
