@@ -1,6 +1,6 @@
 /**
  * Programs that import hutch pass their own type check. Several exports are TypeScript source, so they are checked with the settings of the importing
- * program. Each program has a run of its own, because in a shared run the types that one file loads can hide an error in another.
+ * program. Only programs with the same imports share a run, because the types that one file loads can hide an error in another.
  */
 import { describe, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -34,16 +34,25 @@ const SPECIFIERS: readonly string[] = Object.keys(manifest.exports)
   .map((path) => join("hutch", path));
 
 /** Checks `program` as the only file of an application that has installed this checkout. Returns the errors. */
-async function typeErrorsOf(program: string, options: object): Promise<string> {
+const typeErrorsOf = (program: string, options: object): Promise<string> =>
+  typeErrorsIn([{ name: "program", program }], options);
+
+interface NamedProgram {
+  readonly name: string;
+  readonly program: string;
+}
+
+async function typeErrorsIn(programs: readonly NamedProgram[], options: object): Promise<string> {
   let errors = "";
   await withDirectory(async (directory) => {
     const modules = join(directory, "node_modules");
     mkdirSync(modules);
     symlinkSync(ROOT, join(modules, "hutch"));
     symlinkSync(join(ROOT, "node_modules", "bun-types"), join(modules, "bun-types"));
-    const project = { compilerOptions: { ...BASE_OPTIONS, ...options }, files: ["program.ts"] };
+    const files = programs.map(({ name }) => `${name}.ts`);
+    const project = { compilerOptions: { ...BASE_OPTIONS, ...options }, files };
     writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(project));
-    writeFileSync(join(directory, "program.ts"), program);
+    for (const { name, program } of programs) writeFileSync(join(directory, `${name}.ts`), program);
     const { exitCode, stdout, stderr } = Bun.spawnSync([process.execPath, "check"], {
       cwd: directory,
       env: { ...process.env, BUN_BE_BUN: "1" },
@@ -53,14 +62,22 @@ async function typeErrorsOf(program: string, options: object): Promise<string> {
   return errors;
 }
 
+const RELEASED_PROGRAMS = RELEASES.map((release) => ({
+  name: basename(release),
+  program: readFileSync(join(release, "program.ts"), "utf8"),
+}));
+
+/** A transpiler would leave out the imports of types. */
+function importsOf({ program }: NamedProgram): string {
+  const specifiers = program.match(/(?<=\b(?:from |import |import\())"[^"]+"/g);
+  return [...new Set(specifiers)].sort().join();
+}
+
 describe.each(SETTINGS)("the type check with %s", (_, options) => {
-  test.each(RELEASES.map((release) => [basename(release), release]))(
-    "accepts the program of release %s",
-    async (_, release) => {
-      const program = readFileSync(join(release, "program.ts"), "utf8");
-      expect(await typeErrorsOf(program, options)).toBe("");
-    },
-  );
+  for (const programs of Map.groupBy(RELEASED_PROGRAMS, importsOf).values())
+    test(`accepts the program of release ${programs.map(({ name }) => name).join(", ")}`, async () => {
+      expect(await typeErrorsIn(programs, options)).toBe("");
+    });
 });
 
 /** The normal run checks each export once with the condition `bun` and once without it. */
