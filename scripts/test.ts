@@ -13,10 +13,12 @@ import { RUNTIME_SETTINGS } from "../src/cli/serve/runtime-settings.ts";
 import { buildExecutable } from "./builds/build-executable.ts";
 import { type Batch, batchesOf } from "./test-run/batches.ts";
 import { buildOf } from "./test-run/builds.ts";
+import { isInMemory } from "./test-run/in-memory.ts";
 import { runTests } from "./test-run/test-run.ts";
 import { hasNightlyForm, testFiles, tierOf } from "./test-run/tiers.ts";
 import { readTimings, writeTimings } from "./test-run/timings.ts";
 import { skipPolicy } from "../test/harness/excuses.ts";
+import { IN_MEMORY_SETTINGS } from "../test/harness/in-memory-settings.ts";
 
 const ROOT = join(import.meta.dir, "..");
 
@@ -60,10 +62,11 @@ async function prepare(folder: string): Promise<void> {
     await buildExecutable({ outfile: pathOf(build, folder), isAot: build === "aot" });
 }
 
-function variablesOf({ build }: Batch, folder: string): Record<string, string> {
+function variablesOf({ files: own, build }: Batch, folder: string): Record<string, string> {
   return {
     // With the settings that a node gives itself, short simulations take a sixth less CPU time.
     ...RUNTIME_SETTINGS,
+    ...(isInMemory(own) && IN_MEMORY_SETTINGS),
     TEST_BUILDS: folder,
     ...(build !== undefined && { TESTED_PROGRAM: pathOf(build, folder) }),
     ...(values.tier === "long" && { HUTCH_TESTS: "long" }),

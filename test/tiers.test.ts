@@ -4,6 +4,7 @@ import { nightlySteps, skippedTestsIn, verdictOf } from "../scripts/nightly.ts";
 import { resultsIn } from "../scripts/test-run/batch-run.ts";
 import { batchesOf, RUN_ALONE } from "../scripts/test-run/batches.ts";
 import { buildOf, ON_THE_JIT } from "../scripts/test-run/builds.ts";
+import { IN_MEMORY } from "../scripts/test-run/in-memory.ts";
 import { laneCount } from "../scripts/test-run/test-run.ts";
 import { BUDGET_SECONDS, isEntryOf, testFiles, tierOf, TIERS } from "../scripts/test-run/tiers.ts";
 import { readTimings } from "../scripts/test-run/timings.ts";
@@ -60,7 +61,7 @@ test("system tests get the compiled build, unless they are listed or a variable 
 });
 
 test("every entry of a tier names a test file", () => {
-  const entries = [...Object.values(TIERS).flat(), ...ON_THE_JIT];
+  const entries = [...Object.values(TIERS).flat(), ...ON_THE_JIT, ...IN_MEMORY];
   expect(entries.filter((entry) => !files.some((file) => isEntryOf(entry, file)))).toEqual([]);
 });
 
@@ -92,6 +93,19 @@ test("simulations share long batches of their own, and need no executable", () =
     { files: simulations, seconds: 120, isWaiting: false },
     { files: ["a", "z"], seconds: 2, isWaiting: false, build: "aot" },
   ]);
+});
+
+test.each([
+  [15, [2, 2, 2]],
+  [60, [2, 2, 2]],
+  [10, [4, 2]],
+  [100, [1, 1, 1, 1, 1, 1]],
+])("tests in memory of %d s each share batches of their own", (seconds, lengths) => {
+  const inMemory = [..."abcdef"].map((name) => `test/cluster/${name}`);
+  const timings = new Map(inMemory.map((file) => [file, { seconds, cpuSeconds: seconds }]));
+  const batches = batchesOf(["a", ...inMemory, "z"], timings);
+  expect(batches.pop()!.files).toEqual(["a", "z"]);
+  expect(batches.map((batch) => batch.files.length)).toEqual(lengths);
 });
 
 test("a file that runs alone exists, and has the last batch for itself", () => {

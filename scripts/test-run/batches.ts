@@ -6,12 +6,15 @@
  * same predecessors in its process on every machine and in every run.
  */
 import type { Build } from "../../src/base/build.ts";
+import { isInMemory } from "./in-memory.ts";
 import { type Timings, UNMEASURED } from "./timings.ts";
 
 /** Longer batches share more, and leave a core idle for longer at the end of a run. */
 const BATCH_SECONDS_MAX = 40;
 /** Each batch of simulations spends up to 10 s on warming up the JIT. */
 const SIMULATED_SECONDS_MAX = 150;
+/** Other tests in memory warm it up as well. Their batches are as long, if that leaves about this many. */
+const IN_MEMORY_BATCHES_MIN = 3;
 /** A file waits for timers if it takes this long, and uses at most this share of a core. */
 const WAITING_SECONDS_MIN = 3;
 const WAITING_SHARE_MAX = 0.45;
@@ -67,7 +70,8 @@ export function batchesOf(
   const shared = singles.filter(({ isAlone }) => !isAlone);
   const groups = Map.groupBy(
     shared,
-    ({ files: own, isWaiting, build }) => `${isSimulated(own)} ${isWaiting} ${build}`,
+    ({ files: own, isWaiting, build }) =>
+      `${isSimulated(own)} ${isInMemory(own)} ${isWaiting} ${build}`,
   );
   return [
     ...[...groups.values()].flatMap(merged).sort((a, b) => b.seconds - a.seconds),
@@ -78,9 +82,9 @@ export function batchesOf(
 /** Merges neighbours, which mostly test the same code. */
 function merged(singles: readonly Batch[]): Batch[] {
   const batches: Batch[] = [];
+  const secondsMax = secondsMaxOf(singles);
   for (const next of singles) {
     const last = batches.at(-1);
-    const secondsMax = isSimulated(next.files) ? SIMULATED_SECONDS_MAX : BATCH_SECONDS_MAX;
     if (last === undefined || last.seconds + next.seconds > secondsMax) batches.push(next);
     else {
       const files = [...last.files, ...next.files];
@@ -88,4 +92,12 @@ function merged(singles: readonly Batch[]): Batch[] {
     }
   }
   return batches;
+}
+
+function secondsMaxOf(singles: readonly Batch[]): number {
+  const files = singles.flatMap((single) => single.files);
+  if (isSimulated(files)) return SIMULATED_SECONDS_MAX;
+  if (!isInMemory(files)) return BATCH_SECONDS_MAX;
+  const share = singles.reduce((sum, { seconds }) => sum + seconds, 0) / IN_MEMORY_BATCHES_MIN;
+  return Math.min(SIMULATED_SECONDS_MAX, Math.max(BATCH_SECONDS_MAX, share));
 }

@@ -95,7 +95,11 @@ async function runBatches(
   const lanes = laneCount(availableParallelism()) + 1;
   const runLane = async (lane: number, next: () => Batch | undefined): Promise<void> => {
     for (let batch = next(); batch !== undefined; batch = next()) {
-      const environment = { ...variablesOf?.(batch, folder), TEST_LANE: `${lane}`, TEST_LANES: `${lanes}` };
+      const environment = {
+        ...variablesOf?.(batch, folder),
+        TEST_LANE: `${lane}`,
+        TEST_LANES: `${lanes}`,
+      };
       const scratch = join(folder, `batch-${batches.indexOf(batch)}`);
       const isBackground = lane === 0 && isSimulated(batch.files);
       const options = { directory, scratch, environment, isMeasured, isBackground };
