@@ -43,7 +43,7 @@ test("a slow test of a module moves to the system tier, and a listed file stays"
 });
 
 test("system tests get the compiled build, unless they are listed or a variable decides", () => {
-  const [plain, listed] = ["test/e2e/rest/a.test.ts", "test/released/rolling.test.ts"];
+  const [plain, listed] = ["test/e2e/rest/a.test.ts", "test/released/rolling-jit.test.ts"];
   expect([buildOf(plain, "system"), buildOf(listed, "system"), buildOf(plain, "core")]).toEqual([
     "aot",
     "jit",

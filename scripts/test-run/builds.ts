@@ -12,7 +12,7 @@ export const ON_THE_JIT: readonly string[] = [
   // The README's cluster, and the installations.
   ...["docs/readme", "docs/deploy", "e2e/install/", "ops/"],
   // A rolling upgrade, and a drill with kills.
-  ...["released/rolling", "e2e/cluster/cluster-faults"],
+  ...["released/rolling-jit", "e2e/cluster/cluster-faults"],
   // The JIT and its profiles take memory.
   ...["e2e/node/memory", "e2e/node/level-memory", "e2e/redis/redis-memory"],
 ];
