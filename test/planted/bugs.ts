@@ -114,7 +114,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "segment-not-trimmed",
     what: "The log continues in a new segment and leaves the prepared zeros at the end of the old one.",
-    foundBy: "one store",
+    foundBy: "two segments",
     edits: [
       {
         file: "storage/log/write-ahead-log.ts",

@@ -7,7 +7,8 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "one-accuser-believed",
     what: "A node stops serving when a single member has declared it down.",
-    foundBy: "faulty node",
+    foundBy: "one fault",
+    scenario: "no datagrams in",
     edits: [
       {
         file: "gossip/accusers.ts",
@@ -19,13 +20,15 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "waits-for-faulty-holder",
     what: "A syncing node waits for ever for a node that is up and cannot be called.",
-    foundBy: "faulty node",
+    foundBy: "one fault",
+    scenario: "a restart beside a node without calls",
     edits: [{ file: SYNCING, find: " || this.givesUpOn(needed, session)", replace: "" }],
   },
   {
     name: "gives-up-without-repair",
     what: "A syncing node gives up on the holder of its hints, and does not fetch those writes elsewhere.",
-    foundBy: "faulty node",
+    foundBy: "one fault",
+    scenario: "a restart beside a node without calls",
     edits: [
       {
         file: SYNCING,
@@ -73,7 +76,8 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "ready-before-callable",
     what: "A restarted node reports ready although no other node can call it.",
-    foundBy: "faulty node",
+    foundBy: "one fault",
+    scenario: "late DNS",
     edits: [
       {
         file: "cluster/membership/node-membership.ts",
@@ -85,7 +89,8 @@ export const FAULTY_NODES: readonly PlantedBug[] = [
   {
     name: "serves-without-links",
     what: "A node whose links are broken stays a coordinator and a leader, because its gossip works.",
-    foundBy: "faulty node",
+    foundBy: "one fault",
+    scenario: "no calls in",
     edits: [
       { file: SYNCING, find: 'if (!this.isSyncing) this.enter("links_broken");', replace: "" },
     ],

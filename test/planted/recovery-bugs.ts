@@ -39,9 +39,8 @@ export const RECOVERY: readonly PlantedBug[] = [
   {
     name: "comparison-skips-verdicts",
     what: "A reverted machine counts as intact, and serves before its old values are judged.",
-    foundBy: "recovery",
-    scenario: "clock-step",
-    firstSeed: 45,
+    foundBy: "own clusters",
+    scenario: "revertedNodeAwaitsVerdict",
     edits: [
       {
         file: "cluster/repair/anti-entropy/anti-entropy.ts",

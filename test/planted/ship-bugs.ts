@@ -96,9 +96,7 @@ const IN_THE_CLUSTER: readonly PlantedBug[] = [
   {
     name: "tree-saved-before-table",
     what: "A Merkle tree is saved while a table is written, and is believed after a crash.",
-    foundBy: "shipping",
-    scenario: "receiver",
-    firstSeed: 7,
+    foundBy: "save beside a table",
     edits: [
       {
         file: "cluster/repair/anti-entropy/merkle-partition.ts",

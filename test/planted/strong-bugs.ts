@@ -139,7 +139,7 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "archive-not-asked",
     what: "A new leader looks for the first attempt of a retry in its own archive only.",
-    foundBy: "strong retries",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: ARCHIVE,
@@ -163,7 +163,7 @@ export const STRONG: readonly PlantedBug[] = [
   {
     name: "token-changes",
     what: "Making sure of a value changes its ETag and fencing token.",
-    foundBy: "strong",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: LEADER,

@@ -2,8 +2,9 @@
  * Moments in the order of strong keys that random runs seldom meet, each made by hand: an owner is asked what only a leader asks, a leader is cut off, or its
  * disk takes back what it had. Each says what is wrong, "" for nothing.
  */
+import { CorruptionError } from "../../src/base/errors.ts";
 import { type Dotted, decodeSingle } from "../../src/causality/record.ts";
-import { groupOf, termOf } from "../../src/causality/timeline.ts";
+import { RETRIES_MIN, groupOf, termOf } from "../../src/causality/timeline.ts";
 import { ROUND_MS_MAX } from "../../src/cluster/keys/strong/round.ts";
 import { encodedSingle } from "../../src/cluster/keys/strong/strong-copy.ts";
 import {
@@ -215,7 +216,11 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const [a, b] = others;
     const later = termIn(scene.first) + 5;
     for (const owner of [leader, a, b]) scene.promise(owner === b ? a : b, owner, later);
-    if (scene.get(a) !== "one") return "the value is gone";
+    const { text, headers } = scene.cluster.request(a, "/v1/kv/s/key", { headers: NEXT });
+    if (text !== "one") return "the value is gone";
+    for (const header of ["etag", "x-fencing-token"])
+      if (headers.get(header) !== scene.first.headers.get(header))
+        return `a read has changed the ${header}`;
     return termOf(scene.copyAt(a).counter) >= later ? "" : "it was read in the earlier term";
   },
   "a refusal is true for everybody": (name) => {
@@ -281,6 +286,23 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const count = scene.get(other);
     return count === "1" ? "" : `one increment has made the count ${count}`;
   },
+  "a leader recognises a retry that was archived while it was down": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader, others } = scene;
+    const write = (node: number, number: number) =>
+      scene.put(node, `${number}`, { "Idempotency-Key": `${number}` });
+    cluster.crash(leader);
+    const last = 3 * RETRIES_MIN;
+    for (let number = 0; number <= last; number++)
+      if (write(others[0], number).status !== 204) return `write ${number} is refused`;
+    cluster.restart(leader);
+    cluster.quiesce();
+    const { lead } = JSON.parse(cluster.request(leader, "/v1/kv/s/key?explain=1").text);
+    cluster.crash(cluster.names.indexOf(lead.node));
+    const { status } = write(leader, 0);
+    const value = scene.get(leader);
+    return status === 204 && value === `${last}` ? "" : `HTTP ${status}, and the value is ${value}`;
+  },
   "a write during a layout change needs a majority of the new replicas too": (name) => {
     const scene = new Scene(name);
     const { cluster } = scene;
@@ -315,6 +337,15 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     if (own.length === 0) return "it owns none of the keys";
     const forgotten = own.filter((key) => scene.promise(0, joined, later - 1, key).isYes);
     return forgotten.length === 0 ? "" : `it promises an earlier term of ${forgotten.join(", ")}`;
+  },
+  "a replica whose promise is corrupt forwards a write": (name) => {
+    const scene = new Scene(name);
+    const [damaged] = scene.others;
+    scene.cluster.clusterOf(damaged).local.data.terms.of = () => {
+      throw new CorruptionError("Cannot read the promise: its block is damaged", "1.sst", 0);
+    };
+    const { status, text } = scene.put(damaged, "two");
+    return status === 204 ? "" : `HTTP ${status}: ${text}`;
   },
   "a promise never goes down": (name) => {
     const scene = new Scene(name);

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { tablesOf } from "../../../src/simulator/damage.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { codeOf, formed, get, post, put } from "../../support/sim-requests.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at + 10}`);
 /** The values fill many blocks. */
@@ -61,11 +61,14 @@ export const CASES = Object.keys(CALLS).flatMap((call) =>
   ),
 );
 
+type Case = (typeof CASES)[number];
+
+/** For example "put", or "touch, strong, aside". */
+const nameOf = ({ call, properties, areAside }: Case): string =>
+  [call, ...Object.keys(properties), ...(areAside ? ["aside"] : [])].join(", ");
+
 /** Throws at a violation. */
-export function runDamagedReplica(
-  seed: number,
-  { call, properties, areAside } = CASES[seed % CASES.length],
-): void {
+export function runDamagedReplica(seed: number, { call, properties, areAside }: Case): void {
   const [requestFor, valueAfter] = CALLS[call];
   const { cluster, disk, exported } = damagedCluster(`damaged ${call} ${seed}`, properties);
   for (const index of areAside ? cluster.present : []) {
@@ -103,5 +106,7 @@ export function onlyCorruptReplicaIsUp(seed: number): void {
 
 export const NAMED_SCENES: Scenes = {
   "only a damaged replica": (seed) => (onlyCorruptReplicaIsUp(seed), ""),
-  "damaged replica": (seed) => (runDamagedReplica(seed), ""),
+  "damaged replica": scenariosOf(
+    CASES.map((each) => [nameOf(each), (seed) => runDamagedReplica(seed, each)]),
+  ),
 };

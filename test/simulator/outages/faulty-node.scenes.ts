@@ -5,6 +5,7 @@
 import { Prng } from "../../../src/base/prng.ts";
 import { checkMajorityServes, type Probe } from "../../../src/checkers/majority.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
+import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { checkBesideFaultyHost } from "../../../src/simulator/faulty-host.ts";
 import { raiseFirewall } from "../../../src/simulator/firewall.ts";
 import { FIREWALL_RULES, type FirewallRule } from "../../../src/simulator/plan.ts";
@@ -33,8 +34,9 @@ export class FaultyNodeRun {
   #nextPort = 7201;
   #isOver = false;
 
-  constructor(seed: number | string, nodes: number) {
-    const cluster = new SimCluster(`faulty/${seed}`, { nodes, key: KEY, flags: { preset: "lan" } });
+  constructor(seed: number | string, nodes: number, ownFlags: Flags = {}) {
+    const flags = { preset: "lan", ...ownFlags };
+    const cluster = new SimCluster(`faulty/${seed}`, { nodes, key: KEY, flags });
     this.cluster = cluster.form();
     this.healthy = new Set(cluster.present);
     for (const [name, properties] of Object.entries(BUCKETS)) {
@@ -189,7 +191,8 @@ export function runFirewall(
 
 /** A healthy node restarts beside a faulty one that holds hints for it. It serves again, with all that it missed. */
 export function runRestartBeside(seed: number | string, drops: readonly FirewallRule[]): string {
-  const run = new FaultyNodeRun(seed, 3);
+  // Periodic anti-entropy would hide that the catch-up has left writes out.
+  const run = new FaultyNodeRun(seed, 3, { repairIntervalMs: "90d" });
   const { cluster } = run;
   run.fails(0);
   cluster.crash(0);
@@ -304,4 +307,10 @@ export const NAMED_SCENES: Scenes = {
   "idle firewall": (seed) => runIdleFirewall(seed),
   "half of the replicas": (seed) => runHalfOfReplicas(seed),
   "faulty node": (seed) => runFaultyNode(seed),
+  "one fault": {
+    "late DNS": (seed) => runLateDns(seed, true),
+    "no datagrams in": (seed) => runFirewall(seed, 3, ["datagrams in"]),
+    "no calls in": (seed) => runFirewall(seed, 3, ["calls in"]),
+    "a restart beside a node without calls": (seed) => runRestartBeside(seed, NO_CALLS),
+  },
 };

@@ -1,4 +1,5 @@
 /** Losses that need a cluster of their own: on a single node, on all nodes beside a dead one, and in an idle cluster. */
+import { utf8 } from "../../../src/base/bytes.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { LOST_STATE } from "../../../src/cluster/whole-buckets/deletion/deletion-table.ts";
 import type { Answer } from "../../../src/simulator/clients.ts";
@@ -6,12 +7,13 @@ import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { damageTable, tablesOf } from "../../../src/simulator/damage.ts";
 import { NOTICE_MS, expectStatus } from "../../support/outage-cluster.ts";
 import { firstFailure } from "../../support/first-failure.ts";
+import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 import { NodeOnSim } from "../../support/sim-node.ts";
 import { copyOfSnapshot } from "../../support/snapshot-copy.ts";
 import { UNFLUSHED, startFrom, takeSnapshot } from "./causes.ts";
 import { ALL, LIMIT_MS, ONE, demand } from "./stage.ts";
 import { stallDeletions } from "./stalled-deletions.ts";
-import type { Scenes } from "../../planted/scenes.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 
 const COUNTER = `{"increment":1}`;
 const KEYS = Array.from({ length: 40 }, (_, i) => `/v1/kv/b/k${i}`);
@@ -19,6 +21,7 @@ const DEAD = 2;
 const AHEAD_MS = 30 * 86_400_000;
 /** An abstaining member needs two rounds of five seconds. */
 const ABSTENTION_MS = 11_000;
+const SHORT_GC = { requestTimeoutMaxMs: "2s", hintTtlMs: "3s", gcDelayMs: "20s" };
 
 interface SingleNode {
   request(path: string, init?: RequestInit): Answer;
@@ -240,6 +243,27 @@ function damagedCancellation(seed: number): void {
   demand(count() === spared, `${count()} of ${spared} keys outlive a cancelled deletion`);
 }
 
+/** A reverted machine holds a value whose tombstone is collected, and its questions about that value fail for a while. */
+function revertedNodeAwaitsVerdict(): void {
+  const cluster = new ScriptedCluster(3, { flags: SHORT_GC });
+  const [reverted, other] = cluster.walk("k");
+  other.put("k", "old", { level: "ALL" });
+  const old = reverted.recordOf("k");
+  other.delete("k", { level: "ALL" });
+  const isCollected = () => cluster.nodes.every((node) => node.recordOf("k").length === 0);
+  cluster.until("the tombstone is collected", isCollected, LIMIT_MS);
+  cluster.intercept = ({ request }) => (request.topic === "held" ? "full" : undefined);
+  const { buckets, data } = reverted.local;
+  const place = buckets.placeOf(buckets.get("demo"), utf8("k"));
+  cluster.run(data.replica.merge(place, old, { isVerified: true }));
+  data.state.lost("clock-step");
+  cluster.pass(5000);
+  demand(data.state.phase !== "serving", "the node serves before its old value is judged");
+  cluster.intercept = undefined;
+  cluster.serving(reverted);
+  demand(reverted.stored("k").length === 0, "the node serves with a deleted value");
+}
+
 export const OWN_CLUSTERS = [
   standaloneNode,
   clusterOfOne,
@@ -251,10 +275,12 @@ export const OWN_CLUSTERS = [
   allClocksStep,
   allRestored,
   restoredAfterWrongClock,
+  revertedNodeAwaitsVerdict,
 ];
 
 export const runOwnClusters = (seed: number): string => firstFailure(OWN_CLUSTERS, seed);
 
 export const NAMED_SCENES: Scenes = {
   "recovery apart": (seed) => runOwnClusters(seed),
+  "own clusters": scenariosOf(OWN_CLUSTERS),
 };

@@ -1,6 +1,5 @@
 /** The zeros behind the last record of the log: what they save, what they cost, and that recovery is not misled. */
-import { expect, spyOn, test } from "bun:test";
-import { utf8 } from "../../../src/base/bytes.ts";
+import { expect, test } from "bun:test";
 import { Prng } from "../../../src/base/prng.ts";
 import { type Logger, silentLogger } from "../../../src/ports/logger.ts";
 import { SimDisk } from "../../../src/simulated-world/disk.ts";
@@ -12,24 +11,16 @@ import {
   PREPARING_WRITE_BYTES_MAX,
   SegmentTail,
 } from "../../../src/storage/log/segment-tail.ts";
-import { type Store, type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
-import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
-import { openStore, repair, SMALL_OPTIONS, type World } from "../../harness/parts/open-store.ts";
-import { StillClock } from "../../harness/fakes/still-clock.ts";
+import { openStore, repair } from "../../harness/parts/open-store.ts";
+import {
+  COUNT,
+  ROOMY,
+  has,
+  losePowerWithTwoSegments,
+  put,
+  worldOn,
+} from "./prepared-log.scenes.ts";
 
-const ROOMY: StoreOptions = { ...SMALL_OPTIONS, memtableBytes: 2 << 20, walSegmentBytes: 2 << 20 };
-const COUNT = 20;
-
-function worldOn(disk: SimDisk, logger: Logger = silentLogger): World {
-  const prng = new Prng("prepared");
-  const random = { u32: () => prng.u32(), bytes: (length: number) => prng.bytes(length) };
-  return { disk, clock: new StillClock(), random, logger };
-}
-
-const keyOf = (i: number): Uint8Array => utf8(`key-${i}`);
-const put = (store: Store, i: number, bytes = 1000): Promise<void> =>
-  store.apply(new WriteBatch().put(keyOf(i), new Uint8Array(bytes).fill(7)));
-const has = (store: Store, i: number): boolean => store.get(keyOf(i)) !== undefined;
 const logOf = (disk: SimDisk): LogScan => readLog(disk, filesOf(disk, "wal").at(-1)!.name);
 const zerosOf = ({ bytes, soundEnd }: LogScan): number => bytes.length - soundEnd;
 
@@ -101,17 +92,7 @@ test("an acknowledged record that turns into zeros is damage", async () => {
 });
 
 test("a segment before acknowledged writes has been trimmed, so zeros at its end are damage", async () => {
-  const disk = new SimDisk({ seed: "two" });
-  // No flush ends, so both segments stay.
-  const workers = new InlineWorkers({}, { disk, clock: new StillClock() });
-  spyOn(workers, "run").mockImplementation(() => new Promise<never>(() => undefined));
-  const { store } = await openStore(
-    { ...worldOn(disk), workers },
-    { ...ROOMY, walSegmentBytes: 16_384 },
-  );
-  for (let i = 0; i < COUNT; i++) await put(store, i);
-  const next = disk.powerLoss();
-  expect(has((await openStore(worldOn(next.copy()), ROOMY)).store, COUNT - 1)).toBe(true);
+  const next = await losePowerWithTwoSegments();
   const { name, records, bytes } = readLog(next, filesOf(next, "wal")[0]!.name);
   zero(next, name, records[10]!.end, bytes.length);
   await expect(openStore(worldOn(next.copy()), ROOMY)).rejects.toThrow(`"${name}": it is damaged`);

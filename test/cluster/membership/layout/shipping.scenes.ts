@@ -122,7 +122,7 @@ export class ShipRun {
       cluster.world.run(LOOK_MS);
       if (!cluster.isStarted(this.#receiver)) continue;
       this.#watch();
-      const wrong = this.#tables > 0 ? this.#wrongTree() : "";
+      const wrong = this.#tables > 0 ? wrongTree(cluster, this.#receiver) : "";
       if (wrong !== "") return wrong;
     }
     return "";
@@ -154,14 +154,6 @@ export class ShipRun {
       cluster.powerLoss(victim);
       cluster.after(1500, () => cluster.restart(victim));
     });
-  }
-
-  #wrongTree(): string {
-    const { trees } = this.cluster.clusterOf(this.#receiver).antiEntropy;
-    for (const [name, { root, read }] of contentsOf(this.cluster, this.#receiver).trees)
-      if (root !== read && trees.isTrusted(Number.parseInt(name, 10)))
-        return `the tree ${name} of the new node is not that of its records`;
-    return "";
   }
 
   /** Once in each life of the new node. */
@@ -223,7 +215,43 @@ export class ShipRun {
   }
 }
 
+function wrongTree(cluster: SimCluster, receiver: number): string {
+  const { trees } = cluster.clusterOf(receiver).antiEntropy;
+  for (const [name, { root, read }] of contentsOf(cluster, receiver).trees)
+    if (root !== read && trees.isTrusted(Number.parseInt(name, 10)))
+      return `the tree ${name} of the new node is not that of its records`;
+  return "";
+}
+
+/** The trees are saved as a table is written, and the power fails before the save that follows its installation. */
+export function runSaveBesideTable(seed: number): string {
+  const cluster = new SimCluster(`ship/${seed}`, { nodes: 1, flags: { repairIntervalMs: "1h" } });
+  cluster.form();
+  for (let i = 0; i < KEYS / 4; i++)
+    cluster.request(0, `/v1/kv/b/k${i}`, { method: "PUT", body: "x".repeat(1000) });
+  const receiver = cluster.add();
+  const machine = cluster.machines[receiver]!;
+  let isInstalled = false;
+  machine.onJob = (kind, stage) => {
+    if (kind !== "ingest" || stage !== "begins") return;
+    const { trees } = cluster.clusterOf(receiver).antiEntropy;
+    trees.endInstall = () => void (isInstalled = true);
+    void trees.save();
+  };
+  cluster.waitFor("a table is installed", () => isInstalled, FILL_MS_MAX);
+  machine.onJob = undefined;
+  // The sender would repair the tree.
+  cluster.crash(0);
+  cluster.powerLoss(receiver);
+  cluster.restart(receiver);
+  cluster.waitFor("the new node starts", () => cluster.isStarted(receiver), FILL_MS_MAX);
+  cluster.world.run(1000);
+  if (contentsOf(cluster, receiver).records.size === 0) return "the table is lost";
+  return wrongTree(cluster, receiver);
+}
+
 export const NAMED_SCENES: Scenes = {
+  "save beside a table": runSaveBesideTable,
   shipping: Object.fromEntries(
     FAULTS.map((fault) => [fault, (seed: number) => runShipping(seed, fault)]),
   ),

@@ -4,7 +4,7 @@ import { ShipReceiver } from "../../../../src/cluster/membership/shipping/ship-r
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { contentsOf, differencesIn } from "../../../../src/simulator/contents.ts";
 import { freshSeed } from "../../../support/fresh-seeds.ts";
-import { runShipping } from "./shipping.scenes.ts";
+import { runSaveBesideTable, runShipping } from "./shipping.scenes.ts";
 
 const KEYS = 96;
 const FLAGS = { repairIntervalMs: "1h" };
@@ -50,6 +50,9 @@ test("a node that does not know shipping is filled by the Merkle exchange", () =
   using _old = spyOn(ShipReceiver.prototype, "answer").mockRejectedValue(unknown);
   expect(fill(loneNode(1000))).toEqual({ tables: 0, exchanged: KEYS });
 });
+
+test("a tree that is saved while a table is written is not believed after a power loss", () =>
+  expect(runSaveBesideTable(1)).toBe(""));
 
 test.each([freshSeed()])(
   "shipping beside writes, a watcher, power losses and a full disk (seed %d)",
