@@ -15,7 +15,11 @@ export const RELEASE_ON_THE_JIT = "b83a838";
 
 const KEYS = 40;
 const VERSION_AT = 8;
-const ARGS = ["--partitions", "16", "--memtable-bytes", "16KiB"];
+/**
+ * The preset `local` marks a node down after half a second, for which the JIT compiler can stall a new process on busy
+ * cores. A request at ALL would then be refused, so the nodes gossip at the default interval.
+ */
+const ARGS = ["--partitions", "16", "--memtable-bytes", "16KiB", "--gossip-interval", "1s"];
 
 function tableVersionsIn(directory) {
   const names = readdirSync(directory).filter((name) => name.endsWith(".sst"));
