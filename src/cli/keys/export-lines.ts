@@ -47,6 +47,14 @@ function countOf(bytes: Uint8Array): number {
   return count;
 }
 
+/** Views of the lines, each with its line end. */
+export function linesIn(bytes: Uint8Array): readonly Uint8Array[] {
+  const lines: Uint8Array[] = [];
+  for (let start = 0; start < bytes.length; start += lines.at(-1)!.length)
+    lines.push(bytes.subarray(start, bytes.indexOf(NEWLINE, start) + 1 || bytes.length));
+  return lines;
+}
+
 /** All lines after a key, across broken connections. Only failures without progress count against the retries. */
 export async function* exportedLines(
   client: Client,

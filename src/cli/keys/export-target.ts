@@ -2,7 +2,7 @@
  * The destination of an export. A plain file is replaced atomically: the export is written to
  * FILE.hutch-part, which is renamed when it is complete. A reader of FILE therefore finds the old
  * export or the new one. An interrupted part resumes from its bookmark, if that belongs to the same
- * bucket.
+ * bucket and is recent.
  *
  * When an export begins, the old bookmark is removed before the old part. A crash in between leaves
  * a part that is never resumed.
@@ -27,9 +27,10 @@ import { dirname } from "node:path";
 import { gzipSync } from "node:zlib";
 import { base64url, fromBase64url } from "../../base/bytes.ts";
 import { syncCalls } from "../../bun/disk/durable-sync.ts";
-import { note, visible } from "../console/terminal.ts";
+import { visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { Bookmark, type Subject } from "../transfer/bookmark.ts";
+import { Bookmark, RESUMED_AGE_MS_MAX, type Subject } from "../transfer/bookmark.ts";
+import type { Witness } from "../transfer/witnesses.ts";
 
 /** An export may hold secrets: a new file is its owner's alone. */
 const PRIVATE_MODE = 0o600;
@@ -41,6 +42,10 @@ export abstract class ExportTarget {
   lastKey: Uint8Array | undefined;
   /** Whether the output is gzipped. Each write is self-contained, so the file is valid after any of them. */
   isPacked = false;
+  /** The time at which the part that is resumed began; `undefined` for a new export. */
+  resumedFrom: string | undefined;
+  /** Keys of the export, to be saved with its position; `undefined` where none is saved. */
+  witnesses: readonly Witness[] | undefined;
 
   /** @param lastKey the last one in `bytes`, which end with it */
   write(bytes: Uint8Array, lastKey?: Uint8Array): Promise<void> {
@@ -130,6 +135,7 @@ interface Place {
   readonly beganAt: string;
   readonly bytes: number;
   readonly lastKey: string;
+  readonly witnesses?: readonly Witness[] | undefined;
 }
 
 class PartFile extends ExportTarget {
@@ -154,6 +160,7 @@ class PartFile extends ExportTarget {
     this.#old = old;
     this.#part = partOf(path);
     this.#bookmark = new Bookmark(markOf(path), subject);
+    if (this.#bookmark.isKept) this.witnesses = [];
     if (!isFresh) this.#resume();
     if (this.lastKey === undefined) {
       this.#bookmark.remove();
@@ -170,11 +177,12 @@ class PartFile extends ExportTarget {
     const place = this.#bookmark.load() as Place | undefined;
     if (place === undefined || !existsSync(this.#part)) return;
     if (statSync(this.#part).size < place.bytes) return;
+    if (Date.now() - Date.parse(place.beganAt) >= RESUMED_AGE_MS_MAX) return;
     truncateSync(this.#part, place.bytes);
-    this.#beganAt = place.beganAt;
+    this.#beganAt = this.resumedFrom = place.beganAt;
     this.#bytes = this.#bytesMarked = place.bytes;
     this.lastKey = fromBase64url(place.lastKey);
-    note(`resuming the export of ${visible(place.beganAt)}; --fresh starts over`);
+    this.witnesses = place.witnesses ?? [];
   }
 
   protected override async put(bytes: Uint8Array, lastKey?: Uint8Array): Promise<void> {
@@ -187,7 +195,8 @@ class PartFile extends ExportTarget {
   #mark(): void {
     if (this.lastKey === undefined) return;
     const lastKey = base64url(this.lastKey);
-    this.#bookmark.save({ beganAt: this.#beganAt, bytes: this.#bytes, lastKey } satisfies Place);
+    const place = { beganAt: this.#beganAt, bytes: this.#bytes, lastKey };
+    this.#bookmark.save({ ...place, witnesses: this.witnesses } satisfies Place);
     this.#bytesMarked = this.#bytes;
   }
 

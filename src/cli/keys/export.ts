@@ -19,8 +19,9 @@ import { type ListedBucket, ask } from "../console/answers.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
-import { subjectIn } from "../transfer/bookmark.ts";
-import { exportedLines, isUsed, keyOfLine } from "./export-lines.ts";
+import { type Subject, subjectIn } from "../transfer/bookmark.ts";
+import { Witnesses } from "../transfer/witnesses.ts";
+import { exportedLines, isUsed, keyOfLine, linesIn } from "./export-lines.ts";
 import { ExportTable } from "./export-table.ts";
 import { type ExportTarget, isStandardOutput, openTarget } from "./export-target.ts";
 import type { Options } from "../console/option-values.ts";
@@ -47,7 +48,7 @@ export async function exportFile(bucket: string, file: string, options: Options)
   const total = isWatched ? await estimatedKeys(client, bucket) : NaN;
   const progress = new Progress();
   const show = (keys: number): void => progress.counted(Math.min(1, keys / total), keys, "keys");
-  const target = openTarget(file, subject, options["fresh"] === true);
+  const target = await openExport(client, bucket, file, subject, options["fresh"] === true);
   target.isPacked = isPacked;
   try {
     const { keys, tombstones } = isCsv
@@ -62,6 +63,25 @@ export async function exportFile(bucket: string, file: string, options: Options)
   } finally {
     progress.stop();
   }
+}
+
+/** A part is resumed only while the bucket still has its keys. */
+async function openExport(
+  client: Client,
+  bucket: string,
+  file: string,
+  subject: Subject | string,
+  isFresh: boolean,
+): Promise<ExportTarget> {
+  const target = openTarget(file, subject, isFresh);
+  if (target.resumedFrom === undefined) return target;
+  if (await new Witnesses(client, bucket, target.witnesses).areLost()) {
+    note(`starting over, because bucket ${bucket} has lost the keys of the interrupted export`);
+    target.breakOff();
+    return openTarget(file, subject, true);
+  }
+  note(`resuming the export of ${visible(target.resumedFrom)}; --fresh starts over`);
+  return target;
 }
 
 /** `NaN` where the node gives no size. The export itself reports a node that fails. */
@@ -110,7 +130,10 @@ async function exportLines(
   show: (keys: number) => void,
 ): Promise<Exported> {
   let [lineCount, tombstones, largeCount] = [0, 0, 0];
+  const witnesses = target.witnesses && new Witnesses(client, bucket, target.witnesses);
+  target.witnesses = witnesses?.all;
   for await (const { bytes, last, count } of exportedLines(client, bucket, target.lastKey)) {
+    await witnesses?.sample(() => linesIn(bytes), keyOfLine);
     await target.write(bytes, keyOfLine(last));
     const marked = new Set([...linesWith(bytes, DELETED), ...linesWith(bytes, MEMO)]);
     for (const line of marked) if (!LIVE.test(line)) tombstones++;

@@ -4,12 +4,11 @@
  * A file is read twice: first to check it, so that one in another character set, or an append-only
  * file of Redis, changes nothing.
  * Then, after each page that the node has acknowledged, FILE.hutch-progress says
- * which record comes next. A page whose response was lost is sent again; importing a record is
+ * which record comes next (`import-progress.ts`).
+ * A page whose response was lost is sent again; importing a record is
  * idempotent, unless it increments a counter.
- * That position is valid only for the same cluster, bucket and file, read in this way;
- * for any other the import begins anew.
  */
-import { fromBase64url, utf8Text } from "../../base/bytes.ts";
+import { fromBase64url, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
@@ -25,14 +24,15 @@ import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note } from "../console/terminal.ts";
-import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
+import type { Bookmark } from "../transfer/bookmark.ts";
 import { Coordinators } from "../transfer/coordinators.ts";
 import type { Line, Page, PageAnswer } from "../transfer/page.ts";
 import { Pipeline, type Sink } from "../transfer/pipeline.ts";
 import { Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
-import type { RestoreCounts } from "../../administration/restore.ts";
-import { type Options, numberIfGiven, wholeNumber } from "../console/option-values.ts";
+import { Witnesses } from "../transfer/witnesses.ts";
+import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { sourceAt } from "./import-path.ts";
+import { type Place, bookmarkOf, placeOf } from "./import-progress.ts";
 import type { ImportSource } from "./import-source.ts";
 import { ImportWarnings } from "../../records/import-warnings.ts";
 
@@ -46,21 +46,6 @@ const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
 
-/**
- * The position at which an import resumes: the record of that number, from 0, or else the first one
- * from a line on.
- */
-interface Place {
-  readonly record?: number;
-  readonly line: number;
-  /** Records before it that were refused. */
-  readonly failed?: number;
-  /** The outcomes of the exported records before it. */
-  readonly counts?: RestoreCounts;
-  /** Keys before it that were left out. */
-  readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
-}
-
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
   const nodes = Coordinators.of(options);
@@ -69,10 +54,10 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (DUMP_NAME.test(file)) await checkDatabase(bucket, source, reading);
   await source.check?.(reading);
   const bookmark = await bookmarkOf(nodes.given, bucket, source, options);
-  const place = placeOf(bookmark, options);
-  if (place.line > 1) note(`resuming at line ${place.line}`);
+  const place = await placeOf(nodes.given, bucket, bookmark, options);
+  if (place.line > 1 || place.record !== undefined) note(`resuming at line ${place.line}`);
   if (place.failed) note(`before the interruption: failed ${place.failed}`);
-  const sink = new ImportSink(bucket, modeOf(options), source, bookmark, place);
+  const sink = new ImportSink(nodes.given, bucket, modeOf(options), source, bookmark, place);
   await new Pipeline(nodes, sink)
     .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
     .finally(() => sink.stop());
@@ -150,33 +135,6 @@ function rowOptionsOf(
   };
 }
 
-/** The progress of an import, in a file beside the input. */
-async function bookmarkOf(
-  client: Client,
-  bucket: string,
-  { fingerprint }: ImportSource,
-  { format, mode, encoding, escape, escapeTwice, skipColumns, key, expiryField, database }: Options,
-): Promise<Bookmark> {
-  if (fingerprint === undefined)
-    return new Bookmark(
-      "",
-      "a pipe cannot be read again, and the files of a folder may have changed",
-    );
-  const further = [database, escape && "escape", escapeTwice && "twice", expiryField].filter(
-    Boolean,
-  );
-  const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
-  const { path, size, ctimeMs } = fingerprint;
-  const work = { import: bucket, size, ctimeMs, way };
-  return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
-}
-
-function placeOf(bookmark: Bookmark, options: Options): Place {
-  if (options["fromLine"] !== undefined) return { line: wholeNumber(options, "fromLine") };
-  // Saved here for this very subject.
-  return (bookmark.load() as Place | undefined) ?? { line: 1 };
-}
-
 interface ImportLine extends Line {
   readonly row: Row;
   /** Its number, from 0. */
@@ -211,6 +169,12 @@ function keyOf({ json, refusal }: Row): string | undefined {
   return key ?? (bytes && (utf8Text(bytes) ?? bytes.toHex()));
 }
 
+function keyBytesOf({ row }: ImportLine): Uint8Array | undefined {
+  const { key, keyB64 } = attempt(HutchError, () => readMembers(row.json)) ?? {};
+  if (keyB64 !== undefined) return fromBase64url(keyB64);
+  return key === undefined ? undefined : utf8(key);
+}
+
 class ImportSink implements Sink<ImportLine> {
   readonly fatal: readonly string[] = [];
   readonly leftOut = new LeftOut();
@@ -222,11 +186,14 @@ class ImportSink implements Sink<ImportLine> {
   readonly #mode: string | undefined;
   readonly #source: ImportSource;
   readonly #bookmark: Bookmark;
+  readonly #witnesses: Witnesses;
+  #hasIncrements: boolean;
   /** Failures of an earlier run, and those that a node has only counted. */
   #unnamedCount: number;
   #imported = 0;
 
   constructor(
+    client: Client,
     bucket: string,
     mode: string | undefined,
     source: ImportSource,
@@ -237,6 +204,8 @@ class ImportSink implements Sink<ImportLine> {
     this.#mode = mode;
     this.#source = source;
     this.#bookmark = bookmark;
+    this.#witnesses = new Witnesses(client, bucket, from.witnesses);
+    this.#hasIncrements = from.hasIncrements === true;
     this.#unnamedCount = from.failed ?? 0;
     Object.assign(this.leftOut, from.leftOut);
     Object.assign(this.#report.counts, from.counts);
@@ -270,14 +239,17 @@ class ImportSink implements Sink<ImportLine> {
     this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
     this.#unnamedCount += unlistedCount;
     this.leftOut.expired += expiredCount;
+    this.#hasIncrements ||= page.hasIncrement;
     this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
   }
 
-  checkpoint({ record, row: { line } }: ImportLine): void {
+  async checkpoint({ record, row: { line } }: ImportLine, done: Page<ImportLine>): Promise<void> {
+    if (this.#bookmark.isKept) await this.#witnesses.sample(() => done.taken, keyBytesOf);
     const { failed, leftOut } = this;
     const { counts } = this.#report;
-    this.#bookmark.save({ record, line, failed, leftOut, counts } satisfies Place);
+    const moved = { witnesses: this.#witnesses.all, hasIncrements: this.#hasIncrements };
+    this.#bookmark.save({ record, line, failed, leftOut, counts, ...moved } satisfies Place);
     this.#progress.counted(this.#source.share, line, "lines");
   }
 

@@ -1,8 +1,8 @@
 /**
  * Records the progress of a long job in a small file, so that it can resume after an interruption.
  *
- * A bookmark is valid only for its subject. If any part of that has changed, the job starts over,
- * which is always safe. The file is replaced atomically.
+ * A bookmark is valid only for its subject. If any part of that has changed, the job does not
+ * resume. The file is replaced atomically.
  */
 
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -12,12 +12,15 @@ import { withRetries } from "../console/with-retries.ts";
 import { ask } from "../console/answers.ts";
 import { note } from "../console/terminal.ts";
 
+/** An older export or backup starts anew: a nightly run must not pass off the keys of last night as its own. */
+export const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
+
 /** Everything that the job depends on. It is compared as a string, so the order of the names counts. */
 export type Subject = Readonly<Record<string, string | number>>;
 
 export class Bookmark {
   readonly #path: string;
-  readonly #subject: string;
+  readonly #subject: Subject;
   /** The reason why no position is saved; "" if it is. */
   #whyNone = "";
   #isSaid = false;
@@ -25,7 +28,7 @@ export class Bookmark {
   /** @param subject the subject, or the reason why the job cannot resume, which is reported once */
   constructor(path: string, subject: Subject | string) {
     this.#path = path;
-    this.#subject = JSON.stringify(subject);
+    this.#subject = typeof subject === "string" ? {} : subject;
     if (typeof subject === "string") this.#whyNone = subject;
   }
 
@@ -33,12 +36,18 @@ export class Bookmark {
     return this.#whyNone === "";
   }
 
-  /** Returns the position saved for this subject, or `undefined`. */
-  load(): unknown {
+  /**
+   * Returns the position saved for this subject, or `undefined`.
+   *
+   * @param names only these parts of the subject have to be the same
+   */
+  load(names?: string[]): unknown {
     if (!this.isKept) return undefined;
     try {
       const { subject, place } = JSON.parse(readFileSync(this.#path, "utf8"));
-      return JSON.stringify(subject) === this.#subject ? place : undefined;
+      return JSON.stringify(subject, names) === JSON.stringify(this.#subject, names)
+        ? place
+        : undefined;
     } catch {
       // There is none, or one that cannot be read: the work begins anew.
       return undefined;
@@ -47,7 +56,7 @@ export class Bookmark {
 
   /** The work goes on where nothing can be saved. */
   save(place: unknown): void {
-    if (this.isKept) this.#write(`{"subject":${this.#subject},"place":${JSON.stringify(place)}}\n`);
+    if (this.isKept) this.#write(`${JSON.stringify({ subject: this.#subject, place })}\n`);
     if (this.isKept || this.#isSaid) return;
     note(`an interrupted run cannot be resumed: ${this.#whyNone}`);
     this.#isSaid = true;

@@ -60,6 +60,12 @@ export class Page<Item extends Line> {
     }
   }
 
+  /** The lines that the cluster has accepted. */
+  get taken(): readonly Item[] {
+    const open = new Set(this.open);
+    return this.lines.filter((line) => !open.has(line) && !this.failures.has(line));
+  }
+
   /** Never rejects. Whatever fails at another `node` is sent to the given address, whose response counts. */
   async send(route: Route<Item>, nodes: Coordinators, node: Client): Promise<void> {
     if (node !== nodes.given)

@@ -21,8 +21,8 @@ const FLYING_BYTES_MAX = 8 * 1024 * 1024;
 export interface Sink<Item extends Line> extends Route<Item> {
   /** Called for every page that was sent, also after an error. */
   report(page: Page<Item>): void;
-  /** All lines before `next` are done. */
-  checkpoint(next: Item): void;
+  /** All lines before `next` are done, and `done` has the last of them. */
+  checkpoint(next: Item, done: Page<Item>): Promise<void> | void;
 }
 
 export class Pipeline<Item extends Line> {
@@ -70,7 +70,7 @@ export class Pipeline<Item extends Line> {
     if (page.error !== undefined) throw page.error;
     this.#finishedCount++;
     const next = this.#flying[0]?.page ?? waiting;
-    if (next !== undefined) this.#sink.checkpoint(next.lines[0]!);
+    if (next !== undefined) await this.#sink.checkpoint(next.lines[0]!, page);
   }
 }
 

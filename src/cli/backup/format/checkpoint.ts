@@ -2,6 +2,7 @@
 
 import { utf8, utf8Text } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
+import { RESUMED_AGE_MS_MAX } from "../../transfer/bookmark.ts";
 import type { Place } from "../places/place.ts";
 import {
   type BackupScope,
@@ -12,8 +13,6 @@ import {
 } from "./manifest.ts";
 
 export const PROGRESS = "snapshot.hutch-progress";
-/** An older backup starts anew: a nightly run must not pass off the buckets of last night as its own. */
-const RESUMED_AGE_MS_MAX = 20 * 3_600_000;
 
 /** How far a bucket has been saved. Keys are in base64url. */
 export interface BucketCheckpoint {

@@ -18,6 +18,7 @@ import type { Line, Page, PageAnswer } from "../../transfer/page.ts";
 import { Pipeline, type Sink } from "../../transfer/pipeline.ts";
 import { Report, addCounts } from "../../transfer/report.ts";
 import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts";
+import { type Witness, Witnesses } from "../../transfer/witnesses.ts";
 import { isOfCluster } from "../save/bucket-writer.ts";
 import type { Preview } from "./restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
@@ -57,6 +58,7 @@ interface Position {
   readonly done: number;
   readonly counts: RestoreCounts;
   readonly savedMs: number;
+  readonly witnesses?: readonly Witness[];
 }
 
 export interface BucketRun extends RestoreRequest {
@@ -87,6 +89,7 @@ export class BucketRestore implements Sink<RestoreLine> {
   readonly #byTime: TimeCounts = { selected: 0, earlier: 0, backdated: 0, suspect: 0 };
   readonly #report = new Report();
   readonly #progress = new Progress();
+  #witnesses: Witnesses;
   #readCount = 0;
 
   constructor(nodes: Coordinators, keys: Source, run: BucketRun) {
@@ -95,6 +98,7 @@ export class BucketRestore implements Sink<RestoreLine> {
     this.#run = run;
     this.#route = new RestoreRoute(nodes, run.target, run);
     this.#bookmarks = run.subjects?.map(bookmarkOf) ?? [];
+    this.#witnesses = new Witnesses(nodes.given, run.target);
   }
 
   async run(): Promise<BucketResult> {
@@ -142,7 +146,7 @@ export class BucketRestore implements Sink<RestoreLine> {
     const held = heldKeysIn(this.#nodes.given, target, ranges);
     const keys = isJoined
       ? keysToRollBack(this.#selected(this.#keys.sorted(), 0), held, rollback)
-      : this.#selected(this.#keys, this.#resume());
+      : this.#selected(this.#keys, await this.#resume());
     for await (const { line, large } of keys) {
       const [index, isAlone] = [this.#readCount - 1, large.length > 0];
       // A line is a view, and a few selected ones must not keep all buffers of the file alive.
@@ -162,12 +166,20 @@ export class BucketRestore implements Sink<RestoreLine> {
     }
   }
 
-  #resume(): number {
+  async #resume(): Promise<number> {
     // The bookmark was saved here for this very subject.
     const position = this.#bookmarks
       .map((bookmark) => bookmark.load() as Position | undefined)
       .find((saved) => saved !== undefined && Date.now() - saved.savedMs <= BOOKMARK_MS_MAX);
     if (position === undefined) return 0;
+    const { target } = this.#run;
+    const witnesses = new Witnesses(this.#nodes.given, target, position.witnesses);
+    if (await witnesses.areLost()) {
+      note(`starting over, because bucket ${target} has lost the keys of the interrupted restore`);
+      for (const bookmark of this.#bookmarks) bookmark.remove();
+      return 0;
+    }
+    this.#witnesses = witnesses;
     note(`going on after ${countText(position.done)} keys`);
     addCounts(this.#report.counts, position.counts);
     return position.done;
@@ -190,10 +202,16 @@ export class BucketRestore implements Sink<RestoreLine> {
   }
 
   /** The bookmark never passes a key that failed. */
-  checkpoint({ index: done }: RestoreLine): void {
+  async checkpoint({ index: done }: RestoreLine, page: Page<RestoreLine>): Promise<void> {
     const { counts, failed } = this.#report;
-    if (failed === 0)
-      this.#bookmarks[0]?.save({ done, counts, savedMs: Date.now() } satisfies Position);
+    const [bookmark] = this.#bookmarks;
+    if (failed > 0 || bookmark === undefined) return;
+    await this.#witnesses.sample(
+      () => page.taken,
+      ({ line }) => keyOfLine(line),
+    );
+    const witnesses = this.#witnesses.all;
+    bookmark.save({ done, counts, savedMs: Date.now(), witnesses } satisfies Position);
   }
 }
 

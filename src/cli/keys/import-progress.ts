@@ -1,0 +1,85 @@
+/**
+ * The position of an import, in FILE.hutch-progress. It is valid only for the same cluster, bucket and file, read in
+ * the same way, and while the bucket holds the keys before it.
+ *
+ * For another file or way of reading, the import begins anew. It never does so by itself where that could repeat
+ * increments, or where the bucket has lost keys: the user decides then, with `--from-line`.
+ */
+import type { RestoreCounts } from "../../administration/restore.ts";
+import type { Client } from "../../client/client.ts";
+import type { LeftOut } from "../../records/left-out.ts";
+import { type Options, wholeNumber } from "../console/option-values.ts";
+import { TypingMistake } from "../console/terminal.ts";
+import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
+import { type Witness, Witnesses } from "../transfer/witnesses.ts";
+import type { ImportSource } from "./import-source.ts";
+
+/**
+ * The position at which an import resumes: the record of that number, from 0, or else the first one
+ * from a line on.
+ */
+export interface Place {
+  readonly record?: number;
+  readonly line: number;
+  /** Records before it that were refused. */
+  readonly failed?: number;
+  /** The outcomes of the exported records before it. */
+  readonly counts?: RestoreCounts;
+  /** Keys before it that were left out. */
+  readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
+  readonly witnesses?: readonly Witness[];
+  readonly hasIncrements?: boolean;
+}
+
+export async function bookmarkOf(
+  client: Client,
+  bucket: string,
+  { fingerprint }: ImportSource,
+  { format, mode, encoding, escape, escapeTwice, skipColumns, key, expiryField, database }: Options,
+): Promise<Bookmark> {
+  if (fingerprint === undefined)
+    return new Bookmark(
+      "",
+      "a pipe cannot be read again, and the files of a folder may have changed",
+    );
+  const further = [database, escape && "escape", escapeTwice && "twice", expiryField].filter(
+    Boolean,
+  );
+  const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
+  const { path, size, ctimeMs } = fingerprint;
+  const work = { import: bucket, size, ctimeMs, way };
+  return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
+}
+
+/** @throws HutchError `bad-request` where neither resuming nor starting over is safe */
+export async function placeOf(
+  client: Client,
+  bucket: string,
+  bookmark: Bookmark,
+  options: Options,
+): Promise<Place> {
+  if (options["fromLine"] !== undefined) {
+    const line = wholeNumber(options, "fromLine");
+    bookmark.remove();
+    return { line };
+  }
+  // Only an import saves a subject with these members.
+  const place = bookmark.load(["cluster", "import"]) as Place | undefined;
+  if (place === undefined) return { line: 1 };
+  const isSameInput = bookmark.load() !== undefined;
+  if (!isSameInput && place.hasIncrements !== true) return { line: 1 };
+  if (!isSameInput)
+    throw refusal(place, "the file or the options have changed, and it has applied increments");
+  if (await new Witnesses(client, bucket, place.witnesses).areLost())
+    throw refusal(place, `bucket "${bucket}" has lost the keys that it had written`);
+  return place;
+}
+
+function refusal({ line }: Place, why: string): TypingMistake {
+  const goOn = line > 1 ? `, and --from-line ${line} imports only the rest` : "";
+  return new TypingMistake(
+    `Cannot resume the interrupted import: ${why}`,
+    `--from-line 1 starts over${goOn}`,
+    "bad-request",
+  );
+}

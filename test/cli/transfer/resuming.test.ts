@@ -1,0 +1,132 @@
+/** An interrupted import, export or restore resumes only while its position describes the bucket. */
+import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { Witnesses } from "../../../src/cli/transfer/witnesses.ts";
+import { Client } from "../../../src/client/client.ts";
+import { expectExit, Site, type Store } from "../../backup/fixture.ts";
+
+setDefaultTimeout(120_000);
+
+/** 18 such values fill a page. */
+const VALUE = { value: "v".repeat(60_000) };
+const KEY_COUNT = 20;
+const LAST = `k${KEY_COUNT - 1}`;
+const site = new Site();
+let store: Store;
+/** It refuses the request that has the last key, and ends an export before that key. */
+let interrupting: Store;
+
+beforeAll(async () => {
+  store = await site.node();
+  const proxy = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: interrupt });
+  site.defer(() => proxy.stop(true));
+  interrupting = site.storeAt(proxy.url.origin);
+});
+afterAll(() => site[Symbol.asyncDispose]());
+
+async function interrupt(request: Request): Promise<Response> {
+  const { pathname, search, searchParams } = new URL(request.url);
+  const { method } = request;
+  const body = await request.text();
+  const own = { "X-Node": "n1" };
+  if (body.includes(`"${LAST}"`) || searchParams.get("after"))
+    return Response.json({ code: "forbidden", detail: "no more" }, { status: 403, headers: own });
+  const headers = { "Content-Type": request.headers.get("Content-Type") ?? "" };
+  const sent = { method, ...(!["GET", "HEAD"].includes(method) && { headers, body }) };
+  const answer = await fetch(store.url + pathname + search, sent);
+  if (!pathname.startsWith("/v1/export/")) return answer;
+  return new Response((await answer.text()).split(`"${LAST}"`)[0], { headers: own });
+}
+
+const keyAt = (at: number): string => `k${String(at).padStart(2, "0")}`;
+const keyCount = async (bucket: string) => Object.keys(await store.listed(bucket)).length;
+
+async function drop(bucket: string): Promise<void> {
+  for (const key of Object.keys(await store.listed(bucket))) await store.delete(`${bucket}/${key}`);
+  await store.ask(`DELETE /v1/buckets/${bucket}`);
+}
+
+async function interruptedImport(bucket: string, first: object = VALUE): Promise<string> {
+  const file = site.path(`${bucket}.ndjson`);
+  const lineAt = (at: number): string =>
+    `${JSON.stringify({ key: keyAt(at), ...(at === 0 ? first : VALUE) })}\n`;
+  writeFileSync(file, Array.from({ length: KEY_COUNT }, (_, at) => lineAt(at)).join(""));
+  expectExit(await interrupting.run("import", bucket, file), 77);
+  return file;
+}
+
+test("an import does not resume into a bucket that was dropped, although it is in use again", async () => {
+  const file = await interruptedImport("dropped");
+  await drop("dropped");
+  await store.setBucket("dropped", { conflicts: "lww" });
+  await store.put("dropped/k00", "of a client");
+  const { stderr } = expectExit(await store.run("import", "dropped", file), 78);
+  expect(stderr).toContain('bucket "dropped" has lost the keys');
+  expect(stderr).toContain("--from-line 1 starts over, and --from-line 19 imports only the rest");
+  expect(await keyCount("dropped")).toBe(1);
+  expectExit(await store.run("import", "dropped", file, "--from-line", "1"), 0);
+  expect(await keyCount("dropped")).toBe(KEY_COUNT);
+});
+
+test("an import of increments does not start over by itself when its file has changed", async () => {
+  const file = await interruptedImport("hits", { patch: { increment: 1 } });
+  appendFileSync(file, "\n");
+  expect(expectExit(await store.run("import", "hits", file), 78).stderr).toContain("increments");
+  expect((await store.listed("hits"))["k00"]).toBe("1");
+});
+
+test("a restore and an export start over when the bucket was dropped, and an export after 20 hours", async () => {
+  for (let at = 0; at < KEY_COUNT; at++) await store.put(`saved/${keyAt(at)}`, VALUE.value);
+  const place = site.path("backup");
+  await store.save(place, "--bucket", "saved");
+  const restore = ["snapshot", "restore", place, "--bucket", "saved", "--as", "copy", "--yes"];
+  expectExit(await interrupting.run(...restore), 77);
+
+  const file = site.path("copy.ndjson");
+  const bookmark = `${file}.hutch-part.json`;
+  expectExit(await interrupting.run("export", "saved", file), 77);
+  const saved = JSON.parse(readFileSync(bookmark, "utf8"));
+  saved.place.beganAt = new Date(Date.now() - 21 * 3_600_000).toISOString();
+  writeFileSync(bookmark, JSON.stringify(saved));
+  expect((await store.run("export", "saved", file)).stderr).toBe(`exported ${KEY_COUNT} keys\n`);
+
+  await store.put(`copy/${LAST}`, "v");
+  expectExit(await interrupting.run("export", "copy", file), 77);
+  await drop("copy");
+  expect((await store.run("export", "copy", file)).stderr).toContain("starting over");
+  expect(readFileSync(file, "utf8")).not.toContain('"value"');
+  // The deletion is later than the backup, so a plain restore keeps it, and says so.
+  const { stderr } = await store.run(...restore);
+  expect(stderr).toContain("starting over");
+  expect(stderr).toContain("(19 deleted in the cluster)");
+});
+
+test("keys that have expired, or were deleted or overwritten, are no proof of a drop", async () => {
+  const client = new Client({ urls: [store.url], send: fetch });
+  const keys = ["a", "b", "c"];
+  const sampled = async (bucket: string, headers = {}): Promise<Witnesses> => {
+    for (const key of keys) await store.put(`${bucket}/${key}`, "v", headers);
+    const witnesses = new Witnesses(client, bucket);
+    await witnesses.sample(() => keys, Buffer.from);
+    expect(witnesses.all).toHaveLength(keys.length);
+    return witnesses;
+  };
+  const deleted = await sampled("deleted");
+  for (const key of ["a", "b"]) await store.delete(`deleted/${key}`);
+  expect(await deleted.areLost()).toBe(false);
+  await store.delete("deleted/c");
+  expect(await deleted.areLost()).toBe(true);
+
+  const changed = await sampled("changed");
+  await store.delete("changed/a");
+  for (const key of ["b", "c"]) await store.put(`changed/${key}`, "new");
+  expect(await changed.areLost()).toBe(false);
+
+  const { all } = await sampled("expiring", { "X-TTL": "1h" });
+  expect(await new Witnesses(client, "empty", all).areLost()).toBe(true);
+  const twoHoursLater = all.map((witness) => ({
+    ...witness,
+    expiresAt: new Date(Date.parse(witness.expiresAt!) - 2 * 3_600_000).toISOString(),
+  }));
+  expect(await new Witnesses(client, "empty", twoHoursLater).areLost()).toBe(false);
+});
