@@ -105,7 +105,10 @@ export const KEY_COMMANDS: Commands = {
 
   list: (program) =>
     clientCommand(program, "list <BUCKET>", "list keys in byte order")
-      .description("Lists the keys of a bucket, or those under BUCKET/PREFIX, in byte order.")
+      .description(
+        "Lists the keys of a bucket, or those under BUCKET/PREFIX, in byte order. With --values --json, " +
+          "a pipe or a file gets all keys unless --limit is given.",
+      )
       .option("--prefix <TEXT>", "only keys with this prefix; may be repeated", oneMore)
       .option("--start <KEY>", "only keys from this one on")
       .option("--end <KEY>", "only keys before this one")

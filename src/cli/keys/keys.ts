@@ -5,7 +5,13 @@
 
 import { compareBytes, fromBase64url, startsWith, utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
-import type { Reading, SiblingAnswer, WriteOptions, Written } from "../../client/client.ts";
+import type {
+  ListAnswer,
+  Reading,
+  SiblingAnswer,
+  WriteOptions,
+  Written,
+} from "../../client/client.ts";
 import { Incoming } from "../../client/operations/download.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
 import { asCalled, note, outputDrained, print, styled, visible } from "../console/terminal.ts";
@@ -14,6 +20,7 @@ import { type Options, allValues, wholeNumber } from "../console/option-values.t
 import { checkBucket, connect, splitAddress } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
+import { withRetries } from "../console/with-retries.ts";
 import { shellWord } from "../console/shell-word.ts";
 import type { WatchLine } from "../../client/operations/watching.ts";
 import { deletePrefix, isAboutPrefix } from "./delete-prefix.ts";
@@ -170,11 +177,12 @@ function showWritten(written: Written, options: Options): void {
 
 /** The largest page that the API accepts. */
 const PAGE_KEYS_MAX = 10_000;
-/** The default of `--limit`. */
+/** The default of `--limit`, and the page of a listing without a limit. */
 const SHOWN_KEYS = 1000;
 
 /**
- * Pages through until `--limit` is reached.
+ * Pages through until `--limit` is reached. The form that `hutch import` reads has no default limit, except on a
+ * terminal, because a copy must not end early with success.
  *
  * @param place a bucket, or one followed by a slash and a key prefix
  */
@@ -183,19 +191,23 @@ export async function listKeys(place: string, options: Options): Promise<void> {
   const left = inListOrder(prefixes, options);
   const client = connect(options);
   const isLimited = options["limit"] !== undefined;
-  let wanted = isLimited ? wholeNumber(options, "limit") : SHOWN_KEYS;
+  const isCopy = options["values"] === true && options["json"] === true && !process.stdout.isTTY;
+  let wanted = isLimited ? wholeNumber(options, "limit") : isCopy ? Infinity : SHOWN_KEYS;
   let cursor: string | undefined;
   do {
-    const page = await client.list(bucket, {
+    const asked = {
       prefix: left[0] || undefined,
       start: textOption(options, "start"),
       end: textOption(options, "end"),
       delimiter: textOption(options, "delimiter"),
-      limit: Math.min(wanted, PAGE_KEYS_MAX),
+      limit: Math.min(wanted, isLimited ? PAGE_KEYS_MAX : SHOWN_KEYS),
       isReverse: options["reverse"] === true,
       withValues: options["values"] === true,
       cursor,
-    });
+    };
+    const read = (): Promise<ListAnswer> => client.list(bucket, asked);
+    // A node that is down at the start is reported at once.
+    const page = await (cursor === undefined ? read() : withRetries(read, "going on"));
     if (page.partial) tellGaps();
     for (const prefix of page.prefixes ?? []) showPrefix(prefix, options);
     for (const listed of page.keys) showListed(listed, options);
