@@ -1,11 +1,17 @@
 /** Rows of a table and their cells, by csv-parse. */
 import { parse } from "csv-parse/sync";
 
+/** `csv`: quotes enclose cells, as in RFC 4180. `none`: they are characters like any other, as in plain TSV. */
+export const QUOTINGS = ["csv", "none"] as const;
+export type Quoting = (typeof QUOTINGS)[number];
+
 /** How the cells of a table are told apart. */
 export interface CellForm {
   readonly separator: string;
   /** A space after each separator is not part of the cells. */
   readonly isSpaced: boolean;
+  /** Without it, quotes enclose cells, and a row that has two readings is refused. */
+  readonly quoting?: Quoting | undefined;
 }
 
 export interface CellRow {
@@ -21,13 +27,14 @@ export interface ParsedBlock {
 }
 
 /** Empty lines make no rows. A quote in the middle of a cell is a letter like any other, as in `5" pipe`. */
-export function parseCells(block: Buffer, { separator, isSpaced }: CellForm): ParsedBlock {
+export function parseCells(block: Buffer, { separator, isSpaced, quoting }: CellForm): ParsedBlock {
   const rows: CellRow[] = [];
   let openQuote = -1;
   parse(block, {
     delimiter: separator,
     record_delimiter: ["\r\n", "\n", "\r"],
     ltrim: isSpaced,
+    quote: quoting === "none" ? null : '"',
     relax_quotes: true,
     relax_column_count: true,
     skip_empty_lines: true,

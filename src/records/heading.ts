@@ -3,6 +3,18 @@ import { HutchError } from "../base/errors.ts";
 import { type CellForm, parseCells } from "./cells.ts";
 import { keyAdvice } from "./key-advice.ts";
 
+/** The heading of `hutch export`, which quotes as in CSV with either separator. */
+export const EXPORTED_COLUMNS: readonly string[] = [
+  "key",
+  "keyB64",
+  "value",
+  "valueB64",
+  "contentType",
+  "contentEncoding",
+  "meta",
+  "expiresAt",
+];
+
 const COLUMNS = [
   "key",
   "keyB64",

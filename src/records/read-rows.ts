@@ -5,6 +5,7 @@
 import { HutchError } from "../base/errors.ts";
 import { manifestEntries } from "../redis/dump/append-only.ts";
 import { isDump } from "../redis/dump/rdb.ts";
+import type { Quoting } from "./cells.ts";
 import { checkDumpEnd, dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
 import { type Escape, EscapedRows } from "./escaped-rows.ts";
@@ -26,6 +27,8 @@ export interface RowOptions {
   readonly encoding?: string;
   /** A table escapes with backslashes, in one layer or in two. */
   readonly escape?: Escape | undefined;
+  /** What quotes mean in a table. */
+  readonly quoting?: Quoting | undefined;
   /** Columns of a table to leave out. */
   readonly skipColumns?: readonly string[];
   /** Where a row has its key, such as `id` or `_id.$oid` or `user,day`; "" where it has one of its own. */
@@ -102,10 +105,14 @@ async function* textRows(bytes: Headed, options: RowOptions): AsyncGenerator<rea
   yield reader?.end() ?? [];
 }
 
-function readerFor(
-  text: string,
-  { format = "", skipColumns = [], lengthMax = ROW_LENGTH_MAX, keyField = "", escape }: RowOptions,
-): RowReader {
+function readerFor(text: string, options: RowOptions): RowReader {
+  const {
+    format = "",
+    skipColumns = [],
+    lengthMax = ROW_LENGTH_MAX,
+    keyField = "",
+    escape,
+  } = options;
   const [line = ""] = text.trimStart().split(/[\r\n]/, 1);
   if (manifestEntries(line).length > 0) throw appendOnlyRefusal();
   // Text without JSON on any line is a table that lacks its heading, and is refused as such.
@@ -115,6 +122,6 @@ function readerFor(
       : format === "" && line !== "" && (beginsTable(line) || !/^[ \t,\ufeff]*[{[]/m.test(text));
   // A key such as `Items.0.id.S` asks for each page of DynamoDB as one value.
   if (!isTable) return new JsonRows(lengthMax, keyField !== "" && !/^items\./i.test(keyField));
-  const table = new TableRows(skipColumns, lengthMax, keyField !== "");
+  const table = new TableRows(skipColumns, lengthMax, keyField !== "", options.quoting);
   return escape === undefined ? table : new EscapedRows(table, escape);
 }

@@ -1,6 +1,7 @@
 /** Converts the cells of a row to the JSON of a record. Cells are strings: `007` stays `007`. */
 import type { Heading } from "./heading.ts";
 import { type Row, refusedRow } from "./row.ts";
+import { looksLikeRows, quotingAdvice } from "./stray-quotes.ts";
 
 const QUOTE = 0x22;
 const CELL_SHOWN_MAX = 32;
@@ -19,7 +20,10 @@ export class TableRecords {
   /** `undefined` for a row without any text. @param raw the row's original bytes */
   rowOf(line: number, cells: readonly string[], raw: Buffer): Row | undefined {
     if (cells.every((cell) => cell.trim() === "")) return undefined;
-    const broken = cells.findIndex((cell) => cell.startsWith('"') && !isQuotedIn(raw, cell));
+    const hasQuoting = this.heading.quoting !== "none";
+    const broken = cells.findIndex(
+      (cell) => hasQuoting && cell.startsWith('"') && !isQuotedIn(raw, cell),
+    );
     if (broken >= 0) {
       this.#looseLine = hasOddQuotes(raw) ? line : 0;
       this.#isAfterLoose = true;
@@ -29,7 +33,7 @@ export class TableRecords {
       return refusedRow(
         quoteLine,
         "bad-request",
-        `text stands behind the closing quote in ${cell}${escapeAdvice(raw)}`,
+        `text stands behind the closing quote in ${cell}${escapeAdvice(raw) || quotingAdvice(this.heading)}`,
       );
     }
     const why = this.#whyNone(cells, raw);
@@ -49,6 +53,11 @@ export class TableRecords {
         return `it may belong to the text of line ${looseLine}, whose quotes are not in order`;
       this.#isAfterLoose = false;
     }
+    if (looksLikeRows(this.heading, cells, raw))
+      return (
+        "a quoted cell looks like whole rows of the table; pass --quoting none if its quotes are " +
+        "text, or --quoting csv if they enclose one cell (in a request ?quoting=)"
+      );
     const nameless = cells.findIndex((cell, at) => columns[at] === undefined && cell.trim() !== "");
     if (nameless >= columns.length)
       return (

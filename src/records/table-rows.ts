@@ -6,7 +6,7 @@
  * there again when it is twice as long, so the work grows with the text. A byte-order mark in front
  * of a row says that another file begins there, maybe with a heading of its own.
  */
-import { parseCells } from "./cells.ts";
+import { type Quoting, parseCells } from "./cells.ts";
 import {
   HEADING_LENGTH_MAX,
   beginsTable,
@@ -15,6 +15,7 @@ import {
   separatorOf,
 } from "./heading.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
+import { quotingAdvice } from "./stray-quotes.ts";
 import { TableRecords } from "./table-records.ts";
 
 const NEWLINE = 0x0a;
@@ -27,6 +28,7 @@ export class TableRows implements RowReader {
   readonly #skipped: readonly string[];
   readonly #lengthMax: number;
   readonly #isFree: boolean;
+  readonly #quoting: Quoting | undefined;
   #records: TableRecords | undefined;
   /** From a line in front of the heading; "" without one. */
   #separator = "";
@@ -45,7 +47,8 @@ export class TableRows implements RowReader {
    * @param skipped columns to leave out
    * @param isFree the columns are the user's own
    */
-  constructor(skipped: readonly string[], lengthMax: number, isFree: boolean) {
+  constructor(skipped: readonly string[], lengthMax: number, isFree: boolean, quoting?: Quoting) {
+    this.#quoting = quoting;
     this.#isFree = isFree;
     this.#skipped = skipped;
     this.#lengthMax = lengthMax;
@@ -87,11 +90,12 @@ export class TableRows implements RowReader {
   /** Keeps the unparsed rest, unless it can never be parsed. */
   #keep(rest: Buffer, isLast: boolean, rows: Row[]): void {
     const line = this.#quoteLine || this.#line;
+    const advice = this.#records === undefined ? "" : quotingAdvice(this.#records.heading);
     this.#isOver = isLast || rest.length > this.#lengthMax;
     if (this.#isOver && rest.length > 0)
       rows.push(
         isLast
-          ? refusedRow(line, "bad-request", "the quote that opens here has no end")
+          ? refusedRow(line, "bad-request", `the quote that opens here has no end${advice}`)
           : refusedRow(
               line,
               "value-too-large",
@@ -112,7 +116,10 @@ export class TableRows implements RowReader {
     const headingOf = this.#isFree ? freeHeading : readHeading;
     if (separator !== undefined) this.#separator = separator;
     else if (line !== "")
-      this.#records = new TableRecords(headingOf(line, this.#separator, this.#skipped));
+      this.#records = new TableRecords({
+        ...headingOf(line, this.#separator, this.#skipped),
+        quoting: this.#quoting,
+      });
     this.#line += lineEnds(block, start, end);
     return end;
   }

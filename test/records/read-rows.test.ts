@@ -1,7 +1,8 @@
 /** What people save as a file of records, and what is read of it: whole, and cut into two pieces at every byte. */
 import fc from "fast-check";
 import { describe, expect, test } from "bun:test";
-import { formatCsvRecord } from "../../src/cli/keys/export-table.ts";
+import { ExportTable, formatCsvRecord } from "../../src/cli/keys/export-table.ts";
+import type { ListedJson } from "../../src/client/wire/listing.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { onOneLine, readMembers } from "../../src/records/members.ts";
@@ -48,6 +49,41 @@ async function expectRead(
     expect([cut, inTwo]).toEqual([cut, [...expected]]);
   }
 }
+
+describe("quotes in TSV", () => {
+  const titles = 'key\tvalue\na\t"Tea\nb\tMilk\nc\tSingle 12"\nd\t4\n';
+
+  test.each([
+    ["titles", titles, ["2! bad-request", "5 d=4"]],
+    ["rows without their last cells", 'key\tvalue\tttl\na\t"x\nb\ty"\t60\n', ["2! bad-request"]],
+    ["quotes in two columns", 'key\tvalue\n"a\t1\nb\t2"\n', ["2! bad-request"]],
+    ["quotes in one line", 'key\tvalue\n"a\t1"\n', ["2! bad-request"]],
+    ["a text of several lines", 'key\tvalue\tttl\na\t"x\ny"\t\n', ["2 a=x\ny"]],
+    ["an indented text", 'key\tvalue\na\t"x:\n\ty"\n', ["2 a=x:\n\ty"]],
+    ["a tab in a text", 'key\tvalue\na\t"x\ty"\n', ["2 a=x\ty"]],
+    ["CSV", 'key,value\na,"x\nb,y"\n', ["2 a=x\nb,y"]],
+  ])("%s", (_, text, expected) => expectRead(text, expected));
+
+  test("the refusal names an option for either reading", async () => {
+    const [row] = (await Array.fromAsync(readRows(pieces(bytesOf(titles))))).flat();
+    expect(row!.refusal!.message).toMatch(/--quoting none .* --quoting csv /);
+    await expectRead(titles, ['2 a="Tea', "3 b=Milk", '4 c=Single 12"', "5 d=4"], {
+      quoting: "none",
+    });
+    await expectRead(titles, ["2 a=Tea\nb\tMilk\nc\tSingle 12", "5 d=4"], { quoting: "csv" });
+  });
+
+  test("a table of one column is refused too", () =>
+    expectRead('title\n"Tea\nMilk\nSingle 12"\n', ["2! bad-request"], { keyField: "title" }));
+
+  test("an export is read as it was written, although a value looks like rows", () => {
+    const table = new ExportTable(false, "\t");
+    const value = `1${"\t".repeat(5)}\nb\t\t2`;
+    return expectRead(table.heading + table.row({ key: "a", value } as ListedJson), [
+      `2 a=${value}`,
+    ]);
+  });
+});
 
 describe("a table", () => {
   test.each([

@@ -203,6 +203,12 @@ export const KEY_COMMANDS: Commands = {
       .option("--encoding <NAME>", "character set, such as windows-1252 (default: UTF-8)")
       .option("--escape", "the CSV escapes with backslashes")
       .option("--escape-twice", "for cqlsh on Python 3.10 or later")
+      .addOption(
+        new Option("--quoting <STYLE>", "csv: quotes enclose cells; none: they are text").choices([
+          "csv",
+          "none",
+        ]),
+      )
       .option(
         "--skip-columns <NAMES>",
         "CSV columns to leave out, with commas",

@@ -9,18 +9,9 @@
 import { base64url, utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { ListedJson } from "../../client/wire/listing.ts";
+import { EXPORTED_COLUMNS } from "../../records/heading.ts";
 import { visible } from "../console/terminal.ts";
 
-const COLUMNS = [
-  "key",
-  "keyB64",
-  "value",
-  "valueB64",
-  "contentType",
-  "contentEncoding",
-  "meta",
-  "expiresAt",
-];
 /** Full-width signs count too, in some locales, and so do leading characters that a spreadsheet ignores. */
 const FORMULA = /^\s*[=+\-@\uff1d\uff0b\uff0d\uff20]/;
 const NUMBER = /^[+-]?\d+(?:[.,]\d+)?(?:[Ee][+-]?\d+)?$/;
@@ -38,7 +29,7 @@ export class ExportTable {
   constructor(isPlain: boolean, separator = ",") {
     this.#isPlain = isPlain;
     this.#separator = separator;
-    this.heading = formatCsvRecord(COLUMNS, separator);
+    this.heading = formatCsvRecord(EXPORTED_COLUMNS, separator);
   }
 
   /** @throws HutchError where a key has several values, which a table cannot show without dropping some */

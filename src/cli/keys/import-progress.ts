@@ -35,16 +35,22 @@ export async function bookmarkOf(
   client: Client,
   bucket: string,
   { fingerprint }: ImportSource,
-  { format, mode, encoding, escape, escapeTwice, skipColumns, key, expiryField, database }: Options,
+  options: Options,
 ): Promise<Bookmark> {
   if (fingerprint === undefined)
     return new Bookmark(
       "",
       "a pipe cannot be read again, and the files of a folder may have changed",
     );
-  const further = [database, escape && "escape", escapeTwice && "twice", expiryField].filter(
-    Boolean,
-  );
+  const { format, mode, encoding, escape, escapeTwice, skipColumns, key } = options;
+  const { expiryField, database, quoting } = options;
+  const further = [
+    database,
+    escape && "escape",
+    escapeTwice && "twice",
+    expiryField,
+    quoting,
+  ].filter(Boolean);
   const way = [format, mode, encoding, skipColumns, key, ...further].join(" ");
   const { path, size, ctimeMs } = fingerprint;
   const work = { import: bucket, size, ctimeMs, way };

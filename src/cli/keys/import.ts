@@ -13,6 +13,7 @@ import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import { bucketPath } from "../../client/wire/wire.ts";
+import { QUOTINGS } from "../../records/cells.ts";
 import { isStillEscaped } from "../../records/escaped-rows.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
@@ -126,6 +127,7 @@ function rowOptionsOf(
     format: isTable ? "csv" : format === "ndjson" ? "ndjson" : "",
     encoding: String(encoding ?? ""),
     escape: escapeTwice === true ? "twice" : escape === true ? "backslash" : undefined,
+    quoting: QUOTINGS.find((quoting) => quoting === options["quoting"]),
     skipColumns: String(skipColumns ?? "").split(","),
     keyField: String(key ?? ""),
     expiryField: String(expiryField ?? ""),

@@ -29,6 +29,7 @@ import {
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
+import { QUOTINGS } from "../../records/cells.ts";
 import { ESCAPES } from "../../records/escaped-rows.ts";
 import { type RowOptions, readRows, requestKeys } from "../../records/read-rows.ts";
 import type { Row } from "../../records/row.ts";
@@ -93,6 +94,10 @@ export const IMPORT_QUERY = z.object({
     .describe("the fields that form the key, such as `id` or `user,day`; the row is the value"),
   "expiry-field": z.string().optional().describe("with `key`, the field with the expiry"),
   escape: z.enum(ESCAPES).optional().describe("the CSV escapes of cqlsh: `backslash` or `twice`"),
+  quoting: z
+    .enum(QUOTINGS)
+    .optional()
+    .describe("quotes in a table enclose cells (`csv`), or are text (`none`)"),
   "skip-columns": z.string().optional().describe("CSV columns to leave out, with commas"),
   database: z
     .string()
@@ -404,6 +409,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
     encoding: named("encoding") || (charset ?? ""),
     skipColumns: named("skip-columns").split(","),
     escape: exchange.query.word("escape", ESCAPES),
+    quoting: exchange.query.word("quoting", QUOTINGS),
     keyField: named("key"),
     expiryField: named("expiry-field"),
     database: databaseOf(named("database")),

@@ -184,3 +184,13 @@ test("a key of a dump that is far above the bucket's limit is skipped before it 
     errors: [{ code: "value-too-large", detail: expect.stringContaining('"a" is longer than 4') }],
   });
 });
+
+test("--quoting none keeps the quotes of a TSV file, by the command and by HTTP", async () => {
+  const body = 'key\tvalue\na\t"Tea\nb\tSingle 12"\n';
+  const file = join(directory, "titles.tsv");
+  writeFileSync(file, body);
+  await run("import", "titles-typed", file, "--quoting", "none");
+  await fetch(`${node.url}/v1/import/titles-sent?quoting=none`, { method: "POST", body });
+  for (const bucket of ["titles-typed", "titles-sent"])
+    expect(await contentOf(bucket)).toEqual(['a="Tea', 'b=Single 12"']);
+});
