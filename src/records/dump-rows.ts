@@ -47,7 +47,11 @@ export async function* dumpRows(
         dumped.database === (selected ?? 0)
           ? rowOf(dumped, line, lengthMax, keptMax)
           : otherDatabaseRow(dumped, line, selected !== undefined);
-      rows.push(row);
+      rows.push(
+        row.refusal === undefined
+          ? row
+          : { ...row, refusedKey: member("key", bytesOfText(dumped.key)) },
+      );
       length += row.json.length;
       if (rows.length < ROWS_TOGETHER && length < LENGTH_TOGETHER) continue;
       yield rows;

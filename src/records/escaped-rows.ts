@@ -86,5 +86,7 @@ function hide(text: string): string {
 }
 
 function revealed(row: Row): Row {
-  return { ...row, json: row.json.replaceAll(HIDDEN_IN_JSON, "\\u$1") };
+  const reveal = (json: string): string => json.replaceAll(HIDDEN_IN_JSON, "\\u$1");
+  if (row.refusedKey === undefined) return { ...row, json: reveal(row.json) };
+  return { ...row, refusedKey: JSON.parse(reveal(JSON.stringify(row.refusedKey))) };
 }

@@ -10,6 +10,7 @@
  */
 import { type RestCode, attempt } from "../base/errors.ts";
 import { dynamoDbResponse, firstItemOffset } from "./dynamodb-response.ts";
+import { keyInText } from "./failed-key.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 
 /** The maximum nesting depth of one record. */
@@ -360,8 +361,8 @@ export class JsonRows implements RowReader {
     const json = candidate.text.trimEnd();
     if (length > this.#lengthMax)
       this.#refuse(line, "value-too-large", `it is longer than ${this.#lengthMax} characters`);
-    else if (depth > 0) this.#refuse(line, "bad-json", `${shown(json)} has no end`);
-    else if (isBroken) this.#refuse(line, "bad-json", `${shown(json)} is no JSON object`);
+    else if (depth > 0) this.#refuse(line, "bad-json", `${shown(json)} has no end`, json);
+    else if (isBroken) this.#refuse(line, "bad-json", `${shown(json)} is no JSON object`, json);
     else if (candidate.restOf === "scan") this.#takeScanRest(line, json);
     else if (this.#lists.at(-1)?.page === "scan") this.#takeItem(line, json);
     else this.#takeObject(candidate, json);
@@ -403,8 +404,8 @@ export class JsonRows implements RowReader {
       );
   }
 
-  #refuse(line: number, code: RestCode, why: string): void {
-    this.#rows.push(refusedRow(line, code, why));
+  #refuse(line: number, code: RestCode, why: string, json = ""): void {
+    this.#rows.push({ ...refusedRow(line, code, why), refusedKey: keyInText(json) });
   }
 }
 

@@ -108,7 +108,8 @@ export class KeyedRows {
     isItem = false,
   ): Row {
     const key = parts.join("/");
-    if (!this.#seenKeys.add(key)) return repeated(line, key, this.#fields);
+    if (!this.#seenKeys.add(key))
+      return { ...repeated(line, key, this.#fields), refusedKey: { key } };
     if (parts.length > 1) this.#warnings?.seeCompositeKey(parts, this.#fields);
     const field = this.#expiryField;
     const expiry = field === "" ? undefined : pathOf(field, parsed).reduce(memberOf, parsed);
@@ -118,12 +119,10 @@ export class KeyedRows {
       isItem && this.#isIgnoredTtl(expiry)
         ? ""
         : expiryMember(unwrapped(memberOf(expiry, "$date") ?? expiry));
-    if (member === undefined)
-      return refusedRow(
-        line,
-        "bad-ttl",
-        `${shown(field)} holds ${shown(expiry)}: want a time in Unix seconds or RFC 3339`,
-      );
+    if (member === undefined) {
+      const why = `${shown(field)} holds ${shown(expiry)}: want a time in Unix seconds or RFC 3339`;
+      return { ...refusedRow(line, "bad-ttl", why), refusedKey: { key } };
+    }
     return {
       line,
       json: `{"key":${JSON.stringify(key)},"value":${value}${member}}`,

@@ -11,6 +11,7 @@
  * means that a member was not given.
  */
 import { HutchError, type RestCode, attempt } from "../base/errors.ts";
+import { keyInText } from "./failed-key.ts";
 import { type Steps, atOnce, longString, shortString } from "./json-walk.ts";
 import { keyAdvice } from "./key-advice.ts";
 import { memberTexts } from "./member-texts.ts";
@@ -91,7 +92,7 @@ export function onOneLine(row: Row): Row {
     return { ...row, json: JSON.stringify({ ...members, ...state }) };
   } catch (thrown) {
     if (!(thrown instanceof HutchError)) throw thrown;
-    return { line: row.line, json: "", refusal: thrown };
+    return { line: row.line, json: "", refusal: thrown, refusedKey: keyInText(row.json) };
   }
 }
 

@@ -20,6 +20,13 @@ export class TableRecords {
   /** `undefined` for a row without any text. @param raw the row's original bytes */
   rowOf(line: number, cells: readonly string[], raw: Buffer): Row | undefined {
     if (cells.every((cell) => cell.trim() === "")) return undefined;
+    const row = this.#read(line, cells, raw);
+    if (row.refusal === undefined) return row;
+    const key = cells[this.heading.columns.indexOf("key")];
+    return key ? { ...row, refusedKey: { key } } : row;
+  }
+
+  #read(line: number, cells: readonly string[], raw: Buffer): Row {
     const hasQuoting = this.heading.quoting !== "none";
     const broken = cells.findIndex(
       (cell) => hasQuoting && cell.startsWith('"') && !isQuotedIn(raw, cell),

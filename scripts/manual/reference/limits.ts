@@ -143,7 +143,7 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["record of an import", size(http.importLineBytesMax), "the record fails; a JSON import continues, and a CSV import reads no further"],
     ["header row of a CSV import", size(HEADING_LENGTH_MAX), "the import is refused"],
     ["file in an imported folder", size(FILE_BYTES_MAX), "the file fails; use `hutch put --file`"],
-    ["failed records that an import lists", count(http.importErrorsMax), "further failures are only counted"],
+    ["failed records that `/v1/import` lists", count(http.importErrorsMax), "further failures are only counted; `hutch import` lists all"],
   ],
   "Load on one node": [
     ["exports, streamed listings and responses with more than 1 MiB of values at once", `${STREAMS_MAX}, where a response counts once for each ${size(PLACE_BYTES)}; half for one token`, OVERLOADED],

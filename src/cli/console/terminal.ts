@@ -74,6 +74,7 @@ export async function outputDrained(): Promise<void> {
   await lastLineWritten;
 }
 
+let lastNoteWritten: Promise<unknown> = Promise.resolve();
 let isPassingLineShown = false;
 
 /** Draws a transient line on standard error, such as a bar. The next such line or note replaces it. */
@@ -93,7 +94,13 @@ export function clearPassingLine(): void {
  */
 export function note(line: string): void {
   clearPassingLine();
-  process.stderr.write(`${harmless(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`))}\n`);
+  const text = `${harmless(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`))}\n`;
+  lastNoteWritten = new Promise((resolve) => process.stderr.write(text, resolve));
+}
+
+/** Like `outputDrained`, for standard error. */
+export async function notesDrained(): Promise<void> {
+  await lastNoteWritten;
 }
 
 /** A typing mistake, with a suggested correction. */

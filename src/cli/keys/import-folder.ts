@@ -10,8 +10,9 @@ import { systemReason } from "../../base/machine/system-reason.ts";
 import { type Row, refusedRow } from "../../records/row.ts";
 import { note, visible } from "../console/terminal.ts";
 import { withReason } from "../console/with-reason.ts";
-import { FAILURES_SHOWN_MAX } from "../transfer/report.ts";
 import type { ImportSource } from "./import-source.ts";
+
+const PATHS_SHOWN_MAX = 20;
 
 export class FolderSource implements ImportSource {
   readonly fingerprint: undefined = undefined;
@@ -47,7 +48,7 @@ export class FolderSource implements ImportSource {
 
 /** The first few paths, for a message. */
 export function listText(paths: readonly string[]): string {
-  return visible(paths.slice(0, FAILURES_SHOWN_MAX).join(", "));
+  return visible(paths.slice(0, PATHS_SHOWN_MAX).join(", "));
 }
 
 /** Paths from `folder`, in order. */

@@ -29,6 +29,8 @@ export interface Place {
   readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
   readonly witnesses?: readonly Witness[];
   readonly hasIncrements?: boolean;
+  /** Later records that must not be sent again, from a page with increments that ended halfway. */
+  readonly done?: readonly number[];
 }
 
 export async function bookmarkOf(

@@ -8,13 +8,14 @@
  * A page whose response was lost is sent again; importing a record is
  * idempotent, unless it increments a counter.
  */
-import { fromBase64url, utf8, utf8Text } from "../../base/bytes.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
 import { bucketPath } from "../../client/wire/wire.ts";
 import { QUOTINGS } from "../../records/cells.ts";
 import { isStillEscaped } from "../../records/escaped-rows.ts";
+import { decodedKey, failedKey } from "../../records/failed-key.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { isConsulRecord, onOneLine, readMembers } from "../../records/members.ts";
 import type { RowOptions } from "../../records/read-rows.ts";
@@ -24,7 +25,7 @@ import { checkBucket } from "../console/connect.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
-import { note } from "../console/terminal.ts";
+import { complain, note } from "../console/terminal.ts";
 import type { Bookmark } from "../transfer/bookmark.ts";
 import { Coordinators } from "../transfer/coordinators.ts";
 import type { Line, Page, PageAnswer } from "../transfer/page.ts";
@@ -46,6 +47,13 @@ const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
 const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
+/** They would meet all further records too. `forbidden` is not among them: a token may cover only some keys. */
+const BUCKET_REFUSALS: readonly string[] = [
+  "read-only",
+  "quota-exceeded",
+  "cache-full",
+  "disk-full",
+];
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
@@ -59,9 +67,18 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (place.line > 1 || place.record !== undefined) note(`resuming at line ${place.line}`);
   if (place.failed) note(`before the interruption: failed ${place.failed}`);
   const sink = new ImportSink(nodes.given, bucket, modeOf(options), source, bookmark, place);
-  await new Pipeline(nodes, sink)
-    .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
-    .finally(() => sink.stop());
+  try {
+    await new Pipeline(nodes, sink)
+      .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
+      .finally(() => sink.stop());
+  } catch (error) {
+    if (!(error instanceof HutchError) || !BUCKET_REFUSALS.includes(error.code)) throw error;
+    note(`the import has stopped, because bucket ${bucket} takes no more records`);
+    complain(error);
+    // Scripts know this code for any record that is refused.
+    process.exitCode = EXIT.refused;
+    return;
+  }
   bookmark.remove();
   const { expired, otherDatabases } = sink.leftOut;
   if (expired > 0) note(`left out ${counted(expired, "key")} that had expired`);
@@ -149,11 +166,13 @@ async function* linesFrom(
   place: Place,
   isMerging: boolean,
 ): AsyncGenerator<readonly ImportLine[]> {
+  const done = new Set(place.done);
   let count = 0;
   for await (const rows of batches)
     yield rows.flatMap((read) => {
       const record = count++;
       if (place.record === undefined ? read.line < place.line : record < place.record) return [];
+      if (done.has(record)) return [];
       const row = onOneLine(read);
       const { json, refusal } = row;
       const [, key = keyOf(row), content] = PLAIN_START.exec(json) ?? [];
@@ -167,18 +186,18 @@ async function* linesFrom(
 function keyOf({ json, refusal }: Row): string | undefined {
   if (refusal !== undefined) return undefined;
   const { key, keyB64 = "" } = attempt(HutchError, () => readMembers(json)) ?? {};
-  const bytes = fromBase64url(keyB64);
+  const bytes = decodedKey(keyB64);
   return key ?? (bytes && (utf8Text(bytes) ?? bytes.toHex()));
 }
 
 function keyBytesOf({ row }: ImportLine): Uint8Array | undefined {
   const { key, keyB64 } = attempt(HutchError, () => readMembers(row.json)) ?? {};
-  if (keyB64 !== undefined) return fromBase64url(keyB64);
+  if (keyB64 !== undefined) return decodedKey(keyB64);
   return key === undefined ? undefined : utf8(key);
 }
 
 class ImportSink implements Sink<ImportLine> {
-  readonly fatal: readonly string[] = [];
+  readonly fatal = BUCKET_REFUSALS;
   readonly leftOut = new LeftOut();
   hasEscapes = false;
   hasConsulRecords = false;
@@ -190,6 +209,7 @@ class ImportSink implements Sink<ImportLine> {
   readonly #bookmark: Bookmark;
   readonly #witnesses: Witnesses;
   #hasIncrements: boolean;
+  #done: readonly number[];
   /** Failures of an earlier run, and those that a node has only counted. */
   #unnamedCount: number;
   #imported = 0;
@@ -208,6 +228,7 @@ class ImportSink implements Sink<ImportLine> {
     this.#bookmark = bookmark;
     this.#witnesses = new Witnesses(client, bucket, from.witnesses);
     this.#hasIncrements = from.hasIncrements === true;
+    this.#done = from.done ?? [];
     this.#unnamedCount = from.failed ?? 0;
     Object.assign(this.leftOut, from.leftOut);
     Object.assign(this.#report.counts, from.counts);
@@ -236,7 +257,7 @@ class ImportSink implements Sink<ImportLine> {
     const { lines, open, failures, unlistedCount, expiredCount = 0 } = page;
     for (const [line, { code, detail }] of [...failures].sort(([a], [b]) => a.record - b.record))
       if (!this.leftOut.takes(line.row, code, Date.now()))
-        this.#report.fail(this.nameOf(line), `${code}: ${detail}`);
+        this.#report.fail(this.nameOf(line), `${code}: ${detail}${this.#keyText(line)}`);
     addCounts(this.#report.counts, page.counts);
     this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
     this.#unnamedCount += unlistedCount;
@@ -244,15 +265,43 @@ class ImportSink implements Sink<ImportLine> {
     this.#hasIncrements ||= page.hasIncrement;
     this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
+    // Such a page is in flight alone, so all earlier ones are done.
+    if (page.hasIncrement && open.length > 0 && open.length < lines.length) this.#saveWithin(page);
   }
 
-  async checkpoint({ record, row: { line } }: ImportLine, done: Page<ImportLine>): Promise<void> {
+  /** It ends the line of a failure, whose start is what scripts read. The name of a file is its key already. */
+  #keyText(line: ImportLine): string {
+    const { key, keyB64 } = failedKey(
+      line.row,
+      attempt(HutchError, () => readMembers(line.row.json)),
+    );
+    if (keyB64 !== undefined) return ` (key base64:${keyB64})`;
+    return key === undefined || key === this.nameOf(line) ? "" : ` (key ${JSON.stringify(key)})`;
+  }
+
+  /** A quota may end the import in the middle of a page, whose increments the next run must not repeat. */
+  #saveWithin({ lines, open }: Page<ImportLine>): void {
+    const done = new Set(lines).difference(new Set(open));
+    this.#done = [...this.#done, ...Array.from(done, ({ record }) => record)];
+    this.#save(lines[0]!);
+  }
+
+  async checkpoint(next: ImportLine, done: Page<ImportLine>): Promise<void> {
     if (this.#bookmark.isKept) await this.#witnesses.sample(() => done.taken, keyBytesOf);
+    this.#save(next);
+    this.#progress.counted(this.#source.share, next.row.line, "lines");
+  }
+
+  #save({ record, row: { line } }: ImportLine): void {
+    this.#done = this.#done.filter((later) => later >= record);
     const { failed, leftOut } = this;
     const { counts } = this.#report;
-    const moved = { witnesses: this.#witnesses.all, hasIncrements: this.#hasIncrements };
+    const moved = {
+      witnesses: this.#witnesses.all,
+      hasIncrements: this.#hasIncrements,
+      done: this.#done,
+    };
     this.#bookmark.save({ record, line, failed, leftOut, counts, ...moved } satisfies Place);
-    this.#progress.counted(this.#source.share, line, "lines");
   }
 
   /** An imported record may have changed nothing, so any other outcome than `restored` is shown. */

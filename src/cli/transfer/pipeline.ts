@@ -9,6 +9,7 @@
  * - Two pages that share a key are never in flight together, so the records of a key keep their order.
  * - A page with an increment is in flight alone, so an interruption repeats the increments of at most one page.
  */
+import { notesDrained } from "../console/terminal.ts";
 import type { Coordinators } from "./coordinators.ts";
 import { type Line, Page, type Route } from "./page.ts";
 
@@ -71,6 +72,8 @@ export class Pipeline<Item extends Line> {
     this.#finishedCount++;
     const next = this.#flying[0]?.page ?? waiting;
     if (next !== undefined) await this.#sink.checkpoint(next.lines[0]!, page);
+    // Every failure is printed, so a slow reader of the report has to slow the transfer down.
+    await notesDrained();
   }
 }
 

@@ -9,9 +9,6 @@ import {
 import { countText, counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 
-/** Further failures are only counted. */
-export const FAILURES_SHOWN_MAX = 20;
-
 const CHANGES: Partial<Record<RestoreOutcome, string>> = {
   overwritten: "over a live value",
   siblings: "as a sibling of a concurrent value",
@@ -30,8 +27,8 @@ export class Report {
   failed = 0;
 
   fail(name: string, why: string): void {
-    if (++this.failed <= FAILURES_SHOWN_MAX) note(visible(`${name}: ${why}`));
-    if (this.failed === FAILURES_SHOWN_MAX + 1) note("more bad records are counted, not shown");
+    this.failed++;
+    note(visible(`${name}: ${why}`));
   }
 }
 

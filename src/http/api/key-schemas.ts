@@ -61,7 +61,7 @@ const PAGE_END = {
   partial: about("Keys may be missing, because some replicas did not respond.", BOOLEAN),
 };
 const PREFIX = either(TEXT, object({ prefixB64: TEXT }));
-const LINE_ERRORS = list(object({ line: INTEGER, code: TEXT, detail: TEXT }));
+const LINE_ERROR = { line: INTEGER, code: TEXT, detail: TEXT };
 
 const PROPERTIES: Members<BucketProperties> = {
   n: about("The replication factor.", INTEGER),
@@ -166,7 +166,7 @@ export const KEY_SCHEMAS = {
   ImportReport: object({
     imported: INTEGER,
     failed: INTEGER,
-    errors: LINE_ERRORS,
+    errors: list(object({ ...LINE_ERROR, ...KEY })),
     counts: optional(about("With `counts=1`: the known outcomes of exported records.", COUNTS)),
     unchecked: optional(about("Rows that were not checked for a repeated key.", INTEGER)),
     expired: optional(about("Keys of a Redis dump that have expired since.", INTEGER)),
@@ -180,7 +180,7 @@ export const KEY_SCHEMAS = {
     ),
     deletesKnownFromMs: optional(about("Later deletes still have their tombstones.", INTEGER)),
     takesProperties: optional(about("The bucket would get the saved properties.", BOOLEAN)),
-    errors: LINE_ERRORS,
+    errors: list(object(LINE_ERROR)),
   }),
   PointMarker: object({ marker: TEXT, lifetimeMs: INTEGER }),
   WatchLine: either(

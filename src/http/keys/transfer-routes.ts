@@ -27,6 +27,7 @@ import {
   emptyWrite,
 } from "../../quorum/operation.ts";
 import { wholeBytesMax } from "../../quorum/whole-value.ts";
+import { type FailedKey, failedKey } from "../../records/failed-key.ts";
 import { LeftOut } from "../../records/left-out.ts";
 import { type Members, memberSteps } from "../../records/members.ts";
 import { QUOTINGS } from "../../records/cells.ts";
@@ -153,7 +154,7 @@ async function* exportLines(
   }
 }
 
-interface ImportError {
+interface ImportError extends FailedKey {
   readonly line: number;
   readonly code: RestCode;
   readonly detail: string;
@@ -281,7 +282,7 @@ class Import {
       this.dropped += dropped;
       this.imported++;
     } catch (thrown) {
-      this.#fail(row, thrown);
+      this.#fail(row, thrown, { keyB64: base64url(step.key) });
     }
   }
 
@@ -302,17 +303,18 @@ class Import {
   /** `undefined` for a line that has failed. */
   async #decoded(row: Row): Promise<ImportStep | undefined> {
     const { json, refusal } = row;
+    let members: Members | undefined;
     try {
       if (refusal !== undefined) throw refusal;
       const exported = readExportedLine(json);
       if (exported !== undefined) return this.#merge(exported.members, exported.record);
       const { turns } = this.#exchange.services;
-      const members = await turns.run(memberSteps(json));
+      members = await turns.run(memberSteps(json));
       if (members.record === undefined) return this.#write(members);
       const record = await turns.run(parseJsonSteps(members.record, RECORD_BOUNDS));
       return this.#merge(members, record);
     } catch (thrown) {
-      this.#fail(row, thrown);
+      this.#fail(row, thrown, members);
       return undefined;
     }
   }
@@ -374,7 +376,7 @@ class Import {
     return key;
   }
 
-  #fail(row: Row, thrown: unknown): void {
+  #fail(row: Row, thrown: unknown, members: Members | undefined): void {
     const { line } = row;
     const { id: requestId, services } = this.#exchange;
     const code = thrown instanceof DecodeError ? "bad-request" : restCodeOf(thrown);
@@ -384,7 +386,7 @@ class Import {
       services.logger.error("import_line_failed", { requestId, line, ...causeFields(thrown) });
     if (this.errors.length >= services.limits.importErrorsMax) return;
     const detail = code === "internal" ? "The node's log has the cause" : messageOf(thrown);
-    this.errors.push({ line, code, detail });
+    this.errors.push({ line, code, detail, ...failedKey(row, members) });
   }
 }
 

@@ -142,3 +142,56 @@ test("the command retries only failed records, in the order of their key, and no
   expect(run.stderr).toContain("imported 5, failed 1");
   expect(bodies).toEqual([lines.join(""), lines[2]! + lines[3] + lines[5]]);
 });
+
+test("every failure is shown with its key, by the command and over HTTP", async () => {
+  await store.setBucket("narrow", { valueBytesMax: 4 });
+  const keys = Array.from({ length: 25 }, (_, at) => `large${at}`);
+  const entries = keys.flatMap((key) => string(key, "too large"));
+  const body = new Uint8Array([...Buffer.from("REDIS0004"), ...entries, 0xff]);
+  const { stderr } = expectExit(await store.run("import", "narrow", file("large.rdb", body)), 78);
+  const named = stderr.matchAll(/^line \d+: value-too-large: .* \(key "(.*)"\)$/gm);
+  expect(Array.from(named, ([, key]) => key)).toEqual(keys);
+  const failedKeys = async (body: string | Uint8Array, query = ""): Promise<unknown[]> => {
+    const answer = await fetch(`${store.url}/v1/import/narrow${query}`, { method: "POST", body });
+    const { errors } = (await answer.json()) as { errors: { key?: string; keyB64?: string }[] };
+    return errors.map(({ key, keyB64 }) => key ?? keyB64);
+  };
+  expect(await failedKeys(body)).toEqual(keys);
+  const records = [
+    '{"colour":"key","key":"a"}',
+    '{"keyB64":"/w==","value":"too large"}',
+    '{"key":"b","value":"1"',
+    '{"value":{"key":"nested"},"colour":1}',
+  ];
+  expect(await failedKeys(records.join("\n"))).toEqual(["a", "_w", "b", undefined]);
+  expect(await failedKeys("key,value\na\\,b,1,2\n", "?escape=backslash")).toEqual(["a,b"]);
+  expect(await failedKeys("id,end\na,soon\n", "?key=id&expiry-field=end")).toEqual(["a"]);
+});
+
+test("a refusal of the whole bucket ends the import, and the next run repeats no increment", async () => {
+  const bodies: string[] = [];
+  using node = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
+      const isFirst = bodies.push(await request.text()) === 1;
+      const errors = isFirst ? [{ line: 2, code: "quota-exceeded", detail: "it is full" }] : [];
+      return Response.json({ failed: errors.length, errors }, { headers: { "X-Node": "n1" } });
+    },
+  });
+  const lines = Array.from(
+    { length: 1001 },
+    (_, at) => `{"key":"k${at}","patch":{"increment":1}}\n`,
+  );
+  const path = file("counts.ndjson", lines.join(""));
+  const run = () => site.storeAt(node.url.origin).run("import", "counts", path);
+  expect(expectExit(await run(), 78).stderr).toContain("hutch: it is full");
+  expect(bodies).toHaveLength(1);
+  expectExit(await run(), 0);
+  expect(bodies.slice(1)).toEqual([lines[1]! + lines[1000]]);
+
+  await store.setBucket("frozen", { readOnly: true });
+  const { stderr } = expectExit(await store.run("import", "frozen", path), 78);
+  expect(stderr).toMatch(/^imported 0, failed 0\nthe import has stopped.*\n.*read-only.*\n$/);
+});
