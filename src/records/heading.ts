@@ -107,6 +107,11 @@ export function freeHeading(line: string, separator: string, skipped: readonly s
   return heading;
 }
 
+/** pandas and R write the number of each row into a first column without a name. */
+export function hasIndexColumn(names: readonly string[]): boolean {
+  return names.length > 1 && names[0]!.trim() === "";
+}
+
 /** The separator that yields the most columns. */
 function widestOf(line: string, separators: readonly string[]): string {
   return separators.reduce((best, one) =>
@@ -124,6 +129,7 @@ function headingOf(
   const names = namesIn(line, separator);
   const left = skipped.map(plain).filter((name) => name !== "");
   const columns = names.map((name) => (left.includes(plain(name)) ? "skipped" : holds(name)));
+  if (hasIndexColumn(names)) columns[0] = "skipped";
   return { separator, isSpaced: isSpaced(line, separator), names, columns };
 }
 

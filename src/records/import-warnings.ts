@@ -8,6 +8,7 @@ export class ImportWarnings {
   /** The version of a dump that is later than the known ones. */
   laterVersion: number | undefined = undefined;
   ignoredTtlCount = 0;
+  hasIndexColumn = false;
   /** For each position in a composite key, the number of digits before the point of its first number. */
   readonly #digitCounts: number[] = [];
   readonly #unsortedFields = new Set<string>();
@@ -42,6 +43,8 @@ export class ImportWarnings {
       texts.push(
         `the dump has the unknown version ${laterVersion}; compare some keys with the server's`,
       );
+    if (this.hasIndexColumn)
+      texts.push("skipped the first column, which has no name; name it in the heading to keep it");
     if (count > 0)
       texts.push(
         `kept ${count} ${count === 1 ? "item" : "items"} without an expiry, because DynamoDB ignores ` +

@@ -122,6 +122,6 @@ function readerFor(text: string, options: RowOptions): RowReader {
       : format === "" && line !== "" && (beginsTable(line) || !/^[ \t,\ufeff]*[{[]/m.test(text));
   // A key such as `Items.0.id.S` asks for each page of DynamoDB as one value.
   if (!isTable) return new JsonRows(lengthMax, keyField !== "" && !/^items\./i.test(keyField));
-  const table = new TableRows(skipColumns, lengthMax, keyField !== "", options.quoting);
+  const table = new TableRows(skipColumns, lengthMax, keyField !== "", options);
   return escape === undefined ? table : new EscapedRows(table, escape);
 }

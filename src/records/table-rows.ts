@@ -11,9 +11,11 @@ import {
   HEADING_LENGTH_MAX,
   beginsTable,
   freeHeading,
+  hasIndexColumn,
   readHeading,
   separatorOf,
 } from "./heading.ts";
+import type { ImportWarnings } from "./import-warnings.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 import { quotingAdvice } from "./stray-quotes.ts";
 import { TableRecords } from "./table-records.ts";
@@ -24,11 +26,16 @@ const RETURN = 0x0d;
 const HEADING_BYTES_MAX = 3 * HEADING_LENGTH_MAX;
 const BYTE_ORDER_MARK = Buffer.from("\ufeff");
 
+interface TableOptions {
+  readonly quoting?: Quoting | undefined;
+  readonly warnings?: ImportWarnings | undefined;
+}
+
 export class TableRows implements RowReader {
   readonly #skipped: readonly string[];
   readonly #lengthMax: number;
   readonly #isFree: boolean;
-  readonly #quoting: Quoting | undefined;
+  readonly #options: TableOptions;
   #records: TableRecords | undefined;
   /** From a line in front of the heading; "" without one. */
   #separator = "";
@@ -47,11 +54,16 @@ export class TableRows implements RowReader {
    * @param skipped columns to leave out
    * @param isFree the columns are the user's own
    */
-  constructor(skipped: readonly string[], lengthMax: number, isFree: boolean, quoting?: Quoting) {
-    this.#quoting = quoting;
+  constructor(
+    skipped: readonly string[],
+    lengthMax: number,
+    isFree: boolean,
+    more: TableOptions = {},
+  ) {
     this.#isFree = isFree;
     this.#skipped = skipped;
     this.#lengthMax = lengthMax;
+    this.#options = more;
   }
 
   push(text: string): Row[] {
@@ -113,15 +125,18 @@ export class TableRows implements RowReader {
     const end = endOfLine(block, start);
     const line = block.toString("utf8", start, end).trimEnd();
     const separator = separatorOf(line);
-    const headingOf = this.#isFree ? freeHeading : readHeading;
     if (separator !== undefined) this.#separator = separator;
-    else if (line !== "")
-      this.#records = new TableRecords({
-        ...headingOf(line, this.#separator, this.#skipped),
-        quoting: this.#quoting,
-      });
+    else if (line !== "") this.#records = this.#recordsBelow(line);
     this.#line += lineEnds(block, start, end);
     return end;
+  }
+
+  #recordsBelow(line: string): TableRecords {
+    const { quoting, warnings } = this.#options;
+    const headingOf = this.#isFree ? freeHeading : readHeading;
+    const heading = headingOf(line, this.#separator, this.#skipped);
+    if (warnings !== undefined) warnings.hasIndexColumn ||= hasIndexColumn(heading.names);
+    return new TableRecords({ ...heading, quoting });
   }
 
   /** @returns the offset after the last complete row, or after a byte-order mark */

@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { ExportTable, formatCsvRecord } from "../../src/cli/keys/export-table.ts";
 import type { ListedJson } from "../../src/client/wire/listing.ts";
 import { HutchError } from "../../src/base/errors.ts";
+import { ImportWarnings } from "../../src/records/import-warnings.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { onOneLine, readMembers } from "../../src/records/members.ts";
 import { type RowOptions, readRows } from "../../src/records/read-rows.ts";
@@ -83,6 +84,18 @@ describe("quotes in TSV", () => {
       `2 a=${value}`,
     ]);
   });
+});
+
+test.each([
+  ["pandas", ",id,name\n0,u1,Ann\n", "id", '2 u1={"id":"u1","name":"Ann"}'],
+  ["R", '"","id","name"\n"1","u1","Ann"\n', "id", '2 u1={"id":"u1","name":"Ann"}'],
+  ["R with semicolons", '"";"key";"value"\n"1";"a";1,5\n', "", "2 a=1,5"],
+  ["pandas with tabs", "\tkey\tvalue\n0\ta\t1\n", "", "2 a=1"],
+])("the row numbers of %s are skipped with a note", async (_, text, keyField, expected) => {
+  const warnings = new ImportWarnings(0);
+  const [record] = await read([bytesOf(text)], { keyField, warnings });
+  expect(record).toStartWith(expected);
+  expect(warnings.texts()).toEqual([expect.stringContaining("skipped the first column")]);
 });
 
 describe("a table", () => {
