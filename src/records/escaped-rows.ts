@@ -6,6 +6,8 @@
  *   once    \\          \n          \xa0     \"
  *   twice   \\\\        \\n         \\xa0    \"
  *
+ * MySQL and PostgreSQL escape once, with a few more letters, and write a cell `\N` for NULL.
+ *
  * The CSV parser must not see an escaped quote or separator, so each escape passes through it as a backslash and four
  * hex digits, and then becomes `\uXXXX`.
  */
@@ -16,6 +18,17 @@ export const ESCAPES = ["backslash", "twice"] as const;
 export type Escape = (typeof ESCAPES)[number];
 
 const CONTROLS: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
+/** Python writes none of these. */
+const SQL_CONTROLS: Readonly<Record<string, string>> = {
+  0: "\0",
+  b: "\b",
+  f: "\f",
+  v: "\v",
+  Z: "\x1a",
+};
+/** `\N`. Its capital tells it from a hidden letter. Within a longer cell it is that letter. */
+const HIDDEN_NULL = "\\004E";
+const NULL_IN_JSON = /:"\\\\004E"/g;
 const CODE = "[nrt]|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U00(?:0[0-9a-fA-F]|10)[0-9a-fA-F]{4}";
 /** The first group is a code, and the second a character that stands for itself. */
 const PATTERNS = {
@@ -24,7 +37,7 @@ const PATTERNS = {
 } satisfies Record<Escape, RegExp>;
 /** Two backslashes, a `U` and eight digits. */
 const ESCAPE_LENGTH_MAX = 11;
-const HIDDEN_IN_JSON = /\\\\([0-9a-f]{4})/g;
+const HIDDEN_IN_JSON = /\\\\([0-9a-f]{4})/gi;
 const STILL_ESCAPED = new RegExp(String.raw`\\u005c(?:\\u005c|${CODE})`);
 
 export class EscapedRows implements RowReader {
@@ -72,7 +85,9 @@ export function isStillEscaped({ json }: Row): boolean {
 function hiddenEscape({ 1: code, 2: character, input, index }: RegExpExecArray): string {
   if (code !== undefined)
     return hide(CONTROLS[code] ?? String.fromCodePoint(Number.parseInt(code.slice(1), 16)));
-  if (character !== undefined) return character < "\x80" ? hide(character || "\\") : character;
+  if (character === "N") return HIDDEN_NULL;
+  if (character !== undefined)
+    return character < "\x80" ? hide(SQL_CONTROLS[character] ?? (character || "\\")) : character;
   const [shown] = /^[ -~]*/.exec(input.slice(index, index + ESCAPE_LENGTH_MAX))!;
   throw new HutchError(
     "bad-request",
@@ -87,6 +102,7 @@ function hide(text: string): string {
 
 function revealed(row: Row): Row {
   const reveal = (json: string): string => json.replaceAll(HIDDEN_IN_JSON, "\\u$1");
-  if (row.refusedKey === undefined) return { ...row, json: reveal(row.json) };
+  if (row.refusedKey === undefined)
+    return { ...row, json: reveal(row.json.replaceAll(NULL_IN_JSON, ":null")) };
   return { ...row, refusedKey: JSON.parse(reveal(JSON.stringify(row.refusedKey))) };
 }

@@ -9,6 +9,7 @@ export class ImportWarnings {
   laterVersion: number | undefined = undefined;
   ignoredTtlCount = 0;
   hasIndexColumn = false;
+  isBulkGet = false;
   /** For each position in a composite key, the number of digits before the point of its first number. */
   readonly #digitCounts: number[] = [];
   readonly #unsortedFields = new Set<string>();
@@ -45,6 +46,10 @@ export class ImportWarnings {
       );
     if (this.hasIndexColumn)
       texts.push("skipped the first column, which has no name; name it in the heading to keep it");
+    if (this.isBulkGet)
+      texts.push(
+        "`wrangler kv bulk get` may leave out expiries and metadata, and keeps only values that are text",
+      );
     if (count > 0)
       texts.push(
         `kept ${count} ${count === 1 ? "item" : "items"} without an expiry, because DynamoDB ignores ` +

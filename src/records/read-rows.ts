@@ -5,6 +5,7 @@
 import { HutchError } from "../base/errors.ts";
 import { manifestEntries } from "../redis/dump/append-only.ts";
 import { isDump } from "../redis/dump/rdb.ts";
+import { BulkGetRows } from "./bulk-get-rows.ts";
 import type { Quoting } from "./cells.ts";
 import { checkDumpEnd, dumpRows } from "./dump-rows.ts";
 import { beginsTable } from "./heading.ts";
@@ -120,8 +121,10 @@ function readerFor(text: string, options: RowOptions): RowReader {
     format === "csv"
       ? !/^[{[]/.test(line)
       : format === "" && line !== "" && (beginsTable(line) || !/^[ \t,\ufeff]*[{[]/m.test(text));
+  if (!isTable && keyField === "")
+    return new BulkGetRows(new JsonRows(lengthMax), options.warnings);
   // A key such as `Items.0.id.S` asks for each page of DynamoDB as one value.
-  if (!isTable) return new JsonRows(lengthMax, keyField !== "" && !/^items\./i.test(keyField));
+  if (!isTable) return new JsonRows(lengthMax, !/^items\./i.test(keyField));
   const table = new TableRows(skipColumns, lengthMax, keyField !== "", options);
   return escape === undefined ? table : new EscapedRows(table, escape);
 }

@@ -332,6 +332,7 @@ const files: readonly Decoder[] = [
   decoder({
     name: "records of a file",
     covers: [
+      "records/bulk-get-rows.ts",
       "records/cells.ts parseCells",
       "records/heading.ts readHeading",
       "records/member-texts.ts memberTexts",
@@ -345,6 +346,8 @@ const files: readonly Decoder[] = [
       '{"key":"a","value":"b"}\n{"key":"c","record":{"v":1}}\n',
       '[\n  {"key": "a", "value": [1.10, {"b": null}]},\n  {"key": "b", "value": ""}\n]\n',
       '{"keys":[{"key":"a","etag":"","siblings":1,"value":"1"}],"cursor":"","partial":false}',
+      '{"a":{"value":"1"},"b":{"value":null}}\nSuccess!\n{"c":"2"}\nSuccess!\n',
+      '\tkey\tvalue\n0\ta\t"x\n1\tb\ty"\n',
       'key,value,ttl\r\na,1,5m\r\n\r\nb,"2,\r\n3"\r\n',
       '\ufeffsep=;\nKey;Value\na;"""x"""\n\ufeffvalue;key\n5" pipe;b\n',
     ),

@@ -98,6 +98,56 @@ test.each([
   expect(warnings.texts()).toEqual([expect.stringContaining("skipped the first column")]);
 });
 
+describe("the escapes of MySQL and PostgreSQL", () => {
+  const jsonOf = async (text: string, keyField: string): Promise<unknown[]> =>
+    (await Array.fromAsync(readRows(pieces(bytesOf(text)), { escape: "backslash", keyField })))
+      .flat()
+      .map(({ json }) => JSON.parse(json));
+
+  test("a cell that is \\N is null, and other cells keep their letters", async () => {
+    const table = "id\ta\tb\tc\td\te\n1\t\\N\t\\\\N\tx:\\N\t\\x4e\t\\0\\b\\f\\v\\Z\n";
+    const value = { id: "1", a: null, b: "\\N", c: "x:N", d: "N", e: "\0\b\f\v\x1a" };
+    expect(await jsonOf(table, "id")).toEqual([{ key: "1", value }]);
+  });
+
+  test("a null is no ttl, and no value", () =>
+    expectRead(
+      "key,value,ttl\na,1,\\N\nb,\\N,\n",
+      ["2 a=1", '"value" is null; use "" for an empty one'],
+      { escape: "backslash" },
+    ));
+});
+
+describe("the output of wrangler kv bulk get", () => {
+  const printed = (object: object): string => `${JSON.stringify(object, null, 2)}\n`;
+  const local = printed({ key: { value: "1" }, gone: { value: null }, b: { value: "}" } });
+  const remote = printed({ c: "3", gone: null });
+  const SUCCESS = "\nSuccess!\n";
+  const ofLocal = ["2 key=1", "5! bad-request", "8 b=}"];
+
+  test.each([
+    ["local", local + SUCCESS, ofLocal],
+    ["local, without its last line", local, ofLocal],
+    ["two calls", local + SUCCESS + remote + SUCCESS, [...ofLocal, "15 c=3", "16! bad-request"]],
+    [
+      "metadata",
+      '{"a":{"metadata":{"n":1.10},"value":"1"}}',
+      ['1 a=1 {"meta":{"kv":"{\\"n\\":1.10}"}}'],
+    ],
+    ["not one row of the user's own", remote, ["1! unknown-field"]],
+    [
+      "not several rows",
+      '{"a":{"value":"1"}}\n{"a":{"value":"2"}}',
+      ["1! unknown-field", "2! unknown-field"],
+    ],
+  ])("%s", (_, text, expected) => expectRead(text, expected));
+
+  test("it may have more keys than a record has members", async () => {
+    const entries = Array.from({ length: 100 }, (_, at) => [`k${at}`, "v"]);
+    expect(await read([bytesOf(printed(Object.fromEntries(entries)) + SUCCESS)])).toHaveLength(100);
+  });
+});
+
 describe("a table", () => {
   test.each([
     ["commas", "key,value\na,1\nb,2\n", ["2 a=1", "3 b=2"]],

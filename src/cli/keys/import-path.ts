@@ -2,8 +2,9 @@
  * Decides how an import reads its path.
  *
  * With `--key`, a folder is searched for a DynamoDB export. Otherwise each file becomes a key. That is a mistake
- * for a folder with nothing but the files of another store, so it is refused unless `--as-files` is given. Among
- * other files, they only get a warning. A store is recognised by the name and the content of a file together.
+ * for a folder with nothing but the files of another store, or with `--key` and nothing but files of rows, so it is
+ * refused unless `--as-files` is given. Among other files, they only get a warning. A store is recognised by the name
+ * and the content of a file together.
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -16,6 +17,7 @@ import {
   manifestEntries,
 } from "../../redis/dump/append-only.ts";
 import { isDump } from "../../redis/dump/rdb.ts";
+import { shellWord } from "../console/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
 import { DynamoDbExport, FILE_LIST, SUMMARY } from "./import-dynamodb.ts";
 import { FolderSource, listText } from "./import-folder.ts";
@@ -24,6 +26,11 @@ import { FileSource, type ImportSource, isStandardInput, statsOf } from "./impor
 /** More than the manifest of an append-only file has. */
 const HEAD_BYTES = 64 * 1024;
 const EXPORT_METADATA = /(?:^|[\\/])(?:_started|manifest-(?:summary|files)\.[\w.-]+)$/;
+/** Hadoop and Hive give their parts no extension. */
+const ROWS_NAME =
+  /(?:\.(?:csv|tsv|tab|json|jsonl|ndjson)|(?:^|[\\/])(?:part-[\w-]+|\d{6}_\d+))(?:\.gz)?$/i;
+/** Spark, Athena and Redshift put these beside the parts. */
+const ABOUT_PARTS = /(?:^|[\\/])(?:_SUCCESS|_committed_\w+|_started_\w+|manifest)$|\.metadata$/;
 
 interface Store {
   /** The names of the files whose first bytes `isMark` examines. */
@@ -68,6 +75,7 @@ export async function sourceAt(
     const found = options.keyField ? await exportIn(folder) : undefined;
     if (found !== undefined) return found;
     for (const store of [DYNAMODB, REDIS]) await checkNotOf(store, folder);
+    if (options.keyField) checkNotParts(folder, options.keyField);
     const dump = folder.files.find((file) => basename(file) === "dump.rdb");
     if (dump !== undefined) warn(`"${dump}" becomes one value; name that file to import its keys`);
   }
@@ -127,6 +135,18 @@ async function checkNotOf(store: Store, folder: FolderSource): Promise<void> {
       `"${mark}" ${store.advice} (--as-files stores the files themselves)`,
     );
   warn(`each file becomes a key, although "${mark}" ${store.advice}`);
+}
+
+/** `--key` shows that the user means the rows in the files. */
+function checkNotParts({ path, files }: FolderSource, keyField: string): void {
+  const parts = files.filter((file) => !ABOUT_PARTS.test(file));
+  if (parts.length === 0 || !parts.every((file) => ROWS_NAME.test(file))) return;
+  const command = `hutch import BUCKET ${shellWord(join(path, parts[0]!))} --key ${shellWord(keyField)}`;
+  throw refusal(
+    path,
+    `--key reads the rows of one file, not of a folder; import each file, as in \`${command}\` ` +
+      "(--as-files stores the files themselves)",
+  );
 }
 
 async function marksOf(store: Store, { path, files }: FolderSource): Promise<string[]> {

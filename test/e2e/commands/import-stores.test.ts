@@ -199,6 +199,11 @@ test("an ordinary folder stays one, and --as-files makes any folder one", async 
   });
 });
 
+test("a folder of nothing but parts is refused with --key", async () => {
+  const parts = { "part-0.csv": "id,n\na,1\n", "day=1/part-1.csv": "id,n\nb,2\n", _SUCCESS: "" };
+  await expectRefused("import each file", folder(parts), "--key", "id");
+});
+
 test("a scan is imported with its numbers, and fails if a page is missing", async () => {
   const scan = sample("dynamodb/scan.out");
   expect((await imported(file(scan), "--key", "id")).keys).toEqual(ITEMS);
