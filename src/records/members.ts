@@ -52,6 +52,11 @@ const SHOWN_MAX = 64;
 export function* memberSteps(json: string): Steps<Members> {
   const texts = inOwnWords(yield* memberTexts(json));
   const isListed = texts.has("etag");
+  if (isListed && texts.get("large") === "true")
+    throw refusal(
+      "bad-request",
+      "a listing lacks large values; copy it with `hutch get --file` and `hutch put --file`",
+    );
   const members: Members = {};
   for (const [name, text] of texts) {
     if ((text === "null" && name !== "value") || (isListed && OF_LISTINGS.includes(name))) continue;

@@ -66,6 +66,9 @@ export class TableRecords {
         "text, or --quoting csv if they enclose one cell (in a request ?quoting=)"
       );
     const nameless = cells.findIndex((cell, at) => columns[at] === undefined && cell.trim() !== "");
+    // A title above the heading is taken for a heading of one column.
+    if (nameless >= 0 && columns.filter(Boolean).length === 1)
+      return `${cells.length} cells, the heading names one; the first line must name all columns`;
     if (nameless >= columns.length)
       return (
         `${cells.length} cells, the heading has ${columns.length}; is a ` +

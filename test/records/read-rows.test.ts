@@ -98,6 +98,17 @@ test.each([
   expect(warnings.texts()).toEqual([expect.stringContaining("skipped the first column")]);
 });
 
+test("a title above the heading is named as the cause of its rows' failures", async () => {
+  const rows = readRows(pieces(bytesOf("People,\nid,name\n")), { keyField: "id" });
+  const [row] = (await Array.fromAsync(rows)).flat();
+  expect(row!.refusal!.message).toContain("the first line must name all columns");
+});
+
+test("a large value in a listing is refused with its cause", () => {
+  const listed = '{"key":"film","etag":"1","size":5000000,"siblings":1,"large":true}';
+  expect(() => readMembers(listed)).toThrow("a listing lacks large values");
+});
+
 describe("the escapes of MySQL and PostgreSQL", () => {
   const jsonOf = async (text: string, keyField: string): Promise<unknown[]> =>
     (await Array.fromAsync(readRows(pieces(bytesOf(text)), { escape: "backslash", keyField })))
