@@ -463,8 +463,10 @@ describe("export and import", () => {
     expect(answer.status).toBe(200);
     expect(answer.json).toMatchObject({ imported: 4, failed: 5 });
     expect(answer.json.errors.map(({ line }: any) => line)).toEqual([4, 5, 6, 8, 9]);
-    for (const error of answer.json.errors)
+    const keys = [undefined, undefined, "w3", "k".repeat(1025), "w4"];
+    for (const [at, error] of answer.json.errors.entries())
       expect(error).toEqual({
+        key: keys[at],
         line: expect.any(Number),
         code: expect.any(String),
         detail: expect.any(String),

@@ -22,6 +22,7 @@ import { checkBucket } from "../../src/http/exchange/key-path.ts";
 import { percentDecode } from "../../src/http/text/percent.ts";
 import { percentEncode } from "../support/models/percent-encode.ts";
 import { Query } from "../../src/http/text/query.ts";
+import { keyInText } from "../../src/records/failed-key.ts";
 import { entryTexts } from "../../src/records/member-texts.ts";
 import { readMembers } from "../../src/records/members.ts";
 import { parseManifestRecord } from "../../src/records/dynamodb-manifest.ts";
@@ -370,6 +371,13 @@ const files: readonly Decoder[] = [
       refusals: ["bad-request"],
     }),
   ),
+  decoder({
+    name: "key of a failed record",
+    covers: ["records/failed-key.ts"],
+    valid: oneOf('{"key":"a\\u00e9","value":1', '{"ttl":"key", "key" : "b","colour":[]}'),
+    decode: (input) => keyInText(new TextDecoder().decode(input)).key ?? REFUSED,
+    refusals: [],
+  }),
   decoder({
     name: "manifest of a DynamoDB export",
     covers: ["records/dynamodb-manifest.ts parseManifestRecord"],
