@@ -249,9 +249,9 @@ async function assemble(
       links,
       admin,
       metrics,
-      refusals: admin.strain.refusals,
       others,
       neighbours,
+      cursors,
       scripts,
       channels,
     }),
@@ -334,7 +334,7 @@ function appOptionsOf(
   { trend }: MemoryWatch,
   node: Pick<
     AppOptions,
-    "kv" | "links" | "others" | "neighbours" | "scripts" | "channels" | "refusals"
+    "kv" | "links" | "others" | "neighbours" | "cursors" | "scripts" | "channels"
   > & {
     readonly admin: Admin;
     readonly metrics: Metrics;
@@ -346,6 +346,7 @@ function appOptionsOf(
     ...ports,
     ...observationOf(config, ports, directory.identity, metrics),
     ...node,
+    refusals: node.admin.strain.refusals,
     self: selfOf(config, ports, node.admin, trend),
     hosts: hostsOf(config),
     origins: config.allowedOrigins.split(",").filter((origin) => origin !== ""),

@@ -21,9 +21,10 @@ const WORDS_BYTES_MAX = 1024 * 1024;
 type Shared = Pick<CommandWorld, "cursors" | "scripts" | "channels">;
 
 /** The single-node versions of the state that the nodes of a cluster share. */
-export function sharedAlone({ logger, memory }: NodePorts): Shared {
+export function sharedAlone(ports: NodePorts): Shared {
+  const { logger, memory } = ports;
   return {
-    cursors: new NumberedCursors(),
+    cursors: new NumberedCursors(ports),
     scripts: new Scripts(memory),
     channels: new Channels(logger),
   };

@@ -16,6 +16,7 @@ const SHARES = {
   scripts: 1 / 8,
   hotResponses: 1 / 16,
   recentReads: 1 / 16,
+  namesAhead: 1 / 16,
 } as const;
 
 /** The size of an internal cache: `bytesMax`, or its share of the limit if that is less. */

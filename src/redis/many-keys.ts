@@ -4,7 +4,7 @@
  * result, which also remains if the node dies in between.
  */
 import { kindOf as bucketKindOf } from "../quorum/bucket-kind.ts";
-import { FIRST_PAGE, type ListedKey } from "../quorum/operation.ts";
+import { FIRST_PAGE, type ListRequest, type ListedKey } from "../quorum/operation.ts";
 import { wholePage } from "../quorum/whole-page.ts";
 import type { BucketCommands } from "./bucket-commands.ts";
 import { byteText, bytesOfText } from "./byte-text.ts";
@@ -13,8 +13,10 @@ import { expectWords } from "./commands/command-table.ts";
 import { fixedPrefixOf, matcherOf } from "./glob.ts";
 import { Meter } from "./limits/meter.ts";
 import { TurnWork } from "./limits/turn-work.ts";
+import type { Listed, Name } from "./names-ahead.ts";
 import { CommandError, OK, type Reply, Status, timeReply } from "./reply.ts";
 import { evaluateIn, scriptKeysOf } from "./run-words.ts";
+import { INVALID_CURSOR, PAGE_KEYS, SCOPE_BYTES_MAX, type ScanPage } from "./scan-cursors.ts";
 import { maySweep, planSweep } from "./sweeping-script.ts";
 import { kindOf } from "./values/typed-value.ts";
 import { SYNTAX_ERROR, Words } from "./words.ts";
@@ -26,8 +28,6 @@ type Run = (bucket: BucketCommands, words: Words) => Promise<Reply>;
 /** @param keys how many words at the start are its keys, or which are; left out where it may be about any */
 type Entry = readonly [least: number, most: number, run: Run, keys?: number | typeof scriptKeysOf];
 
-/** The keys in one page of a listing. */
-const PAGE_KEYS = 1000;
 /** A reply has no more keys than this; SCAN gives any number of them. */
 export const KEYS_MAX = 100_000;
 /** Keys that one command changes at the same time. */
@@ -89,47 +89,55 @@ async function moveItem(
   return item;
 }
 
-interface Page {
-  readonly keys: readonly string[];
-  /** The last key that was examined; empty at the end. */
-  readonly last: Uint8Array;
-}
-
 interface Selection {
-  readonly count?: number;
   /** In capitals; "" for all. */
   readonly type?: string;
   /** Includes the keys whose values a newer delete hides (`values/stored-entry.ts`). */
   readonly withHidden?: boolean;
 }
 
-/** Returns the matching keys among the next `count` keys after `after`. */
-async function pageOf(
-  bucket: BucketCommands,
-  pattern: string,
-  after: Uint8Array,
-  { count = PAGE_KEYS, type = "", withHidden = false }: Selection = {},
-): Promise<Page> {
+/** Returns the literal prefix of the pattern, if the caller may read its keys. */
+function allowedPrefixOf(bucket: BucketCommands, pattern: string): Uint8Array {
   const prefix = bytesOfText(fixedPrefixOf(pattern));
   bucket.caller.requirePrefix(prefix, false);
-  const start = after.length === 0 ? after : new Uint8Array([...after, 0]);
-  const request = { ...FIRST_PAGE, prefix, start, limit: count, withValues: type !== "" };
-  const { keys, cursor } = await wholePage(bucket.world.store.listings, bucket.bucket, {
-    ...request,
-    onScanned: (...work) => bucket.caller.addCost?.(costOfPage(...work)),
-  });
-  const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
-  const wanted = keys.filter((listed) => type === "" || typeOf(listed) === type);
-  const names = wanted.map(({ key }) => byteText(key)).filter(matches);
-  const last = cursor === "" ? NO_BYTES : (keys.at(-1)?.key ?? NO_BYTES);
-  if (withHidden || !wanted.some(hasSiblings)) return { keys: names, last };
-  // A listing does not say which sibling is the newest.
-  const doubted = new Set(wanted.filter(hasSiblings).map(({ key }) => byteText(key)));
-  const absent = await bucket.absentAmong(names.filter((name) => doubted.has(name)));
-  return { keys: names.filter((name) => !absent.has(name)), last };
+  return prefix;
 }
 
-const hasSiblings = ({ siblingCount }: ListedKey): boolean => siblingCount > 1;
+/** Lists up to `limit` keys after `after`. */
+async function listNames(
+  { world, bucket, caller }: BucketCommands,
+  after: Uint8Array,
+  request: Pick<ListRequest, "prefix" | "limit" | "withValues">,
+): Promise<Omit<Listed, "atMs">> {
+  const { keys, cursor } = await wholePage(world.store.listings, bucket, {
+    ...FIRST_PAGE,
+    ...request,
+    start: after.length === 0 ? after : new Uint8Array([...after, 0]),
+    onScanned: (...work) => caller.addCost?.(costOfPage(...work)),
+  });
+  const names = keys.map((listed) => ({
+    key: byteText(listed.key),
+    type: request.withValues ? typeOf(listed) : "",
+    hasSiblings: listed.siblingCount > 1,
+  }));
+  return { names, isLast: cursor === "" };
+}
+
+async function matchingKeys(
+  bucket: BucketCommands,
+  names: readonly Name[],
+  pattern: string,
+  { type = "", withHidden = false }: Selection = {},
+): Promise<readonly string[]> {
+  const matches = matcherOf(pattern, new Meter(undefined, TurnWork.of(bucket.world.clock)));
+  const wanted = names.filter((name) => name.type === type && matches(name.key));
+  const keys = wanted.map(({ key }) => key);
+  // A listing does not say which sibling is the newest.
+  const doubted = wanted.filter(({ hasSiblings }) => hasSiblings).map(({ key }) => key);
+  if (withHidden || doubted.length === 0) return keys;
+  const absent = await bucket.absentAmong(doubted);
+  return keys.filter((key) => !absent.has(key));
+}
 
 function typeOf({ state }: ListedKey): string {
   const newest = state?.siblings.find(({ isDeleted }) => !isDeleted);
@@ -139,14 +147,16 @@ function typeOf({ state }: ListedKey): string {
 async function* pagesOf(
   bucket: BucketCommands,
   pattern: string,
-  selection?: Selection,
+  selection?: Pick<Selection, "withHidden">,
 ): AsyncGenerator<readonly string[], void> {
-  let after: Uint8Array = NO_BYTES;
-  do {
-    const page = await pageOf(bucket, pattern, after, selection);
-    yield page.keys;
-    after = page.last;
-  } while (after.length > 0);
+  for (let after: Uint8Array = NO_BYTES; ;) {
+    const prefix = allowedPrefixOf(bucket, pattern);
+    const request = { prefix, limit: PAGE_KEYS, withValues: false };
+    const { names, isLast } = await listNames(bucket, after, request);
+    yield await matchingKeys(bucket, names, pattern, selection);
+    if (isLast) return;
+    after = bytesOfText(names.at(-1)!.key); // only the last page is empty
+  }
 }
 
 async function allKeys(bucket: BucketCommands, pattern: string): Promise<string[]> {
@@ -189,10 +199,28 @@ async function scan(bucket: BucketCommands, words: Words): Promise<Reply> {
     else throw new CommandError(SYNTAX_ERROR);
   }
   if (count < 1) throw new CommandError(SYNTAX_ERROR);
-  const { cursors } = bucket.world;
-  const after = await cursors.keyOf(words.text(0));
-  const page = await pageOf(bucket, pattern, after, { count: Math.min(count, PAGE_KEYS), type });
-  return [cursors.cursorOf(page.last), page.keys];
+  const prefix = allowedPrefixOf(bucket, pattern);
+  const page = await pageAt(bucket, words.text(0), prefix, Math.min(count, PAGE_KEYS), type !== "");
+  return [page.cursor, await matchingKeys(bucket, page.names, pattern, { type })];
+}
+
+/** Lists whole pages ahead (`names-ahead.ts`), except at cursor 0, because many scans end after one page. */
+async function pageAt(
+  bucket: BucketCommands,
+  cursor: string,
+  prefix: Uint8Array,
+  count: number,
+  withValues: boolean,
+): Promise<ScanPage> {
+  const { cursors, clock } = bucket.world;
+  // No key has a prefix that is cut here.
+  const scope = `${bucket.bucket}/${withValues}/${byteText(prefix)}`.slice(0, SCOPE_BYTES_MAX);
+  const position = await cursors.resume(cursor, { scope, count });
+  if (position === undefined) throw new CommandError(INVALID_CURSOR);
+  if (position.page !== undefined) return position.page;
+  const limit = cursor !== "0" && cursors.hasRoom() ? PAGE_KEYS - (PAGE_KEYS % count) : count;
+  const listed = await listNames(bucket, position.after, { prefix, limit, withValues });
+  return cursors.firstPageOf({ ...listed, atMs: clock.monoMs() }, { scope, count });
 }
 
 async function flush(bucket: BucketCommands): Promise<Reply> {

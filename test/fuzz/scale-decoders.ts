@@ -5,6 +5,8 @@ import { SCRIPT_NEWS } from "../../src/cluster/whole-buckets/broadcast/shared-sc
 import {
   CURSOR_ANSWER,
   CURSOR_QUESTION,
+  PAGE_ANSWER,
+  PAGE_QUESTION,
 } from "../../src/cluster/whole-buckets/listing/shared-cursors.ts";
 import {
   BUCKET_BYTES,
@@ -32,6 +34,11 @@ const headers = fc.array(fc.record({ name: word, value: word }), { maxLength: 32
 const body = fc.uint8Array({ maxLength: 80 });
 
 const channel = fc.constantFrom("", "news", "a*");
+
+const NONE = { nil: undefined };
+const cursor = fc.nat().map(String);
+const name = fc.record({ key: word, type: fc.constantFrom("", "HASH"), hasSiblings: fc.boolean() });
+const scanPage = fc.record({ names: fc.array(name, { maxLength: 4 }), cursor });
 
 export const SCALE_DECODERS: readonly Decoder[] = [
   decoder({
@@ -79,6 +86,26 @@ export const SCALE_DECODERS: readonly Decoder[] = [
     valid: body.map(CURSOR_ANSWER.encode),
     decode: CURSOR_ANSWER.decode,
     encode: CURSOR_ANSWER.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "question for the next page of a SCAN",
+    covers: ["cluster/whole-buckets/listing/shared-cursors.ts PAGE_QUESTION"],
+    valid: fc
+      .record({ cursor, scope: word, count: fc.integer({ min: 1, max: 1000 }) })
+      .map(PAGE_QUESTION.encode),
+    decode: PAGE_QUESTION.decode,
+    encode: PAGE_QUESTION.encode,
+    refusals: ["decode"],
+  }),
+  decoder({
+    name: "next page of a SCAN",
+    covers: ["cluster/whole-buckets/listing/shared-cursors.ts PAGE_ANSWER"],
+    valid: fc
+      .option(fc.record({ after: body, page: fc.option(scanPage, NONE) }), NONE)
+      .map(PAGE_ANSWER.encode),
+    decode: PAGE_ANSWER.decode,
+    encode: PAGE_ANSWER.encode,
     refusals: ["decode"],
   }),
   decoder({

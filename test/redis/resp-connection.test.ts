@@ -6,6 +6,8 @@ import { byteText } from "../../src/redis/byte-text.ts";
 import { commandNamed } from "../../src/redis/commands/command-table.ts";
 import { OpenRuns } from "../../src/redis/connection/open-runs.ts";
 import { RespConnection } from "../../src/redis/connection/resp-connection.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { StillClock } from "../harness/fakes/still-clock.ts";
 import { CURSORS_MAX, NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../src/redis/scripts.ts";
 import { SERVER_COMMANDS } from "../../src/redis/connection/server-commands.ts";
@@ -43,13 +45,13 @@ class TestClient {
       sleep: () => Promise.resolve(),
       after: () => ({ cancel() {} }),
     };
-    const [random, cursors] = [{ u32: () => 1 }, new NumberedCursors()];
+    const random = { u32: () => 1 };
     const node = {
       world: {
         store,
         clock,
         random,
-        cursors,
+        cursors: new NumberedCursors({ clock, random } as never),
         scripts: new Scripts(),
         channels: new Channels(),
         timeoutMs: 1000,
@@ -302,12 +304,12 @@ test("each connection has an id of its own, which HELLO reports too", async () =
 });
 
 test("a paused scan outlasts any number of pages of scans that go on, and a call may be repeated", () => {
-  const cursors = new NumberedCursors();
+  const cursors = new NumberedCursors({ clock: new StillClock(), random: new Prng("cursors") });
   const paused = cursors.cursorOf(utf8("k"));
   for (let page = 0; page < 3 * CURSORS_MAX; page++)
     cursors.keyOf(cursors.cursorOf(utf8(`${page}`)));
   expect([cursors.keyOf(paused), cursors.keyOf(paused)]).toEqual([utf8("k"), utf8("k")]);
   const abandoned = cursors.cursorOf(utf8("k"));
   for (let scan = 0; scan < CURSORS_MAX; scan++) cursors.cursorOf(utf8("k"));
-  expect(() => cursors.keyOf(abandoned)).toThrow("invalid cursor");
+  expect(cursors.keyOf(abandoned)).toBeUndefined();
 });

@@ -69,7 +69,8 @@ import * as gathered from "../../../src/redis/connection/gathered-replies.ts";
 import * as transaction from "../../../src/redis/connection/open-transaction.ts";
 import { REPLY_BYTES_MAX } from "../../../src/redis/reply.ts";
 import { WORDS_MAX } from "../../../src/redis/connection/resp-connection.ts";
-import { CURSORS_MAX } from "../../../src/redis/scan-cursors.ts";
+import { AHEAD_BYTES_MAX, AHEAD_MS_MAX } from "../../../src/redis/names-ahead.ts";
+import { CURSORS_MAX, PAGE_KEYS } from "../../../src/redis/scan-cursors.ts";
 import { SCRIPTS_MAX } from "../../../src/redis/scripts.ts";
 import * as subscriber from "../../../src/redis/pubsub/subscriber.ts";
 import { ACTIVE_LAYOUTS_MAX } from "../../../src/ring/layout-history.ts";
@@ -181,7 +182,8 @@ const SECTIONS: Readonly<Record<string, readonly Limit[]>> = {
     ["transactions and HTTP pipelines that gather large replies at once", `one above ${size(gathered.SMALL_BYTES_MAX)}`, "the others wait"],
     ["keys in `WATCH`", String(transaction.WATCHED_MAX), REDIS_ERROR],
     ["keys in the reply to `KEYS`", count(manyKeys.KEYS_MAX), `${REDIS_ERROR}; use \`SCAN\``],
-    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again"],
+    ["open `SCAN` cursors on a node", count(CURSORS_MAX), "the oldest scan has to start again, unless its cursor [stays valid](from-redis.md#scans)"],
+    ["names that `SCAN` reads ahead", `${count(PAGE_KEYS)} for one scan, for ${AHEAD_MS_MAX / 1000} s; ${size(AHEAD_BYTES_MAX)} on a node, within [a share of \`memory-limit\`](caches.md#memory)`, "further scans list each page by itself, which is slower"],
     ["connections to the Redis port of a node", `${count(CLIENTS_MAX)}, or fewer if file descriptors run short`, REDIS_ERROR],
     ["pub/sub message and channel name", `${size(MESSAGE_BYTES_MAX)} and ${size(CHANNEL_BYTES_MAX)}`, REDIS_ERROR],
     ["subscriptions on a node", `${count(channels.SUBSCRIPTIONS_MAX)}, with ${size(channels.WILDCARD_BYTES_MAX)} of patterns after their fixed prefixes`, REDIS_ERROR],

@@ -67,6 +67,8 @@ export const CAPABILITIES = {
   datedSizes: { version: 13 },
   /** A node claims a write that must not be applied twice, and notes the claims of others. */
   claims: { version: 14 },
+  /** A node sends the next page of a `SCAN` with its position. */
+  scanPages: { version: 14 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

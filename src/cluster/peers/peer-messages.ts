@@ -149,7 +149,7 @@ export const TOPIC_KINDS = {
   link: BODY,
   /** A client request that the sender passes on to the receiver (`admin/other-nodes.ts`). */
   pass: BODY,
-  /** Asks for the position of a `SCAN` that the receiver has begun (`listing/shared-cursors.ts`). */
+  /** Asks for the position and the next page of a `SCAN` of the receiver (`listing/shared-cursors.ts`). */
   cursor: BODY,
   /** A client of Redis has loaded a script (`broadcast/shared-scripts.ts`). */
   script: BODY,

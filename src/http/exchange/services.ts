@@ -11,6 +11,8 @@ import type { ProcessMeter } from "../../ports/process-meter.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Tracer } from "../../ports/tracer.ts";
 import type { ReadGuard } from "../../redis/limits/paced-reads.ts";
+import { KeyCursors } from "../../redis/key-cursors.ts";
+import { NumberedCursors, type ScanCursors } from "../../redis/scan-cursors.ts";
 import { Scripts } from "../../redis/scripts.ts";
 import type { AdminApi, LinkApi, OtherNodesApi, SelfApi } from "../api/admin-api.ts";
 import type { KvApi } from "../api/kv-api.ts";
@@ -48,6 +50,8 @@ export interface AppOptions {
   /** Redis scripts by their SHA-1. By default only those that this node has received. */
   readonly scripts?: Scripts;
   readonly channels?: Channels;
+  /** The positions of `SCAN`s. By default only those that this node has given out. */
+  readonly cursors?: ScanCursors;
   readonly random: Random;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -134,6 +138,7 @@ export function httpServices(options: AppOptions) {
     slow,
     audit,
     commands: new CommandMonitor(counters, audit, options),
+    cursors: new KeyCursors(options.cursors ?? new NumberedCursors(options)),
     scripts: options.scripts ?? new Scripts(),
     channels: options.channels ?? new Channels(),
   } as const;

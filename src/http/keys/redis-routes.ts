@@ -16,7 +16,6 @@ import { CommandQueue, mistakeIn } from "../../redis/connection/command-queue.ts
 import { isReading } from "../../redis/commands/command-table.ts";
 import { GatheredReplies } from "../../redis/connection/gathered-replies.ts";
 import { CommandError, type Reply, ReplyRoom, textBytesOf } from "../../redis/reply.ts";
-import { KEY_CURSORS } from "../../redis/scan-cursors.ts";
 import type { Exchange } from "../exchange/exchange.ts";
 import { timeoutOf } from "../exchange/headers.ts";
 import { bucketOf } from "../exchange/key-path.ts";
@@ -216,14 +215,14 @@ class ReadingCaller extends TokenCaller {
 
 function queueOf(exchange: Exchange): CommandQueue {
   const { bucket, grant, head, request, services } = exchange;
-  const { kv, clock, random, scripts, channels, limits } = services;
+  const { kv, clock, random, cursors, scripts, channels, limits } = services;
   const { redisKeyBytesMax: keyBytesMax } = limits;
   const timeoutMs = timeoutOf(exchange);
   const world = {
     store: kv,
     clock,
     random,
-    cursors: KEY_CURSORS,
+    cursors,
     scripts,
     channels,
     timeoutMs,

@@ -1,77 +1,141 @@
 /**
- * Lets a socket client continue a `SCAN` on any node, because a connection pool behind one address reaches several. The
- * cursor number identifies the node that stores the position, and other nodes ask that one.
+ * Lets a client continue a `SCAN` on any node, because a load balancer or a connection pool behind one address reaches
+ * several. The cursor's number ends in the first 20 bits of the id of the node that stores the position
+ * (`redis/scan-cursors.ts`), and other nodes ask that one. It sends the next page too, if it has read ahead, so that a
+ * scan lists each key once, however many nodes it visits.
  *
- *   number     count * 2^20 + the first 20 bits of the node's id, below 2^53, the limit of exact integers in JavaScript
+ *   request    u8 2 | number, a string | scope | count
+ *   answer     u8 2 | if the cursor is known: the last key scanned | if read ahead: names, the next number
+ *
+ * Beside a member of 0.8.0 or earlier:
+ *
  *   request    u8 1 | number, a string
  *   answer     u8 1 | the last key scanned; empty if the cursor is unknown
- *
- * The count starts at a random number, so that a cursor from before a restart is not valid after it.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
-import { bytesUpTo, message, text } from "../../../base/encoding/message-table.ts";
+import {
+  type Field,
+  type Message,
+  between,
+  bytesUpTo,
+  flag,
+  list,
+  message,
+  optional,
+  struct,
+  text,
+  varint,
+} from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { CommandError } from "../../../redis/reply.ts";
-import { INVALID_CURSOR, NumberedCursors, type ScanCursors } from "../../../redis/scan-cursors.ts";
+import { byteText, bytesOfText } from "../../../redis/byte-text.ts";
+import type { Listed, Name } from "../../../redis/names-ahead.ts";
+import {
+  NUMBER_STEP,
+  NumberedCursors,
+  PAGE_KEYS,
+  type PageRequest,
+  type Position,
+  SCOPE_BYTES_MAX,
+  type ScanCursors,
+  type ScanPage,
+} from "../../../redis/scan-cursors.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { type Topics, hear } from "../../peers/topics.ts";
 
-type NodeParts = NodeWith<"id" | "cluster" | "ports" | "view">;
+type NodeParts = NodeWith<"id" | "clock" | "cluster" | "ports" | "view">;
 
+/** The hexadecimal digits of `NUMBER_STEP`. */
 const ID_DIGITS = 5;
-const STEP = 16 ** ID_DIGITS;
+/** Those of 0.8.0 have up to 16 digits. */
 const NUMBER = /^[1-9]\d{0,15}$/;
 const KEY_BYTES_MAX = 1024;
 const ANSWER_TIMEOUT_MS = 2000;
+const OPTIONAL_ANSWER_TIMEOUT_MS = 250;
 
-const FORMAT = 1;
-export const CURSOR_QUESTION = message(text(16), FORMAT);
-export const CURSOR_ANSWER = message(bytesUpTo(KEY_BYTES_MAX), FORMAT);
+const KEY_FORMAT = 1;
+export const CURSOR_QUESTION = message(text(16), KEY_FORMAT);
+export const CURSOR_ANSWER = message(bytesUpTo(KEY_BYTES_MAX), KEY_FORMAT);
+
+const PAGE_FORMAT = 2;
+const NAME = struct<Name>({ key: byteTextUpTo(KEY_BYTES_MAX), type: text(16), hasSiblings: flag });
+const PAGE = struct<ScanPage>({ names: list(NAME, PAGE_KEYS), cursor: text(16) });
+export const PAGE_QUESTION = message(
+  struct({
+    cursor: text(16),
+    scope: byteTextUpTo(SCOPE_BYTES_MAX),
+    count: between(varint, 1, PAGE_KEYS, "count"),
+  }),
+  PAGE_FORMAT,
+);
+export const PAGE_ANSWER = message(
+  optional(struct<Position>({ after: bytesUpTo(KEY_BYTES_MAX), page: optional(PAGE) })),
+  PAGE_FORMAT,
+);
 
 export class SharedCursors implements ScanCursors {
-  readonly topics: Topics = {
-    cursor: async (body) =>
-      CURSOR_ANSWER.encode(this.#own?.find(CURSOR_QUESTION.decode(body)) ?? EMPTY_BYTES),
-  };
+  readonly topics: Topics = { cursor: async (body) => this.#answer(body) };
   readonly #node: NodeParts;
-  /** Created at the first scan. */
-  #own: NumberedCursors | undefined;
+  readonly #own: NumberedCursors;
 
   constructor(node: NodeParts) {
     this.#node = node;
+    this.#own = new NumberedCursors({ ...node.ports, clock: node.clock }, partOf(node.id));
   }
 
-  cursorOf(key: Uint8Array): string {
-    const { id } = this.#node;
-    const { random } = this.#node.ports;
-    this.#own ??= new NumberedCursors(random.u32() * STEP + partOf(id), STEP);
-    return this.#own.cursorOf(key);
+  hasRoom(): boolean {
+    return this.#own.hasRoom();
   }
 
-  keyOf(cursor: string): Uint8Array | Promise<Uint8Array> {
-    if (cursor === "0") return EMPTY_BYTES;
-    return this.#own?.find(cursor) ?? this.#ask(cursor);
+  firstPageOf(listed: Listed, request: PageRequest): ScanPage {
+    return this.#own.firstPageOf(listed, request);
   }
 
-  async #ask(cursor: string): Promise<Uint8Array> {
-    const { view, cluster } = this.#node;
-    const part = NUMBER.test(cursor) ? Number(cursor) % STEP : -1;
-    for (const other of view.others.filter((each) => partOf(each) === part)) {
-      const question = { topic: "cursor", body: CURSOR_QUESTION.encode(cursor) } as const;
-      const key = await hear(
-        cluster.relay,
-        other,
-        question,
-        CURSOR_ANSWER,
-        ANSWER_TIMEOUT_MS,
-        "client",
-      );
-      if (key !== undefined && key.length > 0) return key;
-    }
-    throw new CommandError(INVALID_CURSOR);
+  async resume(
+    cursor: string,
+    request: PageRequest,
+    isOptional = false,
+  ): Promise<Position | undefined> {
+    const timeoutMs = isOptional ? OPTIONAL_ANSWER_TIMEOUT_MS : ANSWER_TIMEOUT_MS;
+    const part = NUMBER.test(cursor) ? Number(cursor) % NUMBER_STEP : -1;
+    let position = this.#own.resume(cursor, request);
+    for (const other of this.#node.view.others)
+      if (position === undefined && partOf(other) === part)
+        position = await this.#ask(other, cursor, request, timeoutMs);
+    return position;
+  }
+
+  async #ask(
+    other: NodeId,
+    cursor: string,
+    request: PageRequest,
+    timeoutMs: number,
+  ): Promise<Position | undefined> {
+    const { relay, versions } = this.#node.cluster;
+    const send = <Answer>(body: Uint8Array, answer: Message<Answer>): Promise<Answer | undefined> =>
+      hear(relay, other, { topic: "cursor", body }, answer, timeoutMs, "client");
+    if (versions.allHave("scanPages"))
+      return send(PAGE_QUESTION.encode({ cursor, ...request }), PAGE_ANSWER);
+    const after = await send(CURSOR_QUESTION.encode(cursor), CURSOR_ANSWER);
+    return after === undefined || after.length === 0 ? undefined : { after, page: undefined };
+  }
+
+  #answer(body: Uint8Array): Uint8Array {
+    if (body[0] === KEY_FORMAT)
+      return CURSOR_ANSWER.encode(this.#own.keyOf(CURSOR_QUESTION.decode(body)) ?? EMPTY_BYTES);
+    const { cursor, ...request } = PAGE_QUESTION.decode(body);
+    return PAGE_ANSWER.encode(this.#own.resume(cursor, request));
   }
 }
 
 function partOf(node: NodeId): number {
   return Number.parseInt(node.slice(0, ID_DIGITS), 16);
+}
+
+function byteTextUpTo(bytesMax: number): Field<string> {
+  const field = bytesUpTo(bytesMax);
+  return {
+    ...field,
+    write: (writer, value) => field.write(writer, bytesOfText(value)),
+    read: (reader) => byteText(field.read(reader)),
+  };
 }

@@ -11,7 +11,7 @@ import { Prng } from "../../../../src/base/prng.ts";
 import { BucketCommands } from "../../../../src/redis/bucket-commands.ts";
 import { CommandQueue } from "../../../../src/redis/connection/command-queue.ts";
 import { OpenRuns } from "../../../../src/redis/connection/open-runs.ts";
-import { KEY_CURSORS } from "../../../../src/redis/scan-cursors.ts";
+import { NumberedCursors } from "../../../../src/redis/scan-cursors.ts";
 import { Scripts } from "../../../../src/redis/scripts.ts";
 import { ScriptedCluster, type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
 
@@ -39,7 +39,7 @@ function clientOf(
     store: node.clients,
     clock: node.clock,
     random,
-    cursors: KEY_CURSORS,
+    cursors: new NumberedCursors({ clock: node.clock, random }),
     scripts: new Scripts(),
     timeoutMs: 2000,
     keyBytesMax: 256,
