@@ -7,10 +7,9 @@
  *   4. start it again; its connections return when it says that it is ready
  *
  * A round is one cycle on the same cluster: all up, one down and ready again last `--seconds` each, and the restart takes as long as it takes. The summary has the
- * median of the cycles. The cycle with the median p99 after the restart is printed second by second, and a run of full length draws it as docs/killed-node.svg.
+ * median of the cycles. The cycle with the median p99 after the restart is printed second by second, and `--svg FILE` draws it.
  */
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Prng } from "../src/base/prng.ts";
 import { startHutchCluster } from "./support/clusters.ts";
@@ -44,7 +43,6 @@ const { values: options } = parseArgs({
 /** Of one phase, in whole seconds. */
 const SECONDS = Math.ceil(Number(options.seconds ?? (options.quick ? 4 : 10)));
 const ROUNDS = Number(options.rounds ?? (options.quick ? 1 : 5));
-const IS_FULL_LENGTH = ROUNDS >= 5 && SECONDS >= 5;
 const KILL_AT = SECONDS;
 const RESTART_AT = 2 * SECONDS;
 const RESTART_SECONDS_MAX = 60;
@@ -254,9 +252,6 @@ const typical = medianBy(cycles, ({ seconds }) =>
 );
 report(typical, rate);
 summarize(cycles);
-const file =
-  options.svg ??
-  (IS_FULL_LENGTH ? join(import.meta.dir, "..", "docs", "killed-node.svg") : undefined);
-if (file !== undefined) draw(typical, rate, file);
+if (options.svg !== undefined) draw(typical, rate, options.svg);
 await cluster.stop();
 process.exit();

@@ -1,4 +1,4 @@
-/** The chart for the manual: memory and p99 over time, with a line for each contestant. */
+/** The chart of `--chart`: memory and p99 over time, with a line for each contestant. */
 import { medianBy } from "../support/figures.ts";
 import { type Panel, plotSvg } from "../support/plot.ts";
 import { rateText } from "./report.ts";
