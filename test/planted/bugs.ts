@@ -177,7 +177,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "blob-sync-covers-later-values",
     what: "A sync of a segment's blob counts for values that were appended while it ran.",
-    foundBy: "one store",
+    foundBy: "append during a sync",
     edits: [
       {
         file: "storage/blobs/log-blob.ts",

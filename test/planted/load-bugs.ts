@@ -135,7 +135,7 @@ export const LOAD: readonly PlantedBug[] = [
   {
     name: "slow-node-leads",
     what: "The owners of a strong key go on following a leader that stands aside.",
-    foundBy: "slow node",
+    foundBy: "strong scenarios",
     edits: [
       {
         file: "cluster/keys/strong/strong-copy.ts",
@@ -159,7 +159,7 @@ export const LOAD: readonly PlantedBug[] = [
   {
     name: "aside-and-minting",
     what: "A node that stands aside coordinates the commands of nodes that have not heard of it.",
-    foundBy: "slow node",
+    foundBy: "health rules",
     edits: [
       {
         file: "cluster/keys/replicated/choose-coordinator.ts",

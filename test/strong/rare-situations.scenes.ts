@@ -347,6 +347,16 @@ const SCENARIOS: Readonly<Record<string, (name: string) => string>> = {
     const { status, text } = scene.put(damaged, "two");
     return status === 204 ? "" : `HTTP ${status}: ${text}`;
   },
+  "the replicas do not follow a leader that stands aside": (name) => {
+    const scene = new Scene(name);
+    const { cluster, leader, others } = scene;
+    const { id } = cluster.clusterOf(leader).local;
+    for (const index of cluster.present)
+      cluster.clusterOf(index).local.cluster.aside.set(id, { untilMs: Infinity });
+    const next = scene.put(others[0], "two");
+    if (next.status !== 204) return `answered with ${next.text}`;
+    return termIn(next) > termIn(scene.first) ? "" : "its term goes on";
+  },
   "a promise never goes down": (name) => {
     const scene = new Scene(name);
     const [owner, other] = scene.others;

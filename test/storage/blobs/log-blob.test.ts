@@ -8,6 +8,7 @@ import { type Store, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { openStore, repair } from "../../harness/parts/open-store.ts";
 import { copyOfSnapshot } from "../../support/snapshot-copy.ts";
+import { appendDuringSync } from "./log-blob.scenes.ts";
 import {
   keyOf,
   OPTIONS,
@@ -43,6 +44,8 @@ test("log and memtable hold references, and a flush writes no value again", asyn
   expectValues(store, 0, 11);
   expect(await store.scrub()).toMatchObject({ damaged: 0 });
 });
+
+test("a value that is appended during a sync gets a sync of its own", () => appendDuringSync());
 
 test("a blob ends at the size of a memtable, and a segment after a pause has none", async () => {
   const disk = new SimDisk();
