@@ -95,11 +95,18 @@ export const LEVELS: readonly PlantedBug[] = [
     find: "isNothingBelow(levels, targetLevel, inputs);",
     replace: "isNothingBelow(levels, targetLevel + 1, inputs);",
   }),
-  bug("upgrade-drops-deletions", "A table that is rewritten in its level loses its deletions.", {
-    file: "storage/compaction/compaction.ts",
-    find: "isNothingBelow(levels, level, inputs);",
-    replace: "true;",
-  }),
+  {
+    ...bug(
+      "upgrade-drops-deletions",
+      "A table that is rewritten in its level loses its deletions.",
+      {
+        file: "storage/compaction/compaction.ts",
+        find: "isNothingBelow(levels, level, inputs);",
+        replace: "true;",
+      },
+    ),
+    foundBy: "table upgrade",
+  },
   bug("level-0-in-steps", "A full compaction takes the newest tables of level 0 first.", {
     file: "storage/compaction/pick-full.ts",
     find: "level === 0 ? tables : runFrom(",

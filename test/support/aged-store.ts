@@ -89,7 +89,8 @@ export class AgedStore {
     this.wait(this.store.diskSnapshots.take(name, this.opened.directory.identityOfSnapshot()));
   }
 
-  restart(): void {
+  restart(changes: Partial<StoreOptions> = {}): void {
+    Object.assign(this.#options, changes);
     this.machine.crash();
     this.machine.restart();
     this.#open();

@@ -9,6 +9,7 @@ import { type StoreOptions, WriteBatch } from "../../../src/storage/store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
 import { type OpenStore, openStore, SMALL_OPTIONS } from "../../harness/parts/open-store.ts";
 import { TickingClock } from "../../harness/fakes/ticking-clock.ts";
+import { anUpgradeKeepsDeletions } from "./upgrade.scenes.ts";
 
 const OPTIONS: StoreOptions = {
   ...SMALL_OPTIONS,
@@ -186,6 +187,9 @@ test("tables of version 1 are upgraded at the rate of the scrub, and not while v
   await scene.idle(600);
   expect([oldBytes(), scene.present]).toEqual([0, ALL]);
 });
+
+test("a table that is upgraded in a middle level keeps its deletions", () =>
+  anUpgradeKeepsDeletions(1));
 
 test("a full compaction goes in small steps, rewrites every table, and ends while writes go on", async () => {
   const scene = await Scene.filled();
