@@ -9,6 +9,13 @@ const MANAGER = "membership/layout/layout-manager";
 
 export const HANDOVER_GAP_BUGS: readonly PlantedBug[] = [
   bug(
+    "absent-member-waits-for-founder",
+    "A returning member confirms only a layout that all have synced, while they wait for its handover.",
+    MANAGER,
+    "Math.max(known, current.readLayout.version)",
+    "known",
+  ),
+  bug(
     "hint-ends-at-leaving-replica",
     "A hint is dropped with the partition that its target has already pushed.",
     SENDER,

@@ -354,8 +354,9 @@ export class LayoutManager {
     const { ack, sync, syncAck } = current.trackers.of(self);
     if (ack < version) return this.acknowledge(version, ack);
     const known = current.trackers.syncedByAll();
-    // The others refuse the handover of an absent member until they know that it reads from their layout.
-    if (current.isStale(self)) return this.confirm(known);
+    // The others refuse the handover of an absent member until they know that it reads from their layout. That is the
+    // first one even while a founding member has not synced it.
+    if (current.isStale(self)) return this.confirm(Math.max(known, current.readLayout.version));
     if (sync < version && current.trackers.ackedByAll() >= version) return this.handOver(version);
     if (known <= syncAck || this.isLingering()) return false;
     if (this.node.view.isDeparting && !(await this.handover.giveUpHints())) return false;

@@ -1,9 +1,10 @@
 /** Every node reports its handover, and a write may still be missing from the replicas that are read next. */
 import { deepStrictEqual as same, ok } from "node:assert";
+import { Handover } from "../../../../src/cluster/membership/layout/handover.ts";
 import { WriteBatch } from "../../../../src/storage/store.ts";
 import { differencesIn } from "../../../../src/simulator/contents.ts";
 import { announceRelease } from "../../../support/announce-release.ts";
-import { type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
+import { ScriptedCluster, type ScriptedNode, codeOf } from "../../../support/scripted-cluster.ts";
 import type { Scenes } from "../../../planted/scenes.ts";
 import { clusterWith, holdHandover, leave, post, syncOf, untilChanged } from "./layout-steps.ts";
 
@@ -94,7 +95,34 @@ const WRITES = {
   delete: [(node, context) => node.delete("k", { level: "ONE", context }), []],
 };
 
+/** The last node reports no handover, not even that of the first layout, until the returned function is called. */
+function withUnsyncedFounder() {
+  const { run } = Handover.prototype;
+  Handover.prototype.run = async () => false;
+  try {
+    const cluster = new ScriptedCluster(5, { flags: { passOverAfterMs: "200ms" } });
+    return { cluster, release: holdHandover(cluster.nodes[4]) };
+  } finally {
+    Handover.prototype.run = run;
+  }
+}
+
 export const HANDOVER_GAP_SCENES: Record<string, () => void> = {
+  "a member that was passed over returns before a founding member has synced"() {
+    const { cluster, release } = withUnsyncedFounder();
+    const [first, absent, leaving, , founder] = cluster.nodes;
+    absent.stop();
+    reweigh(first, 2);
+    cluster.until("it is passed over", () => first.local.view.state.absences.has(absent.id));
+    cluster.sim.restart(absent.index);
+    cluster.until("it serves", () => absent.isRunning && first.local.view.isUp(absent.id));
+    leave(leaving);
+    cluster.pass(1000);
+    same(syncOf(founder), 0);
+    release();
+    untilChanged(first);
+  },
+
   "a hinted write outlives replicas that leave and have already pushed"() {
     for (const n of [1, 3])
       for (const [write, values] of Object.values(WRITES)) {
