@@ -23,30 +23,40 @@ const ofHarm = (name: string, what: string, edit: Edit): PlantedBug => ({
   foundBy: "harmless rollbacks",
 });
 
+function ofDeletion(
+  name: string,
+  what: string,
+  absence: string,
+  [find, replace]: readonly [string, string],
+): PlantedBug {
+  const edits = [{ file: "cluster/whole-buckets/deletion/deletion-run.ts", find, replace }];
+  const scenario = `its node is ${absence}`;
+  return { name, what, foundBy: "deletion beside a rollback", scenario, edits };
+}
+
 export const RESTORES: readonly PlantedBug[] = [
   ofHarm("exact-ends-renewed-session", "An exact restore goes by the saved expiry alone.", {
     file: "causality/restore-plan.ts",
     find: "withRenewals(saved, held, setting)",
     replace: "saved",
   }),
-  ofHarm("read-only-pauses-deletion", "A deletion by prefix goes on after a rollback.", {
-    file: "cluster/whole-buckets/deletion/deletion-run.ts",
-    find: 'this.interrupt("read-only")',
-    replace: "return",
-  }),
-  ofHarm("deletion-misses-read-only", "A node that was down for a rollback resumes its deletion.", {
-    file: "cluster/whole-buckets/deletion/deletion-run.ts",
-    find: 'this.interrupt("maybe-read-only")',
-    replace: "return",
-  }),
-  ofHarm(
+  ofDeletion(
+    "read-only-pauses-deletion",
+    "A deletion by prefix waits while its bucket is read-only.",
+    "up",
+    ['this.interrupt("read-only")', "return"],
+  ),
+  ofDeletion(
+    "deletion-misses-read-only",
+    "A node that was down for a rollback resumes its deletion.",
+    "down",
+    ['this.interrupt("maybe-read-only")', "return"],
+  ),
+  ofDeletion(
     "cut-off-deletion-goes-on",
     "A node that was cut off for a rollback continues its deletion.",
-    {
-      file: "cluster/whole-buckets/deletion/deletion-run.ts",
-      find: "this.#wasAway = true;",
-      replace: "",
-    },
+    "cut off",
+    ["this.#wasAway = true;", ""],
   ),
   ofRollback("exact-merges-old-tombstone", "An exact restore deletes without a new version.", {
     file: "causality/restore-plan.ts",

@@ -15,9 +15,11 @@ const KINDS = {
 const DELETED_KEYS = 60;
 const ABSENCES = ["none", "down", "cut off"];
 
+const formed = (seed: number) => new SimCluster(`harmless-rollbacks/${seed}`, { nodes: 3 }).form();
+
 /** Returns what is wrong, or "". */
 export async function runHarmlessRollbacks(seed: number): Promise<string> {
-  const cluster = new SimCluster(`harmless-rollbacks/${seed}`, { nodes: 3 }).form();
+  const cluster = formed(seed);
   return (
     (await renewedSessions(cluster)) || runningDeletion(cluster, ABSENCES[seed % ABSENCES.length]!)
   );
@@ -81,6 +83,8 @@ async function runningDeletion(cluster: SimCluster, absence: string): Promise<st
   if (absence === "cut off") cluster.cutOff([2]);
   ask(cluster, "PATCH /v1/buckets/users", { readOnly: true });
   cluster.world.run(15_000);
+  if (absence === "none" && !ask(cluster, `GET ${job}`).includes(`"state":"failed"`))
+    return "the deletion outlasts the change to read-only";
   await rollBack(
     sendInto(cluster, () => 1),
     "users",
@@ -93,9 +97,14 @@ async function runningDeletion(cluster: SimCluster, absence: string): Promise<st
   const lostCount = DELETED_KEYS - keysIn(cluster, "users").length;
   if (lostCount > 0) return `the deletion went on, and took ${lostCount} keys`;
   const status = ask(cluster, `GET ${job}`);
-  return /"failed".*read-only/.test(status) ? "" : `the deletion shows ${status}`;
+  return /"state":"failed".*read-only/.test(status) ? "" : `the deletion shows ${status}`;
 }
 
 export const NAMED_SCENES: Scenes = {
   "harmless rollbacks": (seed) => runHarmlessRollbacks(seed),
+  "deletion beside a rollback": {
+    "its node is up": (seed) => runningDeletion(formed(seed), "none"),
+    "its node is down": (seed) => runningDeletion(formed(seed), "down"),
+    "its node is cut off": (seed) => runningDeletion(formed(seed), "cut off"),
+  },
 };
