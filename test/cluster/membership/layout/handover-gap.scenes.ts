@@ -151,7 +151,8 @@ export const HANDOVER_GAP_SCENES: Record<string, () => void> = {
     leaveAndPush(holder, owners);
     cluster.intercept = (sent) => (isHint(sent) && sent.to !== owners[0] ? "full" : undefined);
     cluster.pass(8000);
-    same([owners[0].stored("k").includes("new"), holder.hinted("k")], [true, ["new"]]);
+    same(holder.hinted("k"), ["new"], "the hint is gone before the new replica has it");
+    ok(owners[0].stored("k").includes("new"));
     const awaited = () => holder.handoff.answerHeld(owners[0].id, 0).count;
     cluster.until("its target need not wait for it", () => awaited() === 0);
     const [{ internalKey, hint }] = holder.hints.page(owners[0].id, undefined, 1, 1).hints;
