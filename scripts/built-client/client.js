@@ -460,6 +460,36 @@ function fromBase64url(text) {
   return Uint8Array.from(decoded, (character) => character.charCodeAt(0));
 }
 
+// src/client/wire/long-body.ts
+var SHORT_BODY_BYTES = 8 * 1024;
+var listeners = new WeakMap;
+function watchBody(response, onProgress) {
+  const isShort = Number(response.headers.get("Content-Length") ?? Infinity) <= SHORT_BODY_BYTES;
+  if (!isShort && response.body?.getReader)
+    listeners.set(response, onProgress);
+}
+async function readPieces(response, onPiece, shortBytes = SHORT_BODY_BYTES) {
+  const reader = response.body.getReader();
+  for (let bytes = 0;; ) {
+    const { done, value } = await reader.read();
+    if (done)
+      return;
+    if ((bytes += value.length) > shortBytes)
+      listeners.get(response)?.();
+    onPiece(value);
+  }
+}
+async function readBytes(response) {
+  if (!listeners.has(response))
+    return new Uint8Array(await response.arrayBuffer());
+  const pieces = [];
+  await readPieces(response, (piece) => pieces.push(piece));
+  return joinBytes(pieces);
+}
+async function readText(response) {
+  return listeners.has(response) ? new TextDecoder().decode(await readBytes(response)) : response.text();
+}
+
 // src/base/bucket-name.ts
 var GROUPED_SUFFIX = ":grouped";
 var BUCKET_NAME = /^[a-z0-9](?:[a-z0-9._-]{0,62}|[a-z0-9._-]{0,54}:grouped)$/;
@@ -674,9 +704,9 @@ var NO_METADATA = {};
 async function readRawEntry(response) {
   const { headers } = response;
   if (response.status === 200)
-    return { kind: "value", bytes: new Uint8Array(await response.arrayBuffer()), headers };
+    return { kind: "value", bytes: await readBytes(response), headers };
   if (response.status === 300) {
-    const text = await response.text();
+    const text = await readText(response);
     const json = attempt(SyntaxError, () => JSON.parse(text));
     return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
   }
@@ -841,7 +871,7 @@ async function readWritten(response, key) {
 async function readJson(response) {
   if (!response.ok)
     throw await problemOf(response);
-  return response.json();
+  return JSON.parse(await readText(response));
 }
 async function readStream(response) {
   if (response.ok && response.body !== null)
@@ -1300,14 +1330,23 @@ class CallQueue {
   bodies = new Set;
   #first;
   #last;
-  enter(runningMax) {
+  #runningBytes = 0;
+  #runningMax = 0;
+  #bytesMax = 0;
+  enter(runningMax, bytes = 0, bytesMax = Infinity) {
+    this.#runningMax = runningMax;
+    this.#bytesMax = bytesMax;
+    return !this.#first && this.#fits(bytes) && this.pass(runningMax, bytes);
+  }
+  pass(runningMax, bytes) {
     if (this.runningCount >= runningMax)
       return false;
     this.runningCount++;
+    this.#runningBytes += bytes;
     return true;
   }
-  wait(begin, isFirst) {
-    const waiter = { begin, next: isFirst ? this.#first : undefined };
+  wait(begin, isFirst, bytes = 0) {
+    const waiter = { begin, bytes, next: isFirst ? this.#first : undefined };
     if (!this.#first)
       this.#first = this.#last = waiter;
     else if (isFirst)
@@ -1315,17 +1354,27 @@ class CallQueue {
     else
       this.#last = this.#last.next = waiter;
     this.waitingCount++;
-    return () => void (waiter.begin = undefined);
+    return () => {
+      waiter.begin = undefined;
+      this.#beginWaiting(this.#runningMax);
+    };
   }
-  leave() {
+  leave(bytes = 0) {
+    this.#runningBytes -= bytes;
+    this.#beginWaiting(Math.max(this.#runningMax, this.runningCount--));
+  }
+  #fits(bytes) {
+    return bytes === 0 || this.#runningBytes === 0 || this.#runningBytes + bytes <= this.#bytesMax;
+  }
+  #beginWaiting(runningMax) {
     while (this.#first) {
-      const { begin, next } = this.#first;
+      const { begin, bytes, next } = this.#first;
+      if (begin && !(this.#fits(bytes) && this.pass(runningMax, bytes)))
+        return;
       this.#first = next;
       this.waitingCount--;
-      if (begin)
-        return begin();
+      begin?.();
     }
-    this.runningCount--;
   }
 }
 
@@ -1685,6 +1734,9 @@ function notSentError(running, node) {
   const error = new RequestError(node?.health.state === "down" ? "node-unreachable" : "overloaded", `Cannot ${method} ${path}: it was not sent, because the calls ahead of it did not end in time`, { retry: "safe" });
   return finalError(running, error);
 }
+function tooLateError({ request }) {
+  return new RequestError("write-indeterminate", `Cannot tell whether ${request.method} ${request.path} was done: an attempt got no response, ` + "and it is too late for the nodes to recognise a retry", { retry: "no" });
+}
 function timeoutError({ request, call }, budgetMs) {
   const detail = `Cannot ${request.method} ${request.path}: no response within ${Math.round(budgetMs)} ms`;
   return call.isWrite ? new RequestError("write-indeterminate", detail, { retry: "safe-with-idempotency-key" }) : new RequestError("read-timeout", detail, { retry: "safe" });
@@ -1773,6 +1825,7 @@ function decodeGroup(bytes) {
 // src/client/wire/request-batch.ts
 var BODY_BYTES_MAX = 32 * 1024;
 var HEAD_CHARACTERS_MAX = 4096;
+var SHORT_RESULTS_BYTES = BATCH_ITEMS_MAX * 1024;
 function batchItem({ method, path, body = EMPTY_BYTES }, headers, after) {
   if (isOutgoing(body) || body.length > BODY_BYTES_MAX)
     return;
@@ -1792,20 +1845,19 @@ function batchRequest(items) {
   const body = joinBytes([heads, ...items.map((item) => item.body)]);
   return { method: "POST", path: "/v1/batch", headers: { "Content-Type": BATCH_TYPE }, body };
 }
-async function readResults({ body, url }, onResult) {
-  const reader = body.getReader();
-  for (let rest = EMPTY_BYTES;; ) {
-    const { done, value } = await reader.read();
-    if (done)
-      return;
-    rest = joinBytes([rest, value]);
+function readResults(batch, onResult) {
+  const { url } = batch;
+  let rest = EMPTY_BYTES;
+  const onPiece = (piece) => {
+    rest = joinBytes([rest, piece]);
     for (let group;group = decodeGroup(rest); rest = group.rest)
       for (const [at, { index, status, headers }] of group.heads.entries()) {
         const fields = new ItemHeaders(Object.entries(headers));
         const response = itemResponse({ url, status, headers: fields }, group.bodies[at]);
         onResult(index, status === SEND_ALONE ? undefined : response);
       }
-  }
+  };
+  return readPieces(batch, onPiece, SHORT_RESULTS_BYTES);
 }
 function itemResponse({ url, status, headers }, body) {
   return {
@@ -1839,8 +1891,9 @@ async function sendChain(calls, bucket, key, turn) {
       throw await problemOf(response);
     await readResults(response, (index, result) => results[index] = result);
   };
+  const sentMs = calls.platform.nowMs();
   for (const write of writes)
-    write.mayHaveRun = true;
+    [write.mayHaveRun, write.sentMs] = [true, sentMs];
   const request = { ...batchRequest(items), isOnce: true };
   const failure = await calls.with({ kind: "write" }).key(bucket, key, request, {}, read, turn).catch((thrown) => thrown);
   if (failure?.retry === "no" && !failure.requestId)
@@ -1914,7 +1967,8 @@ class KeyWrites {
     const requestWith = (more) => ({
       ...request,
       headers: { ...request.headers, ...more },
-      mayHaveRun: waiting?.mayHaveRun
+      mayHaveRun: waiting?.mayHaveRun,
+      sentMs: waiting?.sentMs
     });
     const read = (response) => readWritten(response, key);
     const send = (more) => calls.key(this.#bucket, key, requestWith(more), options, read, turn);
@@ -4120,7 +4174,7 @@ class Outbox {
   async #exchange(batch) {
     if (this.#open.get(batch.signal) === batch)
       this.#open.delete(batch.signal);
-    const { platform } = this.#options;
+    const { platform, pool } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2)
       return items[0]?.resolve(undefined);
@@ -4144,6 +4198,8 @@ class Outbox {
           resolve(shared);
         return;
       }
+      const { cohort } = items[0].sent;
+      watchBody(response, () => pool.received(this.#node, cohort, platform.nowMs()));
       await readResults(response, (index, result) => {
         const item = items[index];
         if (!result)
@@ -4188,6 +4244,8 @@ var MOVE_MS_MIN = 1000;
 var NODE_TIMEOUT_MS = 2000;
 var NODE_TIMEOUT_MS_MAX = 60000;
 var ANSWER_MS_MAX = 100;
+var BODY_BYTES_MAX2 = 2 * 1024 * 1024;
+var PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX2 / 5000;
 
 class Attempts {
   #options;
@@ -4207,10 +4265,12 @@ class Attempts {
       throw new RequestError("unauthenticated", detail, { status: -1, retry: "safe", cause });
     }
   }
-  run(running, first, read) {
+  run(running, first, read, onProgress) {
     const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
     const all = [];
+    const beginMs = clock.spentMs;
+    const idleMs = idleTimeOf(running, first, all);
+    const waitedMs = running.isTotal ? () => clock.spentMs - beginMs : idleMs;
     const cancel = (reason, winner) => {
       for (const sent of all) {
         if (sent === winner || sent.isCancelled)
@@ -4225,7 +4285,8 @@ class Attempts {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
         const startMs = this.#options.platform.nowMs();
-        const sent = { node, isCancelled: false, sinceMs, startMs, silentMs };
+        const cohort = node.progress.join(startMs);
+        const sent = { node, cohort, isCancelled: false, sinceMs, startMs, silentMs };
         const end = (settle, value) => {
           if (sent.isCancelled)
             return;
@@ -4247,6 +4308,8 @@ class Attempts {
           send(hedge);
         if (outgoing)
           call.turn?.moved(this.#options.platform.nowMs() - ms);
+        else if (idleMs() < clock.spentMs - beginMs)
+          onProgress(idleMs());
         if (budgetMs === Infinity && !this.#mayRepeat(running))
           return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
@@ -4311,6 +4374,10 @@ class Attempts {
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
     }
+    if (response.ok && running.bodyBytes > 0)
+      sent.cohort.moved(nowMs);
+    if (response.status === 200 || response.status === 300)
+      watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
     return read(response);
   }
   async #send(running, sent, budgetMs, isHedge) {
@@ -4352,6 +4419,17 @@ class Attempts {
     };
   }
 }
+function idleTimeOf({ clock, outgoing, bodyBytes }, { health }, all) {
+  const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX2;
+  const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
+  return clock.idleTime(() => {
+    if (outgoing)
+      return outgoing.movedMs;
+    if (clock.spentMs < sendingUntilMs)
+      return Infinity;
+    return all.reduce((ms, { cohort }) => Math.max(ms, cohort.movedMs), -Infinity);
+  });
+}
 function nodeTimeout(budgetMs) {
   const ownMs = Math.max(Math.floor(budgetMs - Math.min(ANSWER_MS_MAX, budgetMs / 10)), 1);
   return `${Math.min(ownMs, NODE_TIMEOUT_MS_MAX)}ms`;
@@ -4368,6 +4446,8 @@ var SHARES = {
   upload: 1 / 8,
   job: 1 / 32
 };
+var BODY_BYTES_TOTAL = 2 * BODY_BYTES_MAX2;
+var RETRY_MS_MAX = 9 * 60000;
 var WAIT_STEP_MS_MAX = 2500;
 var UPLOAD_STEP_MS = 50;
 
@@ -4384,29 +4464,9 @@ class Transport {
     this.#budget = new RetryBudget(options.platform.nowMs());
   }
   async run(request, call, read) {
-    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
-    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
-    const outgoing = isOutgoing(request.body) ? request.body : undefined;
-    const running = {
-      request,
-      call,
-      clock: new CallClock(platform, call.signal),
-      outgoing,
-      timeoutMs,
-      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
-      attemptMs: 0,
-      failedCount: 0,
-      overloadCount: 0,
-      waitCount: 0,
-      outageSinceMs: -Infinity,
-      deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
-      tried: [],
-      failures: [],
-      remedy: "",
-      isHurried: false,
-      hasLostBatch: false,
-      isUncertain: !!request.mayHaveRun
-    };
+    const { platform, pool } = this.options;
+    const running = runningOf(request, call, this.options);
+    const { outgoing, bodyBytes } = running;
     call.signal?.throwIfAborted();
     this.#budget.pay();
     const lane = call.lane?.queue;
@@ -4417,16 +4477,25 @@ class Transport {
       for (;; ) {
         const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
         const queue = node.queues[kind] ??= new CallQueue;
-        const isWaiting = !queue.enter(this.#runningMax(kind));
+        const isWaiting = !queue.enter(this.#runningMax(kind), bodyBytes, this.#bytesMax);
         if (isWaiting)
           await this.#wait(running, queue, node);
+        if (isTooLate(running, platform.nowMs())) {
+          queue.leave(bodyBytes);
+          throw tooLateError(running);
+        }
         try {
           if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried))
             continue;
           if (outgoing)
             queue.bodies.add(outgoing);
           running.attemptMs = this.#budgetMs(running);
-          const answer = await this.attempts.run(running, node, read);
+          if (!running.isUncertain)
+            running.sentMs = platform.nowMs();
+          const answer = await this.attempts.run(running, node, read, (idleMs) => {
+            extendDeadline(running, idleMs);
+            this.#moved(running, queue, idleMs);
+          });
           this.#moved(running, queue);
           this.#endOutages(running, node);
           return answer;
@@ -4435,7 +4504,7 @@ class Transport {
         } finally {
           if (outgoing)
             queue.bodies.delete(outgoing);
-          queue.leave();
+          queue.leave(bodyBytes);
         }
       }
     } finally {
@@ -4446,15 +4515,23 @@ class Transport {
     const { pool, concurrency } = this.options;
     return SHARES[kind] * (concurrency ?? Math.min(CONCURRENCY_DEFAULT, CONCURRENCY_TOTAL / pool.size));
   }
-  #moved({ call }, queue) {
-    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
-    call.turn?.moved();
+  get #bytesMax() {
+    const { pool, concurrency = 0 } = this.options;
+    const bytes = Math.min(BODY_BYTES_MAX2, BODY_BYTES_TOTAL / pool.size);
+    return bytes * Math.max(1, concurrency / CONCURRENCY_DEFAULT);
+  }
+  #moved({ call }, queue, idleMs = 0) {
+    const atMs = this.options.platform.nowMs() - idleMs;
+    queue.movedMs = Math.max(queue.movedMs, atMs);
+    this.#movedMs = Math.max(this.#movedMs, atMs);
+    call.turn?.moved(atMs);
   }
   async #wait(running, queue, node) {
     const { platform, pool, concurrency } = this.options;
     const { call, clock, outgoing, isChosen, timeoutMs } = running;
     const hasFixedDeadline = isChosen && !outgoing;
-    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const mayExceed = hasFixedDeadline && node !== undefined && call.kind !== "job";
+    const bytes = node ? running.bodyBytes : 0;
     const movedMs = () => {
       if (outgoing && node?.health.state !== "down")
         return platform.nowMs();
@@ -4465,14 +4542,16 @@ class Transport {
     if (queue.waitingCount >= WAITING_CALLS_MAX)
       throw notSentError(running, node);
     await clock.wait((resolve) => {
-      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const cancel = queue.wait(resolve, running.failedCount > 0, bytes);
       const check = () => {
         const ms = idleMs();
         if (ms >= limitMs)
           throw notSentError(running, node);
-        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        const isLate = mayExceed && ms >= limitMs / 4;
+        running.isHurried = isLate && concurrency === undefined;
         const mustPass = running.isHurried || node && outgoing?.mustPass?.(queue.bodies);
-        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+        const runningMax = mustPass ? CONCURRENCY_TOTAL / pool.size : isLate ? concurrency : 0;
+        if (queue.pass(runningMax ?? 0, bytes)) {
           cancel();
           resolve();
         }
@@ -4487,7 +4566,7 @@ class Transport {
     running.deadlineMs = clock.spentMs + limitMs - idleMs();
     if (clock.spentMs < running.deadlineMs)
       return;
-    queue.leave();
+    queue.leave(bytes);
     throw notSentError(running, node);
   }
   async #afterFailure(running, node, queue, thrown) {
@@ -4511,6 +4590,7 @@ class Transport {
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
     if (isBehindJobs)
       running.deadlineMs = clock.spentMs + running.timeoutMs;
+    extendDeadline(running, nowMs - node.progress.movedMs);
     if (isBehindJobs || error.status > 0 && error.status < 500)
       this.#moved(running, queue);
     const state = {
@@ -4554,6 +4634,48 @@ class Transport {
       return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
+}
+function runningOf(request, call, options) {
+  const timeoutMs = (call.timeoutMs ?? options.timeoutMs) || Infinity;
+  const outgoing = isOutgoing(request.body) ? request.body : undefined;
+  const isChosen = call.timeoutMs !== undefined || options.isTimeoutTold === true;
+  return {
+    request,
+    call,
+    clock: new CallClock(options.platform, call.signal),
+    outgoing,
+    bodyBytes: longBytesOf(request),
+    timeoutMs,
+    isChosen,
+    isTotal: !outgoing && (isChosen || call.kind === "lease"),
+    attemptMs: 0,
+    failedCount: 0,
+    overloadCount: 0,
+    waitCount: 0,
+    outageSinceMs: -Infinity,
+    deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
+    tried: [],
+    failures: [],
+    remedy: "",
+    isHurried: false,
+    hasLostBatch: false,
+    isUncertain: !!request.mayHaveRun,
+    sentMs: request.sentMs ?? Infinity
+  };
+}
+function longBytesOf({ body = "" }) {
+  if (isOutgoing(body) || 3 * body.length <= SHORT_BODY_BYTES)
+    return 0;
+  const { length } = typeof body === "string" ? utf8(body) : body;
+  return length > SHORT_BODY_BYTES ? length : 0;
+}
+function isTooLate({ isUncertain, outgoing, sentMs }, nowMs) {
+  return isUncertain && !outgoing && nowMs - sentMs > RETRY_MS_MAX;
+}
+function extendDeadline(running, idleMs) {
+  const { isTotal, clock, timeoutMs, deadlineMs } = running;
+  if (!isTotal && idleMs < timeoutMs)
+    running.deadlineMs = Math.max(deadlineMs, clock.spentMs - idleMs + timeoutMs);
 }
 function outageMsOf({ call, outageSinceMs }, nowMs) {
   if (call.awaitsNode === undefined)
@@ -4687,6 +4809,37 @@ class NodeHealth {
   }
 }
 
+// src/client/transport/node-progress.ts
+var COHORT_MS = 1000;
+
+class Cohort {
+  movedMs;
+  next;
+  constructor(movedMs) {
+    this.movedMs = movedMs;
+  }
+  moved(nowMs) {
+    this.movedMs = nowMs;
+    for (let later = this.next;later; later = later.next)
+      later.movedMs = nowMs;
+  }
+}
+
+class NodeProgress {
+  #newest = new Cohort(-Infinity);
+  #sinceMs = -Infinity;
+  get movedMs() {
+    return this.#newest.movedMs;
+  }
+  join(nowMs) {
+    if (nowMs - this.#sinceMs >= COHORT_MS) {
+      this.#newest = this.#newest.next = new Cohort(this.movedMs);
+      this.#sinceMs = nowMs;
+    }
+    return this.#newest;
+  }
+}
+
 // src/client/transport/node-pool.ts
 var NODES_MAX = 1024;
 var PROBE_GAP_MS = 50;
@@ -4784,6 +4937,10 @@ class NodePool {
     if (this.#order === "sticky")
       this.#next = this.#nodes.indexOf(node);
   }
+  received(node, cohort, nowMs) {
+    node.health.heardMs = nowMs;
+    cohort.moved(nowMs);
+  }
   wasSilent(node, nowMs) {
     if (node.health.state !== "up")
       return;
@@ -4818,6 +4975,7 @@ function newNode(url, isGiven) {
     isBalancer: false,
     health: new NodeHealth,
     path: new NodePath,
+    progress: new NodeProgress,
     queues: {}
   };
 }

@@ -63,6 +63,7 @@ export class KeyWrites {
       ...request,
       headers: { ...request.headers, ...more },
       mayHaveRun: waiting?.mayHaveRun,
+      sentMs: waiting?.sentMs,
     });
     const read = (response: Response): Promise<Written> => readWritten(response, key);
     const send = (more: HeaderFields): Promise<Written> =>

@@ -32,6 +32,7 @@ export interface WaitingWrite {
   readonly isContinuing: boolean;
   /** It was sent, and its outcome is unknown. */
   mayHaveRun?: boolean;
+  sentMs?: number;
   /** It has succeeded. */
   response?: Response;
 }
@@ -52,7 +53,8 @@ export async function sendChain(
     if (!response.ok) throw await problemOf(response);
     await readResults(response, (index, result) => (results[index] = result));
   };
-  for (const write of writes) write.mayHaveRun = true;
+  const sentMs = calls.platform.nowMs();
+  for (const write of writes) [write.mayHaveRun, write.sentMs] = [true, sentMs];
   const request = { ...batchRequest(items), isOnce: true };
   // Without a signal, the transport throws nothing but a `RequestError`.
   const failure = await calls

@@ -20,6 +20,7 @@ import type { PoolNode } from "./node-pool.ts";
 import { inRoom } from "./fetch-room.ts";
 import { type Cancellable, Outbox } from "./outbox.ts";
 import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
+import { watchBody } from "../wire/long-body.ts";
 import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
 
 /** A request is slow after this many times the usual latency, but not before `SLOW_MS_MIN`. */
@@ -37,6 +38,10 @@ const NODE_TIMEOUT_MS = 2000;
 const NODE_TIMEOUT_MS_MAX = 60_000;
 /** The node times out this much earlier than the client, so that its response can give the reason. */
 const ANSWER_MS_MAX = 100;
+/** The bytes of bodies in flight to one node. An attempt's 5 s are enough for them at 3.4 Mbit/s. */
+export const BODY_BYTES_MAX: number = 2 * 1024 * 1024;
+/** `fetch` does not report how much it has sent, so the rest of a larger body is presumed to move at that rate. */
+const PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX / 5000;
 
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
 
@@ -76,11 +81,18 @@ export class Attempts {
     }
   }
 
-  run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>): Promise<Answer> {
+  /** @param onProgress is told from time to time how long ago a long body has last moved */
+  run<Answer>(
+    running: Running,
+    first: PoolNode,
+    read: Reader<Answer>,
+    onProgress: (idleMs: number) => void,
+  ): Promise<Answer> {
     const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    // Each piece of a streamed body restarts the timeout.
-    const waitedMs = clock.idleTime(() => outgoing?.movedMs ?? 0);
     const all: Sent[] = [];
+    const beginMs = clock.spentMs;
+    const idleMs = idleTimeOf(running, first, all);
+    const waitedMs = running.isTotal ? (): number => clock.spentMs - beginMs : idleMs;
     const cancel = (reason?: unknown, winner?: Sent): void => {
       for (const sent of all) {
         if (sent === winner || sent.isCancelled) continue;
@@ -94,7 +106,8 @@ export class Attempts {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
         const startMs = this.#options.platform.nowMs();
-        const sent: Sent = { node, isCancelled: false, sinceMs, startMs, silentMs };
+        const cohort = node.progress.join(startMs);
+        const sent: Sent = { node, cohort, isCancelled: false, sinceMs, startMs, silentMs };
         const end = <Value>(settle: (value: Value) => void, value: Value): void => {
           if (sent.isCancelled) return;
           const { lane } = call;
@@ -114,6 +127,7 @@ export class Attempts {
         const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
         if (hedge) send(hedge);
         if (outgoing) call.turn?.moved(this.#options.platform.nowMs() - ms);
+        else if (idleMs() < clock.spentMs - beginMs) onProgress(idleMs());
         if (budgetMs === Infinity && !this.#mayRepeat(running)) return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
@@ -187,6 +201,9 @@ export class Attempts {
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
     }
+    if (response.ok && running.bodyBytes > 0) sent.cohort.moved(nowMs);
+    if (response.status === 200 || response.status === 300)
+      watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
     return read(response);
   }
 
@@ -232,6 +249,21 @@ export class Attempts {
       "X-Session": call.lane?.token,
     };
   }
+}
+
+/** Returns a function that gives the time since the last progress of an attempt with the requests `all`. */
+function idleTimeOf(
+  { clock, outgoing, bodyBytes }: Running,
+  { health }: PoolNode,
+  all: readonly Sent[],
+): () => number {
+  const restBytes = health.state === "down" ? 0 : bodyBytes - BODY_BYTES_MAX;
+  const sendingUntilMs = clock.spentMs + restBytes / PRESUMED_BYTES_PER_MS;
+  return clock.idleTime(() => {
+    if (outgoing) return outgoing.movedMs;
+    if (clock.spentMs < sendingUntilMs) return Infinity;
+    return all.reduce((ms, { cohort }) => Math.max(ms, cohort.movedMs), -Infinity);
+  });
 }
 
 function nodeTimeout(budgetMs: number): string {

@@ -16,7 +16,7 @@ const BACKOFF_MS_MAX = 8000;
 
 export class NodeHealth {
   state: HealthState = "up";
-  /** The time of the last response. */
+  /** The time of the last response, or of a piece of it. */
   heardMs: number = -Infinity;
   #trialDueMs = Infinity;
   #backoffMs = BACKOFF_MS_MIN;

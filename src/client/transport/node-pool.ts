@@ -12,6 +12,7 @@
 import type { CallQueue } from "./call-queue.ts";
 import { NodeHealth } from "./node-health.ts";
 import { NodePath } from "./node-path.ts";
+import { type Cohort, NodeProgress } from "./node-progress.ts";
 
 /** Nodes beyond the given addresses come from the ring; more would be a ring that no cluster has. */
 const NODES_MAX = 1024;
@@ -30,6 +31,7 @@ export interface PoolNode {
   takesBatches?: boolean;
   readonly health: NodeHealth;
   readonly path: NodePath;
+  readonly progress: NodeProgress;
   /** By the kind of call. */
   readonly queues: Record<string, CallQueue>;
 }
@@ -160,6 +162,12 @@ export class NodePool {
     if (this.#order === "sticky") this.#next = this.#nodes.indexOf(node);
   }
 
+  /** Notes that a piece of a long response has arrived. */
+  received(node: PoolNode, cohort: Cohort, nowMs: number): void {
+    node.health.heardMs = nowMs;
+    cohort.moved(nowMs);
+  }
+
   /** Marks a node that has not responded to any request for longer than usual. */
   wasSilent(node: PoolNode, nowMs: number): void {
     if (node.health.state !== "up") return;
@@ -204,6 +212,7 @@ function newNode(url: string, isGiven: boolean): PoolNode {
     isBalancer: false,
     health: new NodeHealth(),
     path: new NodePath(),
+    progress: new NodeProgress(),
     queues: {},
   };
 }

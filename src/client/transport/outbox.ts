@@ -20,9 +20,11 @@ import {
   itemResponse,
   readResults,
 } from "../wire/request-batch.ts";
+import { watchBody } from "../wire/long-body.ts";
 import { requestInit } from "../wire/wire.ts";
 import { inRoom } from "./fetch-room.ts";
 import type { PoolNode } from "./node-pool.ts";
+import type { Cohort } from "./node-progress.ts";
 import type { Running, TransportOptions } from "./running-call.ts";
 
 /** A bucket's calls stay alone for this long after a large or compressed value, or after a proxy has failed a batch. */
@@ -32,6 +34,7 @@ const PASSING_STATUSES: readonly number[] = [408, 429, 500];
 
 /** A request that its attempt may give up. */
 export interface Cancellable {
+  readonly cohort: Cohort;
   isCancelled: boolean;
   onCancel?: (reason?: unknown) => void;
 }
@@ -93,7 +96,7 @@ export class Outbox {
   /** Never rejects. */
   async #exchange(batch: Batch): Promise<void> {
     if (this.#open.get(batch.signal) === batch) this.#open.delete(batch.signal);
-    const { platform } = this.#options;
+    const { platform, pool } = this.#options;
     const items = batch.items.filter(({ sent }) => !sent.isCancelled);
     if (items.length < 2) return items[0]?.resolve(undefined);
     const [pending, controller] = [new Set(items), new AbortController()];
@@ -112,6 +115,8 @@ export class Outbox {
         for (const { resolve } of pending) resolve(shared);
         return;
       }
+      const { cohort } = items[0]!.sent;
+      watchBody(response, () => pool.received(this.#node, cohort, platform.nowMs()));
       await readResults(response, (index, result) => {
         const item = items[index]!; // the index comes from a node
         if (!result) this.#keepAlone(item);

@@ -6,11 +6,12 @@
  *           -> problem, or no response   `retry-policy.ts` decides whether another attempt follows, and when
  *
  * - Retrying is safe: reads change nothing, writes carry an `Idempotency-Key`, under which all
- *   attempts are one write.
+ *   attempts are one write. Nodes forget that key, so no retry begins after `RETRY_MS_MAX`.
  * - Retries have a budget (`retry-budget.ts`): a cluster in trouble is not given several times its
  *   load.
  * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
  *   a node that hangs leaves time for another.
+ * - The default timeout counts silence: it restarts while long bodies move (`node-progress.ts`).
  * - Time in which the event loop is blocked does not count (`call-clock.ts`).
  * - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
  *   call does not run while the node responds to the calls ahead of it.
@@ -20,8 +21,9 @@
  * - A streamed body has no overall limit: the timeout of an attempt counts from its last piece.
  */
 
+import { utf8 } from "../../base/bytes.ts";
 import { isLastAttempt, nextAttempt } from "./retry-policy.ts";
-import { Attempts, type Reader } from "./attempts.ts";
+import { Attempts, BODY_BYTES_MAX, type Reader } from "./attempts.ts";
 import { CallClock } from "./call-clock.ts";
 import type { RequestError } from "../values/errors.ts";
 import type { PoolNode } from "./node-pool.ts";
@@ -37,8 +39,10 @@ import {
   finalError,
   notSentError,
   failureOf,
+  tooLateError,
   type TransportOptions,
 } from "./running-call.ts";
+import { SHORT_BODY_BYTES } from "../wire/long-body.ts";
 import { type WireRequest, isOutgoing } from "../wire/wire.ts";
 import { RetryBudget } from "./retry-budget.ts";
 
@@ -56,6 +60,10 @@ const SHARES: Readonly<Record<CallKind, number>> = {
   upload: 1 / 8,
   job: 1 / 32,
 };
+/** All nodes share the client's line, so they also share this many bytes of bodies in flight. */
+const BODY_BYTES_TOTAL = 2 * BODY_BYTES_MAX;
+/** Nodes keep an idempotency key for ten minutes, and the retry needs time to arrive. */
+export const RETRY_MS_MAX: number = 9 * 60_000;
 /** A waiting call checks its queue this often, and at each quarter of its timeout. */
 const WAIT_STEP_MS_MAX = 2500;
 /** An upload begins with shorter steps, because it may turn out to be short. */
@@ -87,29 +95,9 @@ export class Transport {
     call: TransportCall,
     read: Reader<Answer>,
   ): Promise<Answer> {
-    const { platform, pool, timeoutMs: timeoutMsDefault } = this.options;
-    const timeoutMs = (call.timeoutMs ?? timeoutMsDefault) || Infinity;
-    const outgoing = isOutgoing(request.body) ? request.body : undefined;
-    const running: Running = {
-      request,
-      call,
-      clock: new CallClock(platform, call.signal),
-      outgoing,
-      timeoutMs,
-      isChosen: call.timeoutMs !== undefined || this.options.isTimeoutTold === true,
-      attemptMs: 0,
-      failedCount: 0,
-      overloadCount: 0,
-      waitCount: 0,
-      outageSinceMs: -Infinity,
-      deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
-      tried: [],
-      failures: [],
-      remedy: "",
-      isHurried: false,
-      hasLostBatch: false,
-      isUncertain: !!request.mayHaveRun,
-    };
+    const { platform, pool } = this.options;
+    const running = runningOf(request, call, this.options);
+    const { outgoing, bodyBytes } = running;
     call.signal?.throwIfAborted();
     this.#budget.pay();
     const lane = call.lane?.queue;
@@ -119,14 +107,22 @@ export class Transport {
       for (;;) {
         const node = pool.pick(call.owners ?? [], running.tried, platform.nowMs());
         const queue = (node.queues[kind] ??= new CallQueue());
-        const isWaiting = !queue.enter(this.#runningMax(kind));
+        const isWaiting = !queue.enter(this.#runningMax(kind), bodyBytes, this.#bytesMax);
         if (isWaiting) await this.#wait(running, queue, node);
+        if (isTooLate(running, platform.nowMs())) {
+          queue.leave(bodyBytes);
+          throw tooLateError(running);
+        }
         try {
           // The node may have failed during the wait.
           if (isWaiting && node.health.state !== "up" && pool.hasFresh(running.tried)) continue;
           if (outgoing) queue.bodies.add(outgoing);
           running.attemptMs = this.#budgetMs(running);
-          const answer = await this.attempts.run(running, node, read);
+          if (!running.isUncertain) running.sentMs = platform.nowMs();
+          const answer = await this.attempts.run(running, node, read, (idleMs) => {
+            extendDeadline(running, idleMs);
+            this.#moved(running, queue, idleMs);
+          });
           this.#moved(running, queue);
           this.#endOutages(running, node);
           return answer;
@@ -134,7 +130,7 @@ export class Transport {
           await this.#afterFailure(running, node, queue, thrown);
         } finally {
           if (outgoing) queue.bodies.delete(outgoing);
-          queue.leave();
+          queue.leave(bodyBytes);
         }
       }
     } finally {
@@ -149,9 +145,18 @@ export class Transport {
     );
   }
 
-  #moved({ call }: Running, queue: CallQueue): void {
-    this.#movedMs = queue.movedMs = this.options.platform.nowMs();
-    call.turn?.moved();
+  /** A higher `concurrency` raises it in proportion. */
+  get #bytesMax(): number {
+    const { pool, concurrency = 0 } = this.options;
+    const bytes = Math.min(BODY_BYTES_MAX, BODY_BYTES_TOTAL / pool.size);
+    return bytes * Math.max(1, concurrency / CONCURRENCY_DEFAULT);
+  }
+
+  #moved({ call }: Running, queue: CallQueue, idleMs = 0): void {
+    const atMs = this.options.platform.nowMs() - idleMs;
+    queue.movedMs = Math.max(queue.movedMs, atMs);
+    this.#movedMs = Math.max(this.#movedMs, atMs);
+    call.turn?.moved(atMs);
   }
 
   /** Resolves when the call has a slot of the queue. If it throws, the call has none. */
@@ -159,7 +164,9 @@ export class Transport {
     const { platform, pool, concurrency } = this.options;
     const { call, clock, outgoing, isChosen, timeoutMs } = running;
     const hasFixedDeadline = isChosen && !outgoing;
-    const mayExceed = hasFixedDeadline && node && concurrency === undefined && call.kind !== "job";
+    const mayExceed = hasFixedDeadline && node !== undefined && call.kind !== "job";
+    // A session's lane counts no bytes.
+    const bytes = node ? running.bodyBytes : 0;
     const movedMs = (): number => {
       // The uploads ahead may take any time, so an upload waits for as long as its node has not failed.
       if (outgoing && node?.health.state !== "down") return platform.nowMs();
@@ -169,14 +176,17 @@ export class Transport {
     const idleMs = clock.idleTime(movedMs);
     if (queue.waitingCount >= WAITING_CALLS_MAX) throw notSentError(running, node);
     await clock.wait<void>((resolve) => {
-      const cancel = queue.wait(resolve, running.failedCount > 0);
+      const cancel = queue.wait(resolve, running.failedCount > 0, bytes);
       const check = (): number => {
         const ms = idleMs();
         if (ms >= limitMs) throw notSentError(running, node);
-        // The default limit must not make a call miss a timeout that its caller has chosen.
-        running.isHurried = mayExceed === true && ms >= limitMs / 4;
+        // The default limits must not make a call miss a timeout that its caller has chosen.
+        const isLate = mayExceed && ms >= limitMs / 4;
+        running.isHurried = isLate && concurrency === undefined;
         const mustPass = running.isHurried || (node && outgoing?.mustPass?.(queue.bodies));
-        if (mustPass && queue.enter(CONCURRENCY_TOTAL / pool.size)) {
+        // A chosen `concurrency` still holds then, and only the limit on bytes ends.
+        const runningMax = mustPass ? CONCURRENCY_TOTAL / pool.size : isLate ? concurrency : 0;
+        if (queue.pass(runningMax ?? 0, bytes)) {
           cancel();
           resolve();
         }
@@ -194,7 +204,7 @@ export class Transport {
     if (outgoing) return;
     running.deadlineMs = clock.spentMs + limitMs - idleMs();
     if (clock.spentMs < running.deadlineMs) return;
-    queue.leave();
+    queue.leave(bytes);
     throw notSentError(running, node);
   }
 
@@ -225,6 +235,8 @@ export class Transport {
     // A node refuses a job for as long as the jobs ahead run, which is no failure.
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
     if (isBehindJobs) running.deadlineMs = clock.spentMs + running.timeoutMs;
+    // A node may refuse a long response for as long as it sends others.
+    extendDeadline(running, nowMs - node.progress.movedMs);
     // A proxy may respond with 5xx for a node that is silent.
     if (isBehindJobs || (error.status > 0 && error.status < 500)) this.#moved(running, queue);
     const state = {
@@ -264,6 +276,55 @@ export class Transport {
     if (isLastAttempt(running, this.options) || running.isHurried) return Math.max(leftMs, 1);
     return Math.max(leftMs / 2, Math.min(leftMs, ATTEMPT_MS_MIN), 1);
   }
+}
+
+function runningOf(request: WireRequest, call: TransportCall, options: TransportOptions): Running {
+  const timeoutMs = (call.timeoutMs ?? options.timeoutMs) || Infinity;
+  const outgoing = isOutgoing(request.body) ? request.body : undefined;
+  const isChosen = call.timeoutMs !== undefined || options.isTimeoutTold === true;
+  return {
+    request,
+    call,
+    clock: new CallClock(options.platform, call.signal),
+    outgoing,
+    bodyBytes: longBytesOf(request),
+    timeoutMs,
+    isChosen,
+    // A lease expires whether or not other calls move.
+    isTotal: !outgoing && (isChosen || call.kind === "lease"),
+    attemptMs: 0,
+    failedCount: 0,
+    overloadCount: 0,
+    waitCount: 0,
+    outageSinceMs: -Infinity,
+    deadlineMs: outgoing ? Infinity : timeoutMs - (call.turn?.spentMs ?? 0),
+    tried: [],
+    failures: [],
+    remedy: "",
+    isHurried: false,
+    hasLostBatch: false,
+    isUncertain: !!request.mayHaveRun,
+    sentMs: request.sentMs ?? Infinity,
+  };
+}
+
+function longBytesOf({ body = "" }: WireRequest): number {
+  // A character takes at most three bytes.
+  if (isOutgoing(body) || 3 * body.length <= SHORT_BODY_BYTES) return 0;
+  const { length } = typeof body === "string" ? utf8(body) : body;
+  return length > SHORT_BODY_BYTES ? length : 0;
+}
+
+/** An upload is exempt: it may take any time, and takes effect only at its end. */
+function isTooLate({ isUncertain, outgoing, sentMs }: Running, nowMs: number): boolean {
+  return isUncertain && !outgoing && nowMs - sentMs > RETRY_MS_MAX;
+}
+
+/** Restarts a default timeout from the last progress, which was `idleMs` ago. */
+function extendDeadline(running: Running, idleMs: number): void {
+  const { isTotal, clock, timeoutMs, deadlineMs } = running;
+  if (!isTotal && idleMs < timeoutMs)
+    running.deadlineMs = Math.max(deadlineMs, clock.spentMs - idleMs + timeoutMs);
 }
 
 function outageMsOf({ call, outageSinceMs }: Running, nowMs: number): number {

@@ -16,6 +16,7 @@ import type {
   ValueEntry,
   Written,
 } from "../values/types.ts";
+import { readBytes, readText } from "./long-body.ts";
 import { isRetry, problemOf, textOfHeader } from "./wire.ts";
 
 const META_PREFIX = "x-meta-";
@@ -42,10 +43,9 @@ export type RawEntry =
 /** Throws the error of a problem document, except for an absent key. A CRDT update may have left no value. */
 export async function readRawEntry(response: Response): Promise<RawEntry> {
   const { headers } = response;
-  if (response.status === 200)
-    return { kind: "value", bytes: new Uint8Array(await response.arrayBuffer()), headers };
+  if (response.status === 200) return { kind: "value", bytes: await readBytes(response), headers };
   if (response.status === 300) {
-    const text = await response.text();
+    const text = await readText(response);
     const json: unknown = attempt(SyntaxError, () => JSON.parse(text));
     return { kind: "siblings", siblings: listIn(json, "siblings", 300), headers };
   }
@@ -256,7 +256,7 @@ export async function readWritten(response: Response, key: string): Promise<Writ
 
 export async function readJson(response: Response): Promise<unknown> {
   if (!response.ok) throw await problemOf(response);
-  return response.json();
+  return JSON.parse(await readText(response));
 }
 
 /** The body as it comes. */

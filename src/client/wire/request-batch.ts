@@ -10,11 +10,14 @@ import {
   decodeGroup,
 } from "../../base/encoding/batch-groups.ts";
 import { EMPTY_BYTES, joinBytes, utf8, utf8Text } from "../../base/bytes.ts";
+import { readPieces } from "./long-body.ts";
 import { type HeaderFields, type WireRequest, isOutgoing } from "./wire.ts";
 
 /** A larger request gains little from a batch. One with a larger head may be refused alone, so it stays alone. */
 const BODY_BYTES_MAX = 32 * 1024;
 const HEAD_CHARACTERS_MAX = 4096;
+/** The refusals of a whole batch take less. */
+const SHORT_RESULTS_BYTES = BATCH_ITEMS_MAX * 1024;
 
 export interface BatchItem {
   /** An `ItemHead` as JSON. */
@@ -51,15 +54,14 @@ export function batchRequest(items: readonly BatchItem[]): WireRequest {
 }
 
 /** @param onResult gets each response as it arrives; `undefined` says that the item has to be sent alone */
-export async function readResults(
-  { body, url }: Response,
+export function readResults(
+  batch: Response,
   onResult: (index: number, response: Response | undefined) => void,
 ): Promise<void> {
-  const reader = body!.getReader(); // a node sends at least one group
-  for (let rest: Uint8Array = EMPTY_BYTES; ;) {
-    const { done, value } = await reader.read();
-    if (done) return;
-    rest = joinBytes([rest, value]);
+  const { url } = batch;
+  let rest: Uint8Array = EMPTY_BYTES;
+  const onPiece = (piece: Uint8Array): void => {
+    rest = joinBytes([rest, piece]);
     for (let group; (group = decodeGroup(rest)); rest = group.rest)
       // The heads come from a node.
       for (const [at, { index, status, headers }] of (group.heads as ResultHead[]).entries()) {
@@ -67,7 +69,8 @@ export async function readResults(
         const response = itemResponse({ url, status, headers: fields }, group.bodies[at]!);
         onResult(index, status === SEND_ALONE ? undefined : response);
       }
-  }
+  };
+  return readPieces(batch, onPiece, SHORT_RESULTS_BYTES);
 }
 
 /** Has the parts of `Response` that the readers of single keys use. A real one would cost Node more than the call. */

@@ -46,6 +46,8 @@ export interface WireRequest {
   readonly hasNewKey?: boolean;
   /** It was sent in a batch before, and its outcome is unknown. */
   readonly mayHaveRun?: boolean | undefined;
+  /** The time of that batch. */
+  readonly sentMs?: number | undefined;
   /** It is not retried. */
   readonly isOnce?: boolean;
 }

@@ -16,8 +16,8 @@ export interface HutchClientOptions {
 	/** Default: the global one. A function given here has to trust the nodes' authority by itself. */
 	readonly fetch?: Send | undefined;
 	/**
-	* For a whole call with all its attempts; 0: no limit. Default: 10 s, which do not run while the call waits behind
-	* others that get responses.
+	* For a whole call with all its attempts; 0: no limit. Default: 10 s of silence, so a call may take longer while
+	* its data, or that of the calls ahead, moves.
 	*/
 	readonly timeoutMs?: number | undefined;
 	/** Attempts after the first one; 0: every call is sent once. Default: 3, and waits for a busy or restarting node. */

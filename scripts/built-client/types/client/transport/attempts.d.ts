@@ -1,11 +1,14 @@
 import type { PoolNode } from "./node-pool.js";
 import { type Running, type TransportOptions } from "./running-call.js";
 export declare const SLOW_MS_MIN: number;
+/** The bytes of bodies in flight to one node. An attempt's 5 s are enough for them at 3.4 Mbit/s. */
+export declare const BODY_BYTES_MAX: number;
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
 export declare class Attempts {
 	#private;
 	constructor(options: TransportOptions);
 	/** The token of the next attempt; "" for none. */
 	get token(): string;
-	run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>): Promise<Answer>;
+	/** @param onProgress is told from time to time how long ago a long body has last moved */
+	run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>, onProgress: (idleMs: number) => void): Promise<Answer>;
 }

@@ -12,7 +12,7 @@ export type HealthState = "up" | "suspect" | "down";
 export declare class NodeHealth {
 	#private;
 	state: HealthState;
-	/** The time of the last response. */
+	/** The time of the last response, or of a piece of it. */
 	heardMs: number;
 	responded(nowMs: number): void;
 	wasSilent(nowMs: number): void;

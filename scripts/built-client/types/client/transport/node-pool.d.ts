@@ -11,6 +11,7 @@
 import type { CallQueue } from "./call-queue.js";
 import { NodeHealth } from "./node-health.js";
 import { NodePath } from "./node-path.js";
+import { type Cohort, NodeProgress } from "./node-progress.js";
 export interface PoolNode {
 	url: string;
 	/** Whether the caller gave this address. The cluster's reports do not change it. */
@@ -23,6 +24,7 @@ export interface PoolNode {
 	takesBatches?: boolean;
 	readonly health: NodeHealth;
 	readonly path: NodePath;
+	readonly progress: NodeProgress;
 	/** By the kind of call. */
 	readonly queues: Record<string, CallQueue>;
 }
@@ -50,6 +52,8 @@ export declare class NodePool {
 	/** Whether a node is up that the call has not tried. */
 	hasFresh(tried: readonly PoolNode[]): boolean;
 	answered(node: PoolNode, id: string | null, nowMs: number): void;
+	/** Notes that a piece of a long response has arrived. */
+	received(node: PoolNode, cohort: Cohort, nowMs: number): void;
 	/** Marks a node that has not responded to any request for longer than usual. */
 	wasSilent(node: PoolNode, nowMs: number): void;
 	/** Marks a node whose response was truncated. */

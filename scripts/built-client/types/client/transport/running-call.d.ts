@@ -49,10 +49,14 @@ export interface Running extends FailureCounts {
 	readonly clock: CallClock;
 	/** The request's body, if it is streamed. */
 	readonly outgoing: OutgoingBody | undefined;
-	/** For the whole call, or for each silence of an outgoing body; `Infinity` for none. */
+	/** The size of a body that is neither streamed nor short; otherwise 0. */
+	readonly bodyBytes: number;
+	/** For the whole call, or for each silence; `Infinity` for none. */
 	readonly timeoutMs: number;
 	/** Whether the caller chose `timeoutMs`. */
 	readonly isChosen: boolean;
+	/** Whether `timeoutMs` runs also while long bodies move. */
+	readonly isTotal: boolean;
 	/** By `clock`. */
 	deadlineMs: number;
 	/** The time that the current attempt may take. */
@@ -67,10 +71,13 @@ export interface Running extends FailureCounts {
 	hasLostBatch: boolean;
 	/** An attempt of a write ended with an unknown outcome. */
 	isUncertain: boolean;
+	/** The start of the first such attempt, or else of the last one. */
+	sentMs: number;
 	/** What to do about a certificate that an attempt could not verify; "" if there was none. */
 	remedy: string;
 }
 export declare function notSentError(running: Running, node: PoolNode | undefined): RequestError;
+export declare function tooLateError({ request }: Running): RequestError;
 export declare function timeoutError({ request, call }: Running, budgetMs: number): RequestError;
 /**
 * Converts a failed attempt to an error. A broken connection is reported with all the addresses

@@ -3,6 +3,8 @@ import { type TransportCall, type TransportOptions } from "./running-call.js";
 import { type WireRequest } from "../wire/wire.js";
 /** The default limit on the reads, and on the writes, that are in flight to one node ... */
 export declare const CONCURRENCY_DEFAULT: number;
+/** Nodes keep an idempotency key for ten minutes, and the retry needs time to arrive. */
+export declare const RETRY_MS_MAX: number;
 export declare class Transport {
 	#private;
 	readonly options: TransportOptions;
