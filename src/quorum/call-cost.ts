@@ -9,6 +9,8 @@ export const OPERATION_COST_MS = 0.03;
 const COPIED_BYTES_PER_MS = 100_000;
 /** The members of a collection are decoded one by one. */
 const DECODED_BYTES_PER_MS = 20_000;
+/** A touch that is due reads its value four times, and writes it once. */
+const TOUCH_COPIES = 5;
 const SEEK_MS = 0.02;
 const KEY_MS = 0.005;
 const DEAD_KEY_MS = 0.0005;
@@ -31,6 +33,10 @@ export function costOfState({ siblings }: KeyState, isDecoded = false): number {
 
 export function costOfCommand({ state, unsentBytes = 0 }: WriteResult): number {
   return costOfState(state, true) + unsentBytes / DECODED_BYTES_PER_MS;
+}
+
+export function costOfTouch(state: KeyState): number {
+  return TOUCH_COPIES * costOfState(state);
 }
 
 export function costOfPage(

@@ -33,6 +33,7 @@ import { type Call, type OtherKey, encodeCall } from "./call-message.ts";
 import { DecodedCollections } from "./values/decoded-collections.ts";
 import { type Outcome, decodeOutcome } from "./minted-call.ts";
 import { Meter } from "./limits/meter.ts";
+import { type LeavingClient, PacedCommands } from "./limits/paced-commands.ts";
 import { PacedReads, type ReadGuard } from "./limits/paced-reads.ts";
 import { CommandError, Failure, OK, REPLY_BYTES_MAX, type Reply } from "./reply.ts";
 import { type Entry, Room, WritesElsewhere } from "./limits/room.ts";
@@ -118,6 +119,7 @@ const DECODED_COPIES = 8;
 /** These commands never look into a value, so any entry stands for it. */
 const PRESENCE_COMMANDS: ReadonlySet<string> = new Set(["EXISTS", "TOUCH"]);
 const PRESENT: Entry = { value: { kind: "string", text: "" }, expiresAtMs: 0 };
+const COUNTING_COMMAND = /^(?:incr|decr)(?:by)?$/i;
 const BY_COMMAND = { kind: "command" } as const;
 
 /** Extracts the retained part of a key's visible value. Its bytes are valid only during the call. */
@@ -129,16 +131,24 @@ export class BucketCommands {
   readonly caller: CommandCaller;
   readonly channels: ChannelScope;
   #reads: PacedReads;
+  #commands: PacedCommands;
   #isQuotaWaived = false;
   #made: ReadRequest | undefined;
 
   /** @param channels where they are not those of the bucket itself */
-  constructor(world: CommandWorld, bucket: string, caller: CommandCaller, channels?: ChannelScope) {
+  constructor(
+    world: CommandWorld,
+    bucket: string,
+    caller: CommandCaller,
+    channels?: ChannelScope,
+    client?: LeavingClient,
+  ) {
     this.channels = channels ?? { world, bucket, caller };
     this.world = world;
     this.bucket = bucket;
     this.caller = caller;
     this.#reads = new PacedReads(world.guard);
+    this.#commands = new PacedCommands(client);
   }
 
   /** The number of this client's reads that run at once, which is low after a large value. */
@@ -156,6 +166,7 @@ export class BucketCommands {
   withoutQuota(): BucketCommands {
     const waived = new BucketCommands(this.world, this.bucket, this.caller, this.channels);
     waived.#reads = this.#reads;
+    waived.#commands = this.#commands;
     waived.#isQuotaWaived = true;
     return waived;
   }
@@ -268,7 +279,7 @@ export class BucketCommands {
     const isPlain = version === ANY_VERSION;
     const commands = [isPlain ? words : wordsOfStep({ version, commands: [words] })];
     const value = encodeCall({ key, commands, others });
-    const { result, context } = await this.#write(key, value, DEFAULT_EXPIRY, BY_COMMAND);
+    const { result, context } = await this.#rewrite(key, value, commands);
     const outcome = decodeOutcome(result);
     if (!("replies" in outcome)) throw new WritesElsewhere(outcome.elsewhere);
     const whole = outcome.replies[0]!;
@@ -342,8 +353,14 @@ export class BucketCommands {
 
   async #call(call: Call): Promise<Outcome> {
     const value = encodeCall(call);
-    const { result } = await this.#write(call.key, value, DEFAULT_EXPIRY, BY_COMMAND);
+    const { result } = await this.#rewrite(call.key, value, call.commands);
     return decodeOutcome(result);
+  }
+
+  /** @param call the encoded `commands` */
+  #rewrite(key: string, call: Uint8Array, commands: Call["commands"]): Promise<WriteResult> {
+    const write = (): Promise<WriteResult> => this.#write(key, call, DEFAULT_EXPIRY, BY_COMMAND);
+    return commands.every(isCount) ? write() : this.#commands.run(write);
   }
 
   /** May this caller run the command, or the script, on `key`? @throws CommandError, HutchError */
@@ -494,6 +511,11 @@ export class BucketCommands {
     const consistency = levelConsistency(level, n, true);
     return (this.#made = { consistency, timeoutMs, session: "" });
   }
+}
+
+/** Such a command writes only a number, so it needs no pacing. */
+function isCount(words: readonly string[]): boolean {
+  return COUNTING_COMMAND.test(words[0] ?? "");
 }
 
 /** Refuses a command on several keys as soon as it has read too much. */

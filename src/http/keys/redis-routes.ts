@@ -237,7 +237,7 @@ function queueOf(exchange: Exchange): CommandQueue {
     audit,
     (costMs) => addCost(exchange, costMs),
   );
-  return new CommandQueue(new BucketCommands(world, bucket, caller));
+  return new CommandQueue(new BucketCommands(world, bucket, caller, undefined, exchange));
 }
 
 /** The body's memory stays reserved until `run` has ended. */

@@ -14,13 +14,13 @@ import type { Route } from "../exchange/route.ts";
 import { prefers } from "../exchange/write-answer.ts";
 import { TOUCH_HEADERS } from "../request/header-schema.ts";
 import { parseTtl } from "../request/header-values.ts";
-import { costOfState } from "../../quorum/call-cost.ts";
+import { costOfTouch } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
 
 const TOUCH = {
   method: "POST",
   role: "write",
-  cost: { kind: "read" },
+  cost: { kind: "read", mayBeHeavy: true },
   headers: TOUCH_HEADERS,
   answers: {
     200: "the value, with `return=representation`, even if it could not be extended",
@@ -57,9 +57,9 @@ async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promi
   beginOperation(exchange, "read");
   const state = await kv.keys.touch(bucket, key, request, ttlMs, isShown);
   endOperation(exchange);
+  addCost(exchange, costOfTouch(state));
   if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))
     return answerRead(exchange, n, state, request.consistency);
-  addCost(exchange, costOfState(state));
   const expiresAtMs = expiryOfLive(state);
   return emptyAnswer(exchange, 204, {
     ...(expiresAtMs !== 0 && { "X-Expires-At": rfc3339(expiresAtMs) }),

@@ -1,6 +1,7 @@
 /** The databases of one connection: each is a bucket with a queue of its own, and one of them is selected. */
 import { HutchError } from "../../base/errors.ts";
 import { BucketCommands, type CommandCaller, type CommandWorld } from "../bucket-commands.ts";
+import type { LeavingClient } from "../limits/paced-commands.ts";
 import type { ChannelScope } from "../pubsub/channel-commands.ts";
 import type { ClientGate } from "./client-gate.ts";
 import { CommandQueue } from "./command-queue.ts";
@@ -37,12 +38,14 @@ export class Databases {
   readonly channels: ChannelScope;
   readonly #node: DatabaseNode;
   readonly #gate: ClientGate;
+  readonly #client: LeavingClient;
   /** By bucket. The commands of one go on while another is selected. */
   readonly #queues = new Map<string, CommandQueue>();
   #selected: CommandQueue;
   #isRefused = false;
 
-  constructor(node: DatabaseNode, gate: ClientGate) {
+  constructor(node: DatabaseNode, gate: ClientGate, client: LeavingClient) {
+    this.#client = client;
     this.#node = node;
     this.#gate = gate;
     const bucket = node.buckets[0]!;
@@ -117,7 +120,8 @@ export class Databases {
     const known = this.#queues.get(bucket);
     if (known !== undefined) return known;
     const { world, openRuns } = this.#node;
-    const commands = new BucketCommands(world, bucket, this.#gate.callerOf(bucket), this.channels);
+    const caller = this.#gate.callerOf(bucket);
+    const commands = new BucketCommands(world, bucket, caller, this.channels, this.#client);
     const queue = new CommandQueue(commands, openRuns);
     this.#queues.set(bucket, queue);
     return queue;

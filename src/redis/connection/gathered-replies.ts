@@ -7,6 +7,7 @@
  * Invariant: the holder of the turn never waits for another transaction, so every wait ends. Each waiter is an
  * unanswered request, so the limits on those bound their number.
  */
+import type { LeavingClient } from "../limits/paced-commands.ts";
 import { FairSlots } from "../../base/concurrency/fair-slots.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 
@@ -15,16 +16,11 @@ export const SMALL_BYTES_MAX = 1024 * 1024;
 const SENDING_MS_MAX = 1000;
 const TURNS = new WeakMap<Clock, FairSlots>();
 
-interface Caller {
-  /** Aborts when the client has left. */
-  readonly signal: AbortSignal;
-}
-
 export class GatheredReplies {
   /** Set by a transaction before it runs. */
   mayWrite = false;
   readonly #clock: Clock;
-  readonly #caller: Caller | undefined;
+  readonly #caller: LeavingClient | undefined;
   #bytes = 0;
   #hasTurn = false;
   /** Set from the first wait on. */
@@ -32,7 +28,7 @@ export class GatheredReplies {
   #timer: Timer | undefined;
 
   /** @param clock stands for the node, which has one */
-  constructor(clock: Clock, caller?: Caller) {
+  constructor(clock: Clock, caller?: LeavingClient) {
     this.#caller = caller;
     this.#clock = clock;
   }

@@ -160,7 +160,7 @@ export class RespConnection implements SocketClient {
     this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
-    this.#databases = new Databases(node, this.#gate);
+    this.#databases = new Databases(node, this.#gate, this.#waits);
     this.#subscriber = new Subscriber(this.#databases.channels, {
       get isFull() {
         return outlet.isFull;
