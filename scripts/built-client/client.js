@@ -4303,7 +4303,7 @@ class Attempts {
         const ms = waitedMs();
         if (ms >= budgetMs)
           throw timeoutError(running, budgetMs);
-        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        const hedge = clock.spentMs > beginMs ? this.#checkSlowness(running, all) : undefined;
         if (hedge)
           send(hedge);
         if (outgoing)
@@ -4374,7 +4374,7 @@ class Attempts {
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite] += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]);
     }
-    if (response.ok && running.bodyBytes > 0)
+    if (response.status < 500)
       sent.cohort.moved(nowMs);
     if (response.status === 200 || response.status === 300)
       watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
@@ -4590,7 +4590,7 @@ class Transport {
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
     if (isBehindJobs)
       running.deadlineMs = clock.spentMs + running.timeoutMs;
-    extendDeadline(running, nowMs - node.progress.movedMs);
+    extendDeadline(running, nowMs - node.progress.receivedMs);
     if (isBehindJobs || error.status > 0 && error.status < 500)
       this.#moved(running, queue);
     const state = {
@@ -4813,11 +4813,8 @@ class NodeHealth {
 var COHORT_MS = 1000;
 
 class Cohort {
-  movedMs;
+  movedMs = -Infinity;
   next;
-  constructor(movedMs) {
-    this.movedMs = movedMs;
-  }
   moved(nowMs) {
     this.movedMs = nowMs;
     for (let later = this.next;later; later = later.next)
@@ -4826,14 +4823,12 @@ class Cohort {
 }
 
 class NodeProgress {
-  #newest = new Cohort(-Infinity);
+  receivedMs = -Infinity;
+  #newest = new Cohort;
   #sinceMs = -Infinity;
-  get movedMs() {
-    return this.#newest.movedMs;
-  }
   join(nowMs) {
     if (nowMs - this.#sinceMs >= COHORT_MS) {
-      this.#newest = this.#newest.next = new Cohort(this.movedMs);
+      this.#newest = this.#newest.next = new Cohort;
       this.#sinceMs = nowMs;
     }
     return this.#newest;
@@ -4938,7 +4933,7 @@ class NodePool {
       this.#next = this.#nodes.indexOf(node);
   }
   received(node, cohort, nowMs) {
-    node.health.heardMs = nowMs;
+    node.health.heardMs = node.progress.receivedMs = nowMs;
     cohort.moved(nowMs);
   }
   wasSilent(node, nowMs) {

@@ -112,6 +112,17 @@ test("a call that waits in the runtime, or that the node refuses, outlasts the r
   expect(await slow).toEqual({ ok: 2 });
 });
 
+test("touches that a node serves one after the other outlast the timeout", async () => {
+  let freeMs = 0;
+  const inTurn = () =>
+    new Promise<Response>((end) => {
+      freeMs = Math.max(freeMs, world.nowMs) + 1000;
+      world.platform.alarm(freeMs - world.nowMs, () => end(done()));
+    });
+  const { world, outcomes, files } = onLine(100, inTurn, { retries: 0 });
+  expect(await outcomes(20, (key) => files.touch(key, { ttl: 60 }))).toEqual({ ok: 20 });
+});
+
 test("coalesced reads outlast the timeout", async () => {
   const value = new Uint8Array(60_000);
   const answer = ({ url, body }: Sent) => {

@@ -81,7 +81,7 @@ export class Attempts {
     }
   }
 
-  /** @param onProgress is told from time to time how long ago a long body has last moved */
+  /** @param onProgress is told from time to time how long ago the attempt, or a request ahead of it, has moved */
   run<Answer>(
     running: Running,
     first: PoolNode,
@@ -124,7 +124,7 @@ export class Attempts {
       const check = (): number => {
         const ms = waitedMs();
         if (ms >= budgetMs) throw timeoutError(running, budgetMs);
-        const hedge = ms > 0 ? this.#checkSlowness(running, all) : undefined;
+        const hedge = clock.spentMs > beginMs ? this.#checkSlowness(running, all) : undefined;
         if (hedge) send(hedge);
         if (outgoing) call.turn?.moved(this.#options.platform.nowMs() - ms);
         else if (idleMs() < clock.spentMs - beginMs) onProgress(idleMs());
@@ -201,7 +201,7 @@ export class Attempts {
       const latencyMs = Math.min(nowMs - startMs, this.#slowMs(running));
       this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
     }
-    if (response.ok && running.bodyBytes > 0) sent.cohort.moved(nowMs);
+    if (response.status < 500) sent.cohort.moved(nowMs);
     if (response.status === 200 || response.status === 300)
       watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
     return read(response);

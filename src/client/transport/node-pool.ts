@@ -164,7 +164,7 @@ export class NodePool {
 
   /** Notes that a piece of a long response has arrived. */
   received(node: PoolNode, cohort: Cohort, nowMs: number): void {
-    node.health.heardMs = nowMs;
+    node.health.heardMs = node.progress.receivedMs = nowMs;
     cohort.moved(nowMs);
   }
 

@@ -1,6 +1,6 @@
 /**
- * The progress of the long bodies between a client and one node. Requests share the line, so a request is not silent
- * while those ahead of it move (docs/decisions/interfaces.md#slow-lines).
+ * The progress of a client's requests to one node. They share the line and the node, so a request is not silent while
+ * those ahead of it get responses, or pieces of them (docs/decisions/interfaces.md#slow-lines).
  *
  * Invariant: the progress of a later cohort does not count for an earlier one, so a lost request also ends in a client
  * that is never idle.
@@ -11,12 +11,8 @@ const COHORT_MS = 1000;
 
 export class Cohort {
   /** The last progress of a request of this cohort, or of an earlier one. */
-  movedMs: number;
+  movedMs: number = -Infinity;
   next: Cohort | undefined;
-
-  constructor(movedMs: number) {
-    this.movedMs = movedMs;
-  }
 
   moved(nowMs: number): void {
     this.movedMs = nowMs;
@@ -25,19 +21,16 @@ export class Cohort {
 }
 
 export class NodeProgress {
+  /** The time of the last piece of any long response. */
+  receivedMs: number = -Infinity;
   /** Only their requests keep the earlier ones alive. */
-  #newest = new Cohort(-Infinity);
+  #newest = new Cohort();
   #sinceMs = -Infinity;
-
-  /** The last progress of any request. */
-  get movedMs(): number {
-    return this.#newest.movedMs;
-  }
 
   /** Returns the cohort of a request that begins now. */
   join(nowMs: number): Cohort {
     if (nowMs - this.#sinceMs >= COHORT_MS) {
-      this.#newest = this.#newest.next = new Cohort(this.movedMs);
+      this.#newest = this.#newest.next = new Cohort();
       this.#sinceMs = nowMs;
     }
     return this.#newest;

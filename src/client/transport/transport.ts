@@ -11,7 +11,7 @@
  *   load.
  * - One deadline covers all. An attempt gets half of what is left, the last one all of it, so that
  *   a node that hangs leaves time for another.
- * - The default timeout counts silence: it restarts while long bodies move (`node-progress.ts`).
+ * - The default timeout counts silence: it restarts while the call or those ahead move (`node-progress.ts`).
  * - Time in which the event loop is blocked does not count (`call-clock.ts`).
  * - Each node has a queue for each kind of call (`call-queue.ts`). The default timeout of a waiting
  *   call does not run while the node responds to the calls ahead of it.
@@ -236,7 +236,7 @@ export class Transport {
     const isBehindJobs = failure.kind === "overloaded" && call.kind === "job" && !running.isChosen;
     if (isBehindJobs) running.deadlineMs = clock.spentMs + running.timeoutMs;
     // A node may refuse a long response for as long as it sends others.
-    extendDeadline(running, nowMs - node.progress.movedMs);
+    extendDeadline(running, nowMs - node.progress.receivedMs);
     // A proxy may respond with 5xx for a node that is silent.
     if (isBehindJobs || (error.status > 0 && error.status < 500)) this.#moved(running, queue);
     const state = {

@@ -9,6 +9,6 @@ export declare class Attempts {
 	constructor(options: TransportOptions);
 	/** The token of the next attempt; "" for none. */
 	get token(): string;
-	/** @param onProgress is told from time to time how long ago a long body has last moved */
+	/** @param onProgress is told from time to time how long ago the attempt, or a request ahead of it, has moved */
 	run<Answer>(running: Running, first: PoolNode, read: Reader<Answer>, onProgress: (idleMs: number) => void): Promise<Answer>;
 }

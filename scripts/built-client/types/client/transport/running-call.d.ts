@@ -55,7 +55,7 @@ export interface Running extends FailureCounts {
 	readonly timeoutMs: number;
 	/** Whether the caller chose `timeoutMs`. */
 	readonly isChosen: boolean;
-	/** Whether `timeoutMs` runs also while long bodies move. */
+	/** Whether `timeoutMs` runs also while data moves. */
 	readonly isTotal: boolean;
 	/** By `clock`. */
 	deadlineMs: number;
