@@ -14,6 +14,7 @@ import {
 } from "../../src/causality/siblings.ts";
 import type { Siblings } from "../../src/causality/siblings.ts";
 import { show } from "../support/models/arbitrary-record.ts";
+import { aMergeKeepsEveryActor } from "./siblings.scenes.ts";
 
 const ACTORS = [1, 2, 3].map((incarnation) => joinActor("00000000000000a1", incarnation));
 
@@ -141,3 +142,5 @@ test("a single dot covers itself and nothing else", () => {
   expect(covers(withVector(context, a, 6), a, 5)).toBe(true);
   expect(withVector(context, a, 6).dots).toEqual([]);
 });
+
+test("a merge keeps every actor of either side", () => aMergeKeepsEveryActor());

@@ -272,6 +272,7 @@ const ASKED_FOR: readonly PlantedBug[] = [
   {
     name: "sibling-forgotten",
     what: "A merge takes only the first of the entries that are left on one side.",
+    foundBy: "siblings",
     edits: [
       {
         file: "causality/siblings.ts",

@@ -37,11 +37,14 @@ export const CLOCKS: readonly PlantedBug[] = [
     ),
     scenario: "a node serves an hour behind, and the deciding node returns",
   },
-  bug("disputed-clock-ends-a-read", "A read that is running goes on with a disputed clock.", [
-    TRUSTED,
-    "    this.expectNoVerdictDue();\n    return this.nowMs();",
-    "    return this.nowMs();",
-  ]),
+  {
+    ...bug("disputed-clock-ends-a-read", "A read that is running goes on with a disputed clock.", [
+      TRUSTED,
+      "    this.expectNoVerdictDue();\n    return this.nowMs();",
+      "    return this.nowMs();",
+    ]),
+    scenario: "a dispute begins while a read runs",
+  },
   bug("export-outlasts-a-wrong-clock", "An export trims values by a time that was set back.", [
     TRUSTED,
     "if (this.nowMsForRead() >= timeMs) return;",

@@ -12,6 +12,7 @@ import {
   ensure,
 } from "../../support/clocked-cluster.ts";
 import { LinkedClusters } from "../../support/linked-clusters.ts";
+import { ScriptedCluster } from "../../support/scripted-cluster.ts";
 
 export const CLUSTER_KEY = new Uint8Array(32).fill(7);
 /** A verdict follows a step within this time, and gossip has spread it. */
@@ -495,6 +496,24 @@ function deletionOnNodeBehind(): void {
   }
 }
 
+/** The read is admitted, and the dispute begins as it asks another replica for a value with an expiry. */
+function disputeDuringRead(): void {
+  const cluster = new ScriptedCluster(3);
+  const [{ index, local }] = cluster.walk("k");
+  const init = { method: "PUT", body: "v", headers: { "X-TTL": "60", "X-Consistency": "ALL" } };
+  cluster.sim.request(index, "/v1/kv/demo/k", init);
+  cluster.intercept = ({ request }) => {
+    if (request.kind === "read" && !local.time.trusted.awaitsVerdict)
+      Object.defineProperty(local.time.trusted, "awaitsVerdict", {
+        get: () => true,
+        set() {},
+      });
+    return undefined;
+  };
+  const { status, text } = cluster.sim.request(index, "/v1/kv/demo/k");
+  if (!text.includes("clock-skew")) throw new Error(`the read gets HTTP ${status}: ${text}`);
+}
+
 export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a node boots two hours behind": () => bootsWrong(-2 * HOUR_MS, "2.0 hours behind"),
   "a node boots three days ahead": () => bootsWrong(3 * DAY_MS, "3.0 days ahead of"),
@@ -526,5 +545,6 @@ export const WRONG_CLOCK_SCENARIOS: Readonly<Record<string, () => void>> = {
   "a dispute about the clock begins during a read": disputeBeginsDuringRead,
   "a node is outvoted during an export": outvotedDuringExport,
   "a node serves an hour behind, and the deciding node returns": decidingNodeReturns,
+  "a dispute begins while a read runs": disputeDuringRead,
   "a recovery point has begun with a clock that was ahead": outvotedDuringPoint,
 };
