@@ -17,9 +17,6 @@ import { purposeOfMissed } from "../../local/node/disk-reserve.ts";
 const REPAIRS_PER_SECOND = 1000;
 const REPAIRS_AT_ONCE_MAX = 256;
 
-/** `stored` means that the node has at least the state on disk. */
-export type RepairResult = "stored" | "not-owner" | "failed";
-
 export class ReadRepair {
   readonly counters = { blocking: 0, background: 0, skipped: 0 };
   private readonly node: LocalNode;
@@ -32,10 +29,19 @@ export class ReadRepair {
     this.earnedMs = node.clock.monoMs();
   }
 
-  /** Never rejects. */
-  repair(place: KeyPlace, replica: ActingReplica, value: Uint8Array): Promise<RepairResult> {
+  /**
+   * True when `replica` has at least `value` on disk. Never rejects.
+   *
+   * @param ifNotOwner the result if the node responds that it is no replica of the key
+   */
+  repair(
+    place: KeyPlace,
+    replica: ActingReplica,
+    value: Uint8Array,
+    ifNotOwner = false,
+  ): Promise<boolean> {
     this.counters.blocking++;
-    return this.bring(place, replica, value);
+    return this.bring(place, replica, value, ifNotOwner);
   }
 
   repairLater(place: KeyPlace, replica: ActingReplica, value: Uint8Array): void {
@@ -48,26 +54,27 @@ export class ReadRepair {
     }
     this.counters.background++;
     this.inFlight++;
-    void this.bring(place, replica, value).then(() => this.inFlight--);
+    void this.bring(place, replica, value, false).then(() => this.inFlight--);
   }
 
   private async bring(
     place: KeyPlace,
     replica: ActingReplica,
     value: Uint8Array,
-  ): Promise<RepairResult> {
+    ifNotOwner: boolean,
+  ): Promise<boolean> {
     try {
       return replica.node === this.node.id
-        ? await this.bringHere(place, replica, value)
-        : await this.bringThere(place, replica, value);
+        ? await this.bringHere(place, replica, value, ifNotOwner)
+        : await this.bringThere(place, replica, value, ifNotOwner);
     } catch (thrown) {
       // The replica is unreachable or cannot store the state now. A later read or anti-entropy repairs it.
-      if (thrown instanceof PeerError) return "failed";
+      if (thrown instanceof PeerError) return false;
       if (!(thrown instanceof HutchError))
         this.node.logger.error("read_repair_failed", {
           reason: messageOf(thrown),
         });
-      return "failed";
+      return false;
     }
   }
 
@@ -75,7 +82,8 @@ export class ReadRepair {
     place: KeyPlace,
     { owner }: ActingReplica,
     value: Uint8Array,
-  ): Promise<RepairResult> {
+    ifNotOwner: boolean,
+  ): Promise<boolean> {
     const { id } = this.node;
     const { replica, hints } = this.node.data;
     const options = { encoded: value, isFromPeer: true };
@@ -84,16 +92,17 @@ export class ReadRepair {
     this.node.store.expectRoomFor(purposeOfMissed(this.node, place.internalKey, value));
     if (owner !== id) await hints.add(owner, place.internalKey, value, undefined);
     // The read may have begun under an older layout, and this node may have dropped the partition since.
-    else if (!this.node.cluster.isOwner(place)) return "not-owner";
+    else if (!this.node.cluster.isOwner(place)) return ifNotOwner;
     else await replica.merge(place, decodeRecord(value), options);
-    return "stored";
+    return true;
   }
 
   private async bringThere(
     { internalKey }: KeyPlace,
     { node, owner }: ActingReplica,
     record: Uint8Array,
-  ): Promise<RepairResult> {
+    ifNotOwner: boolean,
+  ): Promise<boolean> {
     const { cluster, config, view } = this.node;
     const side = undefined;
     const message: PeerRequest =
@@ -109,7 +118,7 @@ export class ReadRepair {
           };
     const timeoutMs = timeoutForBytes(config.replicaTimeoutMs, record.length);
     const reply = await cluster.relay.call(node, message, timeoutMs, "repair");
-    if (reply.kind === "stored") return "stored";
-    return reply.kind === "failed" && reply.code === "not-owner" ? "not-owner" : "failed";
+    if (reply.kind === "failed" && reply.code === "not-owner") return ifNotOwner;
+    return reply.kind === "stored";
   }
 }

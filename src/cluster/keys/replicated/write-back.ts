@@ -72,13 +72,14 @@ export function writeBack(
   };
   const cancelAlarm = node.work.deadlines.alarm(plan.deadlineMonoMs, endNow);
   look();
-  for (const replica of recipients)
-    void repairs.repair(place, replica, value).then((result) => {
-      // A replica of another layout that refuses the key has either retired that layout, so that no node reads it any
-      // more, or has not acknowledged it yet, so that the handover will still bring the state.
-      const isNeedless = result === "not-owner" && !owners.includes(replica.owner);
-      if (result === "stored" || isNeedless) holders.push(replica.node);
+  for (const replica of recipients) {
+    // A replica of another layout that refuses the key has either retired that layout, so that no node reads it any
+    // more, or has not acknowledged it yet, so that the handover will still bring the state.
+    const isRefusalEnough = !owners.includes(replica.owner);
+    void repairs.repair(place, replica, value, isRefusalEnough).then((isHeld) => {
+      if (isHeld) holders.push(replica.node);
       pending.delete(replica.node);
       look();
     });
+  }
 }
