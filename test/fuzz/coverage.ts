@@ -63,6 +63,7 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "cli/tour/tour.ts": "answers of the nodes that it has started itself",
   "client/operations/ensure.ts": "parses only the JSON that it has just made, as a copy",
   "client/client.ts": "answers of nodes; `test/client`",
+  "client/wire/long-body.ts": "collects the pieces of a body; `test/client/slow-line.test.ts`",
   "client/wire/readings.ts readStream": "hands the body on as it comes",
   "client/operations/watching.ts":
     "a line of JSON each, made by a node; `test/client/watching.test.ts`",
