@@ -95,7 +95,10 @@ export function clearPassingLine(): void {
 export function note(line: string): void {
   clearPassingLine();
   const text = `${harmless(line.replaceAll(/`hutch(?=[ `])/g, `\`${NAME}`))}\n`;
-  lastNoteWritten = new Promise((resolve) => process.stderr.write(text, resolve));
+  lastNoteWritten = new Promise((resolve) => {
+    const hasRoom = process.stderr.write(text, resolve);
+    if (hasRoom) resolve(undefined);
+  });
 }
 
 /** Like `outputDrained`, for standard error. */
