@@ -45,16 +45,22 @@ export const CLOCKS: readonly PlantedBug[] = [
     ]),
     scenario: "a dispute begins while a read runs",
   },
-  bug("export-outlasts-a-wrong-clock", "An export trims values by a time that was set back.", [
-    TRUSTED,
-    "if (this.nowMsForRead() >= timeMs) return;",
-    "if (timeMs >= 0) return;",
-  ]),
-  bug("point-outlasts-a-wrong-clock", "A point trims values by a time that was set back.", [
-    "cluster/whole-buckets/points/recovery-points.ts",
-    "this.#node.time.trusted.expectPast(positions.beganMs - this.#skewMs);",
-    "",
-  ]),
+  {
+    ...bug("export-outlasts-a-wrong-clock", "An export trims values by a time that was set back.", [
+      TRUSTED,
+      "if (this.nowMsForRead() >= timeMs) return;",
+      "if (timeMs >= 0) return;",
+    ]),
+    scenario: "a node is outvoted during an export",
+  },
+  {
+    ...bug("point-outlasts-a-wrong-clock", "A point trims values by a time that was set back.", [
+      "cluster/whole-buckets/points/recovery-points.ts",
+      "this.#node.time.trusted.expectPast(positions.beganMs - this.#skewMs);",
+      "",
+    ]),
+    scenario: "a recovery point has begun with a clock that was ahead",
+  },
   bug(
     "command-dated-before-older-deletion",
     "A command is dated back before the start of a deletion that an older node runs.",
