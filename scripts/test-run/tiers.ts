@@ -13,10 +13,10 @@ import { type Timings, UNMEASURED } from "./timings.ts";
 export type Tier = "core" | "system";
 
 /** A test of a module that takes longer is left to the system tier. */
-const CORE_SECONDS_MAX = 2;
+const CORE_SECONDS_MAX = 3;
 
 /** For the recorded times of a tier's files together: their sum when it was set, and a tenth. */
-export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 241, system: 5010 };
+export const BUDGET_SECONDS: Readonly<Record<Tier, number>> = { core: 367, system: 4644 };
 
 /** Folders and files below `test`, without their suffix. The longest entry that matches a file decides. */
 export const TIERS: Readonly<Record<Tier | "byTime", readonly string[]>> = {
