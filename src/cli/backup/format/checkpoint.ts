@@ -43,13 +43,13 @@ export async function checkpointIn(place: Place): Promise<Checkpoint | undefined
   return bytes && parseCheckpoint(bytes);
 }
 
-export function canResume(checkpoint: Checkpoint, subject: BackupSubject): boolean {
-  return (
-    checkpoint.clusterId === subject.clusterId &&
-    isSameSelection(checkpoint, subject) &&
-    (checkpoint.chain === undefined) === (subject.chain === undefined) &&
-    Date.now() < resumableUntilMs(checkpoint)
-  );
+/** `undefined` if the backup can be continued. */
+export function whyNotResumed(checkpoint: Checkpoint, subject: BackupSubject): string | undefined {
+  if (checkpoint.clusterId !== subject.clusterId) return "it is of another cluster";
+  if (!isSameSelection(checkpoint, subject)) return "it is of other buckets";
+  if ((checkpoint.chain === undefined) !== (subject.chain === undefined))
+    return `it was begun ${checkpoint.chain === undefined ? "without" : "with"} --incremental`;
+  return Date.now() < resumableUntilMs(checkpoint) ? undefined : "it is too old";
 }
 
 /** The points of a chain bring its first buckets up to date, so only its marker has to be valid. */

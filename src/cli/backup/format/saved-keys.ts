@@ -219,7 +219,7 @@ export async function* largeKeysIn(place: Place, index: SavedFile): AsyncGenerat
     yield parsedAt(line, name, ++number);
 }
 
-async function* linesIn(
+export async function* linesIn(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
 ): AsyncGenerator<Uint8Array> {

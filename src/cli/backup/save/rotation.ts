@@ -10,8 +10,9 @@ import {
   timeOfName,
 } from "../catalogue/catalogue.ts";
 import { retentionOf } from "../catalogue/retention.ts";
-import { type BackupSubject, canResume, writeCheckpoint } from "../format/checkpoint.ts";
+import { type BackupSubject, whyNotResumed, writeCheckpoint } from "../format/checkpoint.ts";
 import { type Place, isRefused } from "../places/place.ts";
+import { noteNotContinued } from "./save-progress.ts";
 
 /** The newest folder if its backup can be continued, else a new one. */
 export async function nextFolder(place: Place, subject: BackupSubject, now: Date): Promise<string> {
@@ -25,13 +26,18 @@ export async function nextFolder(place: Place, subject: BackupSubject, now: Date
 
 /** A continued backup replaces files, which a retention lock forbids. */
 async function reopen({ place, checkpoint }: Entry, subject: BackupSubject): Promise<boolean> {
-  if (checkpoint === undefined || !canResume(checkpoint, subject)) return false;
+  if (checkpoint === undefined) return false;
+  const why = whyNotResumed(checkpoint, subject);
+  if (why !== undefined) {
+    noteNotContinued(why);
+    return false;
+  }
   try {
     await writeCheckpoint(place, { ...checkpoint, run: crypto.randomUUID() });
     return true;
   } catch (error) {
     if (!isRefused(error)) throw error;
-    note(`the unfinished backup is not continued: ${visible(error.message)}`);
+    noteNotContinued(error.message);
     return false;
   }
 }

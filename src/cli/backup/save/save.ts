@@ -35,7 +35,7 @@ import type { BackupSubject } from "../format/checkpoint.ts";
 import { SaveProgress } from "./save-progress.ts";
 import { expectBuckets, selectedBuckets, selectionIn } from "./save-selection.ts";
 import { type SavedFile, isDamage, storedNamesOf } from "../format/saved-file.ts";
-import { SavedKeys, contentsText, largeKeysIn } from "../format/saved-keys.ts";
+import { SavedKeys, contentsText, durableNames, largeKeysIn } from "../format/saved-keys.ts";
 
 export interface FullBackup extends BackupScope {
   readonly cluster: ClusterSummary;
@@ -104,6 +104,7 @@ async function saveTo(place: Place, full: FullBackup, options: Options): Promise
   const buckets = await selectedBuckets(only, options);
   await warnOfHints(connect(options, ANSWER_TIMEOUT_MS), summary, buckets);
   const client = connect(options);
+  await progress.discardOutdated(client, durableNames(buckets));
   const contents: BucketContents[] = [];
   for (const { name, cache } of buckets)
     if (cache) note(`bucket ${name}, a cache: its properties, without its keys`);
