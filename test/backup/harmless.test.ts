@@ -171,10 +171,13 @@ test("a restore resumes from the bookmark of 0.4.0, and removes it", async () =>
   const file = join(site.stateHome, "hutch", `restore-${name}.json`);
   const position = { done: 1, counts: counts({ restored: 1 }), savedMs: Date.now() };
   await Bun.write(file, JSON.stringify({ subject, place: position }));
+  // The bucket has the key that is done. A restore of it would add a sibling.
+  await store.put("copy/a", "skipped");
   expect(
     (await store.restore(place, ["--bucket", "resumed", "--as", "copy"])).counts.restored,
   ).toBe(2);
-  expect([await store.bodies("copy"), existsSync(file)]).toEqual([{ b: "good" }, false]);
+  expect(await store.bodies("copy")).toEqual({ a: "skipped", b: "good" });
+  expect(existsSync(file)).toBe(false);
 });
 
 test("a drain names all its nodes before it asks about the first", async () => {

@@ -44,7 +44,7 @@ export abstract class ExportTarget {
   isPacked = false;
   /** The time at which the part that is resumed began; `undefined` for a new export. */
   resumedFrom: string | undefined;
-  /** Keys of the export, to be saved with its position; `undefined` where none is saved. */
+  /** Keys of the export, to be saved with its position; `undefined` where none is saved, as up to 0.8.0. */
   witnesses: readonly Witness[] | undefined;
 
   /** @param lastKey the last one in `bytes`, which end with it */
@@ -182,7 +182,7 @@ class PartFile extends ExportTarget {
     this.#beganAt = this.resumedFrom = place.beganAt;
     this.#bytes = this.#bytesMarked = place.bytes;
     this.lastKey = fromBase64url(place.lastKey);
-    this.witnesses = place.witnesses ?? [];
+    this.witnesses = place.witnesses;
   }
 
   protected override async put(bytes: Uint8Array, lastKey?: Uint8Array): Promise<void> {

@@ -20,7 +20,7 @@ import { Progress } from "../console/progress.ts";
 import { counted } from "../console/table.ts";
 import { note, visible } from "../console/terminal.ts";
 import { type Subject, subjectIn } from "../transfer/bookmark.ts";
-import { Witnesses } from "../transfer/witnesses.ts";
+import { Witnesses, fateOf } from "../transfer/witnesses.ts";
 import { exportedLines, isUsed, keyOfLine, linesIn } from "./export-lines.ts";
 import { ExportTable } from "./export-table.ts";
 import { type ExportTarget, isStandardOutput, openTarget } from "./export-target.ts";
@@ -75,8 +75,13 @@ async function openExport(
 ): Promise<ExportTarget> {
   const target = openTarget(file, subject, isFresh);
   if (target.resumedFrom === undefined) return target;
-  if (await new Witnesses(client, bucket, target.witnesses).areLost()) {
-    note(`starting over, because bucket ${bucket} has lost the keys of the interrupted export`);
+  const { witnesses } = target;
+  if (witnesses === undefined || (await fateOf(client, bucket, witnesses)) !== "kept") {
+    note(
+      witnesses === undefined
+        ? "starting over, because the interrupted export is of an older version, and cannot be checked"
+        : `starting over, because the exported keys of ${bucket} were deleted or replaced since the interruption`,
+    );
     target.breakOff();
     return openTarget(file, subject, true);
   }

@@ -6,13 +6,16 @@
  * increments, or where the bucket has lost keys: the user decides then, with `--from-line`.
  */
 import type { RestoreCounts } from "../../administration/restore.ts";
+import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import type { LeftOut } from "../../records/left-out.ts";
+import type { Row } from "../../records/row.ts";
 import { type Options, wholeNumber } from "../console/option-values.ts";
-import { TypingMistake } from "../console/terminal.ts";
+import { TypingMistake, note } from "../console/terminal.ts";
 import { Bookmark, subjectIn } from "../transfer/bookmark.ts";
 import { type Witness, Witnesses } from "../transfer/witnesses.ts";
 import type { ImportSource } from "./import-source.ts";
+import { EarlierRows } from "./older-checkpoint.ts";
 
 /**
  * The position at which an import resumes: the record of that number, from 0, or else the first one
@@ -27,6 +30,7 @@ export interface Place {
   readonly counts?: RestoreCounts;
   /** Keys before it that were left out. */
   readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
+  /** This and the following members are absent up to 0.8.0. */
   readonly witnesses?: readonly Witness[];
   readonly hasIncrements?: boolean;
   /** Later records that must not be sent again, from a page with increments that ended halfway. */
@@ -59,11 +63,19 @@ export async function bookmarkOf(
   return new Bookmark(`${path}.hutch-progress`, await subjectIn(client, work));
 }
 
-/** @throws HutchError `bad-request` where neither resuming nor starting over is safe */
+export function isBefore(place: Place, row: Row, record: number): boolean {
+  return place.record === undefined ? row.line < place.line : record < place.record;
+}
+
+/**
+ * @param rows reads the source from its start
+ * @throws HutchError `bad-request` where neither resuming nor starting over is safe
+ */
 export async function placeOf(
   client: Client,
   bucket: string,
   bookmark: Bookmark,
+  rows: () => AsyncIterable<readonly Row[]>,
   options: Options,
 ): Promise<Place> {
   if (options["fromLine"] !== undefined) {
@@ -74,13 +86,42 @@ export async function placeOf(
   // Only an import saves a subject with these members.
   const place = bookmark.load(["cluster", "import"]) as Place | undefined;
   if (place === undefined) return { line: 1 };
-  const isSameInput = bookmark.load() !== undefined;
-  if (!isSameInput && place.hasIncrements !== true) return { line: 1 };
-  if (!isSameInput)
+  const earlier = place.witnesses === undefined ? await rowsBefore(place, rows()) : undefined;
+  const { hasIncrements = false } = earlier ?? place;
+  if (bookmark.load() === undefined) {
+    if (!hasIncrements) return { line: 1 };
     throw refusal(place, "the file or the options have changed, and it has applied increments");
-  if (await new Witnesses(client, bucket, place.witnesses).areLost())
-    throw refusal(place, `bucket "${bucket}" has lost the keys that it had written`);
-  return place;
+  }
+  const isLost = await (earlier === undefined
+    ? new Witnesses(client, bucket, place.witnesses).areLost()
+    : earlier.areLost(client, bucket, unwrittenCountOf(place)));
+  if (isLost) throw refusal(place, `bucket "${bucket}" has lost the keys that it had written`);
+  if (isLost === undefined)
+    note(
+      `hutch: warning: could not check that bucket "${bucket}" still has the keys before line ${place.line}, ` +
+        "because an older version wrote the checkpoint; if the bucket was emptied, import again with --from-line 1",
+    );
+  return { ...place, hasIncrements };
+}
+
+async function rowsBefore(place: Place, rows: AsyncIterable<readonly Row[]>): Promise<EarlierRows> {
+  const earlier = new EarlierRows(place.record ?? place.line);
+  let record = 0;
+  try {
+    for await (const batch of rows)
+      for (const row of batch) {
+        if (!isBefore(place, row, record)) return earlier;
+        earlier.add(row, record++);
+      }
+  } catch (error) {
+    // The import itself reports a damaged file, after the records that it could read.
+    if (!(error instanceof HutchError)) throw error;
+  }
+  return earlier;
+}
+
+function unwrittenCountOf({ failed = 0, counts }: Place): number {
+  return failed + (counts?.deleted ?? 0) + (counts?.maybeDeleted ?? 0);
 }
 
 function refusal({ line }: Place, why: string): TypingMistake {

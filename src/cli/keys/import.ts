@@ -8,7 +8,7 @@
  * A page whose response was lost is sent again; importing a record is
  * idempotent, unless it increments a counter.
  */
-import { utf8, utf8Text } from "../../base/bytes.ts";
+import { utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
 import { readJson } from "../../client/wire/readings.ts";
@@ -34,14 +34,13 @@ import { Report, addCounts, adviceOn, countsText } from "../transfer/report.ts";
 import { Witnesses } from "../transfer/witnesses.ts";
 import { type Options, numberIfGiven } from "../console/option-values.ts";
 import { sourceAt } from "./import-path.ts";
-import { type Place, bookmarkOf, placeOf } from "./import-progress.ts";
+import { type Place, bookmarkOf, isBefore, placeOf } from "./import-progress.ts";
+import { INCREMENT, keyBytesIn } from "./import-rows.ts";
 import type { ImportSource } from "./import-source.ts";
 import { ImportWarnings } from "../../records/import-warnings.ts";
 
 /** The usual start of a record, which gives its key without parsing. */
 const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;
-/** It also matches some plain values, which then only lose a retry and their concurrency. */
-const INCREMENT = /"patch"\s*:\s*(?:"\s*)?\{.*"increment\\?"/s;
 /** For the keys that `--key` finds: 12,582,912 of them. The command says how many came beyond that. */
 const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
@@ -63,7 +62,9 @@ export async function importFile(bucket: string, file: string, options: Options)
   if (DUMP_NAME.test(file)) await checkDatabase(bucket, source, reading);
   await source.check?.(reading);
   const bookmark = await bookmarkOf(nodes.given, bucket, source, options);
-  const place = await placeOf(nodes.given, bucket, bookmark, options);
+  // A reading remembers the keys that it has seen, so another pass needs its own.
+  const rows = (): AsyncIterable<readonly Row[]> => source.rows(rowOptionsOf(file, options));
+  const place = await placeOf(nodes.given, bucket, bookmark, rows, options);
   if (place.line > 1 || place.record !== undefined) note(`resuming at line ${place.line}`);
   if (place.failed) note(`before the interruption: failed ${place.failed}`);
   const sink = new ImportSink(nodes.given, bucket, modeOf(options), source, bookmark, place);
@@ -171,8 +172,7 @@ async function* linesFrom(
   for await (const rows of batches)
     yield rows.flatMap((read) => {
       const record = count++;
-      if (place.record === undefined ? read.line < place.line : record < place.record) return [];
-      if (done.has(record)) return [];
+      if (isBefore(place, read, record) || done.has(record)) return [];
       const row = onOneLine(read);
       const { json, refusal } = row;
       const [, key = keyOf(row), content] = PLAIN_START.exec(json) ?? [];
@@ -191,9 +191,7 @@ function keyOf({ json, refusal }: Row): string | undefined {
 }
 
 function keyBytesOf({ row }: ImportLine): Uint8Array | undefined {
-  const { key, keyB64 } = attempt(HutchError, () => readMembers(row.json)) ?? {};
-  if (keyB64 !== undefined) return decodedKey(keyB64);
-  return key === undefined ? undefined : utf8(key);
+  return keyBytesIn(attempt(HutchError, () => readMembers(row.json)) ?? {});
 }
 
 class ImportSink implements Sink<ImportLine> {

@@ -121,7 +121,7 @@ async function temporary(
   const ageOf = (one: Found): number => Date.now() - createdMsOf(one);
   const resumed = left.filter((one) => one.name === own && ageOf(one) < FRESH_MS_MAX);
   if (resumed.length === places.length) {
-    note(`continuing the upload of snapshot ${name}`);
+    note(`continuing the upload of snapshot ${name}, taken at ${resumed[0]!.created}`);
     return resumed;
   }
   for (const one of left)

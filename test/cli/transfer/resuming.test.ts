@@ -1,6 +1,6 @@
 /** An interrupted import, export or restore resumes only while its position describes the bucket. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { Witnesses } from "../../../src/cli/transfer/witnesses.ts";
 import { Client } from "../../../src/client/client.ts";
 import { expectExit, Site, type Store } from "../../backup/fixture.ts";
@@ -46,12 +46,31 @@ async function drop(bucket: string): Promise<void> {
   await store.ask(`DELETE /v1/buckets/${bucket}`);
 }
 
-async function interruptedImport(bucket: string, first: object = VALUE): Promise<string> {
+async function interruptedImport(
+  bucket: string,
+  first: object = VALUE,
+  rest: object = VALUE,
+): Promise<string> {
   const file = site.path(`${bucket}.ndjson`);
   const lineAt = (at: number): string =>
-    `${JSON.stringify({ key: keyAt(at), ...(at === 0 ? first : VALUE) })}\n`;
+    `${JSON.stringify({ key: keyAt(at), ...(at === 0 ? first : rest) })}\n`;
   writeFileSync(file, Array.from({ length: KEY_COUNT }, (_, at) => lineAt(at)).join(""));
   expectExit(await interrupting.run("import", bucket, file), 77);
+  return file;
+}
+
+/** Removes the members that 0.8.0 does not write. */
+function makeOlder(bookmark: string): void {
+  const saved = JSON.parse(readFileSync(bookmark, "utf8"));
+  if ("record" in saved.place) delete saved.place.done;
+  delete saved.place.witnesses;
+  delete saved.place.hasIncrements;
+  writeFileSync(bookmark, JSON.stringify(saved));
+}
+
+async function olderImport(...args: Parameters<typeof interruptedImport>): Promise<string> {
+  const file = await interruptedImport(...args);
+  makeOlder(`${file}.hutch-progress`);
   return file;
 }
 
@@ -99,6 +118,62 @@ test("a restore and an export start over when the bucket was dropped, and an exp
   const { stderr } = await store.run(...restore);
   expect(stderr).toContain("starting over");
   expect(stderr).toContain("(19 deleted in the cluster)");
+});
+
+test("an import from a checkpoint of 0.8.0 is checked against the rows before it", async () => {
+  const thinned = await olderImport("thinned");
+  for (let at = 0; at < 17; at++) await store.delete(`thinned/${keyAt(at)}`);
+  const resumed = expectExit(await store.run("import", "thinned", thinned), 0);
+  expect(resumed.stderr).toBe("resuming at line 19\nimported 2, failed 0\n");
+
+  const file = await olderImport("older");
+  await drop("older");
+  await store.put("older/k00", "of a client");
+  expect(expectExit(await store.run("import", "older", file), 78).stderr).toMatch(
+    /has lost the keys.*--from-line 1 starts over/s,
+  );
+
+  const hits = await olderImport("older-hits", { patch: { increment: 1 } });
+  appendFileSync(hits, "\n");
+  expect(expectExit(await store.run("import", "older-hits", hits), 78).stderr).toContain(
+    "increments",
+  );
+});
+
+test("an import from a checkpoint of 0.8.0 warns and resumes if its keys may have expired", async () => {
+  const expiring = { ...VALUE, ttl: 3600 };
+  await store.setBucket("bucket-ttl", { ttl: 3600 });
+  for (const [bucket, row] of Object.entries({ "row-ttl": expiring, "bucket-ttl": VALUE })) {
+    const file = await olderImport(bucket, row, row);
+    for (let at = 0; at < KEY_COUNT; at++) await store.delete(`${bucket}/${keyAt(at)}`);
+    expect(expectExit(await store.run("import", bucket, file), 0).stderr).toMatch(
+      /could not check.*--from-line 1\nresuming at line 19/,
+    );
+  }
+});
+
+test("an export starts over after 0.8.0 or a reload, and a restore of 0.8.0 after a drop", async () => {
+  const load = async (value: string): Promise<void> => {
+    for (let at = 0; at < KEY_COUNT; at++) await store.put(`loaded/${keyAt(at)}`, value);
+  };
+  await load(VALUE.value);
+  const place = site.path("older-backup");
+  await store.save(place, "--bucket", "loaded");
+  const restore = ["snapshot", "restore", place, "--bucket", "loaded", "--as", "again", "--yes"];
+  expectExit(await interrupting.run(...restore), 77);
+  for (const name of readdirSync(`${site.stateHome}/hutch`))
+    makeOlder(`${site.stateHome}/hutch/${name}`);
+  await drop("again");
+  expect((await store.run(...restore)).stderr).toContain("starting over");
+
+  const file = site.path("loaded.ndjson");
+  expectExit(await interrupting.run("export", "loaded", file), 77);
+  makeOlder(`${file}.hutch-part.json`);
+  expect((await interrupting.run("export", "loaded", file)).stderr).toContain("older version");
+  await drop("loaded");
+  await load("new");
+  expect((await store.run("export", "loaded", file)).stderr).toContain("deleted or replaced");
+  expect(readFileSync(file, "utf8")).not.toContain(VALUE.value);
 });
 
 test("keys that have expired, or were deleted or overwritten, are no proof of a drop", async () => {

@@ -18,12 +18,13 @@ import type { Line, Page, PageAnswer } from "../../transfer/page.ts";
 import { Pipeline, type Sink } from "../../transfer/pipeline.ts";
 import { Report, addCounts } from "../../transfer/report.ts";
 import { type KeyRange, hasAllKeys, matches } from "../../transfer/selection.ts";
-import { type Witness, Witnesses } from "../../transfer/witnesses.ts";
+import { WITNESSES_MAX, type Witness, Witnesses } from "../../transfer/witnesses.ts";
 import { isOfCluster } from "../save/bucket-writer.ts";
 import type { Preview } from "./restore-preview.ts";
 import { RestoreRoute } from "./restore-route.ts";
 import { type TimeCounts, heldKeysIn, keysToRollBack } from "./rollback.ts";
 import type { SavedKey, SavedKeys } from "../format/saved-keys.ts";
+import { witnessOfLine } from "../format/saved-witnesses.ts";
 
 const PROGRESS_EVERY_KEYS = 256;
 /** An older bookmark is ignored: the cluster may have lost the keys again. */
@@ -58,6 +59,7 @@ interface Position {
   readonly done: number;
   readonly counts: RestoreCounts;
   readonly savedMs: number;
+  /** Absent up to 0.8.0. */
   readonly witnesses?: readonly Witness[];
 }
 
@@ -173,7 +175,8 @@ export class BucketRestore implements Sink<RestoreLine> {
       .find((saved) => saved !== undefined && Date.now() - saved.savedMs <= BOOKMARK_MS_MAX);
     if (position === undefined) return 0;
     const { target } = this.#run;
-    const witnesses = new Witnesses(this.#nodes.given, target, position.witnesses);
+    const saved = position.witnesses ?? (await this.#witnessesAmong(position.done));
+    const witnesses = new Witnesses(this.#nodes.given, target, saved);
     if (await witnesses.areLost()) {
       note(`starting over, because bucket ${target} has lost the keys of the interrupted restore`);
       for (const bookmark of this.#bookmarks) bookmark.remove();
@@ -183,6 +186,19 @@ export class BucketRestore implements Sink<RestoreLine> {
     note(`going on after ${countText(position.done)} keys`);
     addCounts(this.#report.counts, position.counts);
     return position.done;
+  }
+
+  /** Evenly spaced ones among the first `count` saved keys. */
+  async #witnessesAmong(count: number): Promise<readonly Witness[]> {
+    const witnesses: Witness[] = [];
+    let index = 0;
+    for await (const { line } of this.#keys) {
+      if (index >= count) break;
+      const isDue = index++ >= (witnesses.length * count) / WITNESSES_MAX;
+      const witness = isDue && matches(this.#run.ranges, keyOfLine(line)) && witnessOfLine(line);
+      if (witness) witnesses.push(witness);
+    }
+    return witnesses;
   }
 
   async post(client: Client, lines: readonly RestoreLine[]): Promise<PageAnswer> {
