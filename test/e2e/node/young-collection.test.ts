@@ -14,8 +14,9 @@ const PROBE = join(import.meta.dir, "young-collection.fixture.ts");
 const KEYS = 10_000;
 /** Before the tables of sets and maps are made old, and after. */
 const REQUESTS = [3000, 12_000] as const;
-/** In flight are 64; the rest is what came since the last collection of a busy machine. */
-const LEFT_MAX = 1000;
+const CONNECTIONS = 18;
+/** Each of the runtime's few collections may leave those in flight. A set that all requests pass leaves 1,200. */
+const LEFT_MAX = 700;
 
 test("few finished requests survive a young collection in the middle of a load", () =>
   withDirectory(async (directory) => {
@@ -30,7 +31,7 @@ test("few finished requests survive a young collection in the middle of a load",
           })),
           protocol: hutchProtocol("bench", 100),
           workload: only("write", uniform(new Prng("young"), KEYS)),
-          connections: 64,
+          connections: CONNECTIONS,
         });
         await load.start();
         await using _ = { [Symbol.asyncDispose]: async () => void (await load.stop()) };

@@ -11,6 +11,7 @@
  * Nothing is stored from a notice, because that would bypass the refusal of a rival coordinator's merge.
  */
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { SlotMap } from "../../../base/collections/slots.ts";
 import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import { message, struct, varint } from "../../../base/encoding/message-table.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -48,7 +49,7 @@ export class EarlyResponses {
   count = 0;
   readonly #node: NodeParts;
   /** At most one for each admitted write. */
-  readonly #tickets = new Map<number, Ticket>();
+  readonly #tickets = new SlotMap<number, Ticket>();
   /** It starts at random, so that a message for an earlier process of this node matches no ticket. */
   #lastTicket: number | undefined;
 
