@@ -47,8 +47,8 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "claim-awaits-far-node",
     "Every PATCH waits for a node that stands aside.",
     LOOKUP,
-    'has(versions.of(node), "claims"));',
-    "false);",
+    "return keepsClaims(node) &&",
+    "return false &&",
   ),
   foundIn("a member that was removed holds up no retry")(
     "removed-claimant-awaited",
@@ -96,8 +96,15 @@ export const CLAIM_BUGS: readonly PlantedBug[] = [
     "older-node-spared",
     "A retry skips an older node, which claims nothing.",
     LOOKUP,
-    'has(versions.of(node), "claims"));',
-    "true);",
+    'has(cluster.versions.of(one), "claims");',
+    "true;",
+  ),
+  foundIn("beside an older replica, a retry asks a node that stands aside")(
+    "older-replica-keeps-claims",
+    "A retry skips the first coordinator, whose majority was an older node.",
+    LOOKUP,
+    " && this.ownerSets.every((owners) => owners.every(keepsClaims))",
+    "",
   ),
   foundIn("an older node is asked by a read, also while it stands aside")(
     "claim-to-older-node",

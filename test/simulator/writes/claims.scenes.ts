@@ -230,6 +230,19 @@ export const CLAIM_SCENES: Record<string, () => void> = {
     ok(cluster.run(create(a)).isReplay);
     same(cluster.countSent("claim", older), 0);
   },
+  "beside an older replica, a retry asks a node that stands aside"() {
+    const [a, b, older] = formed(3, { strict: true });
+    const { cluster } = a;
+    announceRelease(cluster.sim, older.index, OLDER_VERSION);
+    // The first attempt has its majority with the older node, which notes nothing.
+    cluster.intercept = ({ from, request }) =>
+      from === a && (request.kind === "claim" || request.side !== undefined) ? "full" : undefined;
+    same(retry(a), UNKNOWN);
+    holdLease(b, a, "far");
+    ok(cluster.run(increment(b)).isReplay);
+    cluster.intercept = undefined;
+    same(countAt(b), "1");
+  },
   "a node of an unknown version that refuses a claim is asked by a read"() {
     const [a, , older] = formed();
     const { cluster } = a;

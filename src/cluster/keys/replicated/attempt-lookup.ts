@@ -88,13 +88,21 @@ export class AttemptLookup {
     return this.#claimants.find((node) => !this.unaware.includes(node));
   }
 
-  /** An older node claims nothing, so only its own response rules out an attempt there. */
   #askOrSpare(node: NodeId): void {
-    const { aside, versions } = this.#node.cluster;
-    const isSpared =
-      aside.has(node) && (this.#claim === undefined || has(versions.of(node), "claims"));
-    if (isSpared) this.spared.push(node);
+    if (this.#node.cluster.aside.has(node) && this.#maySpare(node)) this.spared.push(node);
     else this.#ask(node);
+  }
+
+  /**
+   * An older node makes no claims, and keeps none for the majority of another node. Beside one, only a node's own
+   * response rules out an attempt there.
+   */
+  #maySpare(node: NodeId): boolean {
+    if (this.#claim === undefined) return true;
+    const { id, cluster } = this.#node;
+    const keepsClaims = (one: NodeId): boolean =>
+      one === id || has(cluster.versions.of(one), "claims");
+    return keepsClaims(node) && this.ownerSets.every((owners) => owners.every(keepsClaims));
   }
 
   /** A member that has left has handed its entries over, and one that was removed never returns. */
