@@ -49,11 +49,15 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
     "A full replica refuses the live values that the horizon waits for.",
     [RESERVE, 'return "repair";', 'return "put";'],
   ),
-  bug(
-    "expiring-write-refused",
-    "A trickle of expiring values keeps the horizon from a full replica.",
-    [RESERVE, "horizon.isOverdue &&", "false &&"],
-  ),
+  {
+    ...bug(
+      "expiring-write-refused",
+      "A trickle of expiring values keeps the horizon from a full replica.",
+      [RESERVE, "horizon.isOverdue &&", "false &&"],
+      "full nodes",
+    ),
+    scenario: "horizonPassesRenewedValue",
+  },
   {
     ...bug(
       "horizon-waits-for-expired",

@@ -114,6 +114,21 @@ export function writesGoOnBesideFullNode(seed: number): void {
   run.waitFor("the node has room", () => (put(10), run.fullNodes.length === 0));
 }
 
+/** One key is always alive, and the full node has never stored it. The horizon passes once that node takes it. */
+export function horizonPassesRenewedValue(seed: number): void {
+  const run = new SmallDisks(seed);
+  const [full, other] = run.cluster.ownersOf("lww", "k") as [number, number];
+  run.shrink((index) => (index === full ? 0.95 : ROOMY));
+  const local = run.local(other);
+  const shrunkMs = local.nowMs();
+  run.waitFor("the horizon passes", () => {
+    run.expect(204, "PUT kv/lww/k", { body: "v", headers: EXPIRING }, other);
+    run.cluster.world.run(1000);
+    return local.time.horizon.reachedMs > shrunkMs + GC_DELAY_MS;
+  });
+  if (!run.fullNodes.includes(full)) throw new Error("the node has found room");
+}
+
 /** Collection goes on beside a node without any room, until that node lacks a write that a read could miss. */
 export function horizonBesideFullNode(seed: number): void {
   // A hint of a live value stops the horizon too, which would hide the replica's own rule.
@@ -244,6 +259,7 @@ export const FULL_DISK_SCENARIOS = [
   horizonBesideFullNode,
   largeValueIsDeleted,
   writesGoOnBesideFullNode,
+  horizonPassesRenewedValue,
   nodesAreAdded,
   burstExpires,
   fullNodesServeAgain,
