@@ -5,6 +5,7 @@ import { hutchProtocol } from "../../src/load/protocol.ts";
 import { eachKeyOnce, KeySpace, mixed } from "../../src/load/workload.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { runLoad, runThrough } from "../../bench/support/run-load.ts";
+import { until } from "../harness/until.ts";
 
 const VALUE_BYTES = 100;
 const KEYS = 200;
@@ -97,9 +98,20 @@ describe("the load generator", () => {
     const prng = new Prng("test");
     const workload = mixed(prng, { read: 1 }, () => prng.below(KEYS), new KeySpace(KEYS));
     const options = { ...optionsFor(stalled.target, "read"), workload };
+    const easy = new Load({ ...options, ratePerSecond: 100 });
+    await easy.start();
+    try {
+      // It is never ahead, and catches up after a pause of the machine.
+      await until("fifty have succeeded, and few are due", () => {
+        const { startedMs, succeeded } = easy.tally;
+        const due = (performance.now() - startedMs) / 10 + 1;
+        expect(succeeded).toBeLessThanOrEqual(due);
+        return succeeded >= 50 && succeeded >= due - 5;
+      });
+    } finally {
+      await easy.stop();
+    }
     const stretch = { seconds: 0.5, warmupSeconds: 0 };
-    const easy = await runLoad({ ...options, ratePerSecond: 100 }, stretch);
-    expect(easy.succeeded).toBeWithin(40, 60);
     // Twice what the server can do: the last ones are late by half of the time.
     const late = await runLoad({ ...options, ratePerSecond: 1000 }, stretch);
     expect(late.latency().maxMs).toBeGreaterThan(100);
@@ -118,10 +130,9 @@ describe("the load generator", () => {
     await load.start();
     await Bun.sleep(50);
     closers[0]!();
-    await Bun.sleep(100);
+    await until("a connection is lost", () => load.tally.failed > 0);
     const before = load.tally.succeeded;
-    await Bun.sleep(100);
-    expect(load.tally.succeeded).toBeGreaterThan(before);
+    await until("the load goes on", () => load.tally.succeeded > before + 100);
     await load.stop();
     expect([...load.tally.problems.keys()]).toEqual(["connection lost"]);
     expect(load.tally.failed).toBeLessThanOrEqual(4);
