@@ -10,7 +10,7 @@ const COPIED_BYTES_PER_MS = 100_000;
 /** The members of a collection are decoded one by one. */
 const DECODED_BYTES_PER_MS = 20_000;
 /** A touch that is due reads its value four times, and writes it once. */
-const TOUCH_COPIES = 5;
+export const TOUCH_COPIES = 5;
 const SEEK_MS = 0.02;
 const KEY_MS = 0.005;
 const DEAD_KEY_MS = 0.0005;

@@ -61,6 +61,8 @@ export interface CommandStore {
      * that holds now.
      */
     effectiveN(bucket: string): number;
+    /** The size of this node's copy of a key, or 0 if it is not at hand. */
+    storedBytes?(bucket: string, key: Uint8Array): number;
     read(bucket: string, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult>;
     write(bucket: string, key: Uint8Array, request: WriteRequest): Promise<WriteResult>;
   };
@@ -148,7 +150,7 @@ export class BucketCommands {
     this.bucket = bucket;
     this.caller = caller;
     this.#reads = new PacedReads(world.guard);
-    this.#commands = new PacedCommands(client);
+    this.#commands = new PacedCommands(world.clock, bucket, client);
   }
 
   /** The number of this client's reads that run at once, which is low after a large value. */
@@ -359,8 +361,12 @@ export class BucketCommands {
 
   /** @param call the encoded `commands` */
   #rewrite(key: string, call: Uint8Array, commands: Call["commands"]): Promise<WriteResult> {
-    const write = (): Promise<WriteResult> => this.#write(key, call, DEFAULT_EXPIRY, BY_COMMAND);
-    return commands.every(isCount) ? write() : this.#commands.run(write);
+    const bytes = this.#writableKeyOf(key);
+    const write = (contentType: string): Promise<WriteResult> =>
+      this.#write(bytes, call, DEFAULT_EXPIRY, BY_COMMAND, contentType);
+    if (commands.every(isCount)) return write("");
+    const storedBytes = this.world.store.keys.storedBytes?.(this.bucket, bytes) ?? 0;
+    return this.#commands.run(storedBytes + call.length, write);
   }
 
   /** May this caller run the command, or the script, on `key`? @throws CommandError, HutchError */
@@ -387,7 +393,8 @@ export class BucketCommands {
   /** A value that expires at once is deleted, which takes a command. */
   #put(words: Words, expiry: Expiry): Promise<Reply> {
     const value = bytesOfText(words.text(1));
-    return this.#write(words.text(0), value, expiry, NO_CONDITION).then(() => OK);
+    const key = this.#writableKeyOf(words.text(0));
+    return this.#write(key, value, expiry, NO_CONDITION, "").then(() => OK);
   }
 
   async #readAll<Taken>(
@@ -466,19 +473,24 @@ export class BucketCommands {
     return { ...stored, bytes: stored.bytes.slice() };
   }
 
+  #writableKeyOf(name: string): Uint8Array {
+    return this.#keyOf(name, this.world.keyBytesMax);
+  }
+
   #write(
-    name: string,
+    key: Uint8Array,
     value: Uint8Array,
     expiry: Expiry,
     condition: Condition,
+    contentType: string,
   ): Promise<WriteResult> {
-    const key = this.#keyOf(name, this.world.keyBytesMax);
     this.caller.requirePrefix(key, true);
     const { consistency, timeoutMs } = this.#options(
       this.world.store.buckets.properties(this.bucket),
     );
     const request = emptyWrite("put", consistency, timeoutMs);
     request.value = value;
+    request.contentType = contentType;
     request.expiry = expiry;
     request.condition = condition;
     request.isContextUnused = condition === NO_CONDITION;

@@ -7,7 +7,7 @@
  */
 import { compareBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { pooledCopy } from "../base/collections/byte-pool.ts";
-import { CorruptionError } from "../base/errors.ts";
+import { CorruptionError, attempt } from "../base/errors.ts";
 import { Histogram } from "../base/telemetry/metrics.ts";
 import { hashKey } from "../kernels/kernels.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -76,6 +76,23 @@ export class ReadPath {
     } catch (thrown) {
       if (!(thrown instanceof CorruptionError)) throw thrown;
     }
+  }
+
+  /**
+   * The length of the newest value, without reading a blob; 0 if there is none. It is void if `probe` has missed.
+   * Corruption gives 0, because `get` will hit and report it.
+   */
+  sizeOf(view: StoreView, key: Uint8Array, probe: CacheProbe | undefined): number {
+    const memtable = this.memtableWith(view, key);
+    if (memtable !== undefined) {
+      const { kind, valueStart, valueEnd } = this.found;
+      if (kind !== BLOB_ENTRY) return valueEnd - valueStart;
+      return decodeReference(memtable.bytes, valueStart, valueEnd).valueBytes;
+    }
+    const entry = new EntryLookup();
+    entry.isForSize = true;
+    attempt(CorruptionError, () => this.findInTables(view, key, entry, probe));
+    return entry.valueEnd - entry.valueStart;
   }
 
   private get isNextTimed(): boolean {

@@ -197,6 +197,11 @@ export class Store {
     return this.cold.shouldAsk() ? this.cold.whenCached([key]) : undefined;
   }
 
+  /** The length of the value, for pacing. It reads no blob, and is 0 if the key is absent, unreadable or not cached. */
+  sizeOf(key: Uint8Array): number {
+    return this.cold.sizeOf(key);
+  }
+
   /** As `whenCached`; the keys are fetched concurrently. */
   whenAllCached(keys: readonly Uint8Array[]): Promise<void> | undefined {
     return keys.length > 0 && this.cold.shouldAsk() ? this.cold.whenCached(keys) : undefined;

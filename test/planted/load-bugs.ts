@@ -67,6 +67,13 @@ export const LOAD: readonly PlantedBug[] = [
     "",
   ),
   ofCrowds(
+    "large-rewrite-is-read",
+    "A coordinator reads a large value from a quorum before it turns the command back.",
+    "cluster/keys/replicated/write-phases.ts",
+    "if (isOnlyForSmall(request))",
+    "if (false)",
+  ),
+  ofCrowds(
     "crowd-in-one-turn",
     "Calls that end at once take none of the budget.",
     "http/gate/heavy-calls.ts",

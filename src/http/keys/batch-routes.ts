@@ -21,6 +21,7 @@ import {
   NO_CONDITION,
   type ReadResult,
   type WriteRequest,
+  type WriteResult,
   emptyWrite,
 } from "../../quorum/operation.ts";
 import { valueIsNull } from "../../records/members.ts";
@@ -53,6 +54,7 @@ import { KeyLanes } from "./key-lanes.ts";
 import { checkBucket, checkKey } from "../exchange/key-path.ts";
 import { JSON_COPIES } from "../request/body-room.ts";
 import { refuseNewKey } from "./new-key.ts";
+import { pacedRewrite } from "./paced-rewrite.ts";
 import { problemDocument } from "../text/problem.ts";
 import { listPieces } from "../text/json-pieces.ts";
 import { schemaError } from "../text/schema-error.ts";
@@ -275,7 +277,7 @@ async function runAll(
     if (slice.isOver) await slice.next();
     const lane = `${operation.bucket}/${base64url(operation.key)}`;
     await lanes.add(lane, async () => {
-      if (mayBegin(operation)) results[index] = await run(exchange, operation, room);
+      if (mayBegin(operation)) results[index] = await run(exchange, operation, room, mayBegin);
     });
   }
   await lanes.drained();
@@ -290,14 +292,19 @@ interface AnswerRoom {
 }
 
 /** Never throws: a failure becomes the operation's result. */
-async function run(exchange: Exchange, operation: Operation, room: AnswerRoom): Promise<Result> {
+async function run(
+  exchange: Exchange,
+  operation: Operation,
+  room: AnswerRoom,
+  mayBegin: (operation: Operation) => boolean,
+): Promise<Result> {
   const { bucket, key, write } = operation;
   try {
     exchange.requireAllowed();
     exchange.grant?.requirePrefix(bucket, key);
     return write === undefined
       ? await runRead(exchange, operation, room)
-      : await runWrite(exchange, operation, write, room);
+      : await runWrite(exchange, operation, write, room, () => mayBegin(operation));
   } catch (thrown) {
     const { path, id } = exchange;
     const problem = problemDocument(thrown, { path, id, bucket, key });
@@ -348,10 +355,14 @@ async function runWrite(
   { bucket, key }: Operation,
   write: WriteRequest,
   room: AnswerRoom,
+  mayBegin: () => boolean,
 ): Promise<Result> {
   const { kv } = exchange.services;
   expectStorable(write.value, kv.buckets.properties(bucket), bucket);
-  const { context, state } = await kv.keys.write(bucket, key, write);
+  const store = (inTurn: WriteRequest): Promise<WriteResult> => kv.keys.write(bucket, key, inTurn);
+  const { context, state } = await (write.kind === "patch"
+    ? pacedRewrite(exchange, { bucket, key, mayBegin }, write, store)
+    : store(write));
   addCost(exchange, costOfState(state), bucket);
   const done = { status: 204, context, etag: `"${state.etag}"` };
   const [only, second] = state.siblings;

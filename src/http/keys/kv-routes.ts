@@ -33,6 +33,7 @@ import { emptyWriteAnswer, mayRead, prefers, writeHeaders } from "../exchange/wr
 import { receivedChange } from "./change-body.ts";
 import { SHORT_BYTES_MAX, writeLongBody } from "./large-body.ts";
 import { refuseNewKey } from "./new-key.ts";
+import { pacedRewrite } from "./paced-rewrite.ts";
 import { JSON_COPIES } from "../request/body-room.ts";
 import { raisesValues, raisesWholeValues } from "../request/limits.ts";
 import type { Random } from "../../ports/random.ts";
@@ -176,7 +177,9 @@ export async function patchKey(exchange: Exchange, key: Uint8Array): Promise<Res
   const change = async (): Promise<WriteResult> => {
     request.value = await receivedChange(exchange, valueBytesMax);
     restartOperation(exchange);
-    return kv.keys.write(bucket, key, request);
+    return pacedRewrite(exchange, { bucket, key }, request, (inTurn) =>
+      kv.keys.write(bucket, key, inTurn),
+    );
   };
   const result = await room.within(exchange, valueBytesMax, change, JSON_COPIES);
   endOperation(exchange);

@@ -14,8 +14,9 @@ import type { Route } from "../exchange/route.ts";
 import { prefers } from "../exchange/write-answer.ts";
 import { TOUCH_HEADERS } from "../request/header-schema.ts";
 import { parseTtl } from "../request/header-values.ts";
-import { costOfTouch } from "../../quorum/call-cost.ts";
+import { TOUCH_COPIES, costOfTouch } from "../../quorum/call-cost.ts";
 import { addCost } from "../exchange/request-cost.ts";
+import { pacedRewrite } from "./paced-rewrite.ts";
 
 const TOUCH = {
   method: "POST",
@@ -55,7 +56,11 @@ async function touch(exchange: Exchange, bucket: string, key: Uint8Array): Promi
   if (isShown) exchange.grant?.requireRole("read");
   const request = readRequestOf(exchange, bucket);
   beginOperation(exchange, "read");
-  const state = await kv.keys.touch(bucket, key, request, ttlMs, isShown);
+  // A read that also touches is seldom due.
+  const copies = isShown ? 1 : TOUCH_COPIES;
+  const state = await pacedRewrite(exchange, { bucket, key, copies }, request, (inTurn) =>
+    kv.keys.touch(bucket, key, inTurn, ttlMs, isShown),
+  );
   endOperation(exchange);
   addCost(exchange, costOfTouch(state));
   if (isShown || state.siblings.every(({ isDeleted }) => isDeleted))

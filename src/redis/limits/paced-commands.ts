@@ -1,79 +1,55 @@
 /**
- * Limits one client's commands that change a stored value (docs/decisions/load.md#small-commands-on-large-values). Each
- * rewrites its whole value, whose size is known only afterwards, so the limit follows the values that came last. It
- * grows with each small value, and shrinks at once with a large one. A command's timeout begins after its wait.
+ * Paces one client's commands that change a stored value (docs/decisions/load.md#small-commands-on-large-values). One
+ * on a small value begins at once. One on a large value waits for the node's budget, as soon as its size is known.
  *
  * Invariant: no command waits after its client has left. It could undo a write that was acknowledged meanwhile.
  */
-import { costOfCommand } from "../../quorum/call-cost.ts";
+import type { Clock } from "../../ports/clock.ts";
+import {
+  IF_SMALL_TYPE,
+  SMALL_REWRITE_BYTES_MAX,
+  rewrittenBytesOf,
+} from "../../quorum/large-rewrite.ts";
 import type { WriteResult } from "../../quorum/operation.ts";
-
-/** One round of small values is enough to open the window from `first` to `most`. */
-export const COMMAND_WINDOW = {
-  least: 2,
-  first: 16,
-  step: 15,
-  most: 128,
-};
-/** The estimated work in flight. On busy cores it takes several times as long, and has to fit `replica-timeout`. */
-const WORK_MS_MAX = 40;
+import { RewriteBudget } from "../../quorum/rewrite-budget.ts";
 
 export interface LeavingClient {
-  /** Aborts when the client has left. */
+  /** Aborts when the client has left. The signal of an HTTP request is made on demand. */
   readonly signal: AbortSignal;
 }
 
-export class PacedCommands {
-  readonly #client: LeavingClient | undefined;
-  /** Bounded by the commands that the client has under way. */
-  readonly #waiting: (() => void)[] = [];
-  #window = COMMAND_WINDOW.first;
-  #runningCount = 0;
-  /** Set at the first wait, because the signal of an HTTP request is made on demand. */
-  #signal: AbortSignal | undefined;
+type Write = (contentType: string) => Promise<WriteResult>;
 
-  constructor(client: LeavingClient | undefined) {
+let laneCount = 0;
+
+export class PacedCommands {
+  readonly #clock: Clock;
+  readonly #bucket: string;
+  readonly #client: LeavingClient | undefined;
+  /** Each client has its own, so that a single command does not wait for a whole pipeline. */
+  #lane: string | undefined;
+
+  constructor(clock: Clock, bucket: string, client: LeavingClient | undefined) {
+    this.#clock = clock;
+    this.#bucket = bucket;
     this.#client = client;
   }
 
-  run(write: () => Promise<WriteResult>): Promise<WriteResult> {
-    if (this.#isOpen) return this.#begin(write);
-    if (this.#signal === undefined) {
-      this.#signal = this.#client?.signal;
-      this.#signal?.addEventListener("abort", () => this.#beginWaiting());
-    }
-    return new Promise((resolve) => {
-      this.#waiting.push(() => resolve(Promise.try(() => this.#begin(write))));
-      this.#beginWaiting();
+  /** @param knownBytes of the command, and of this node's copy of the value */
+  run(knownBytes: number, write: Write): Promise<WriteResult> {
+    if (knownBytes > SMALL_REWRITE_BYTES_MAX) return this.#runLarge(knownBytes, write);
+    return write(IF_SMALL_TYPE).catch((thrown: unknown) => {
+      const valueBytes = rewrittenBytesOf(thrown);
+      if (valueBytes === undefined) throw thrown;
+      return this.#runLarge(valueBytes, write);
     });
   }
 
-  get #isOpen(): boolean {
-    return this.#runningCount < this.#window || this.#signal?.aborted === true;
-  }
-
-  #begin(write: () => Promise<WriteResult>): Promise<WriteResult> {
-    const writing = write();
-    this.#runningCount++;
-    writing.then(this.#written, this.#end);
-    return writing;
-  }
-
-  readonly #written = (result: WriteResult): void => {
-    const { least, step, most } = COMMAND_WINDOW;
-    const fitting = Math.max(least, WORK_MS_MAX / costOfCommand(result));
-    this.#window = Math.min(fitting, this.#window + step, most);
-    this.#end();
-  };
-
-  readonly #end = (): void => {
-    this.#runningCount--;
-    this.#beginWaiting();
-    // The values of one pipeline say nothing about those of the next.
-    if (this.#runningCount === 0) this.#window = Math.min(this.#window, COMMAND_WINDOW.first);
-  };
-
-  #beginWaiting(): void {
-    while (this.#isOpen && this.#waiting.length > 0) this.#waiting.shift()!();
+  #runLarge(valueBytes: number, write: Write): Promise<WriteResult> {
+    const lane = (this.#lane ??= String(++laneCount));
+    const patience = { deadlineMs: Infinity, signal: this.#client?.signal };
+    const rewrite = { bucket: this.#bucket, valueBytes, token: "", lane, ...patience };
+    const begin = (): Promise<WriteResult> => write("");
+    return RewriteBudget.of(this.#clock).run(rewrite, begin, begin);
   }
 }

@@ -75,6 +75,15 @@ export class ColdReads {
     return this.#probe.hasMissed ? this.#retryLookups(keys) : undefined;
   }
 
+  /** See `Store.sizeOf`. */
+  sizeOf(key: Uint8Array): number {
+    const probe = this.shouldAsk() ? this.#probe : undefined;
+    const bytes = this.#reader.sizeOf(this.#views.current, key, probe);
+    if (probe?.hasMissed !== true) return bytes;
+    probe.forgetMisses();
+    return 0;
+  }
+
   #tryLookups(keys: readonly Uint8Array[]): void {
     for (const key of keys) this.#reader.probe(this.#views.current, key, this.#probe);
   }

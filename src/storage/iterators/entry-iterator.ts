@@ -26,6 +26,8 @@ export class EntryLookup {
   valueBytes: Uint8Array = EMPTY_BYTES;
   valueStart = 0;
   valueEnd = 0;
+  /** Set by the caller: a blob is not read, and only the length of the range counts. */
+  isForSize = false;
 }
 
 export abstract class EntryIterator {

@@ -299,9 +299,10 @@ export class Table {
 
   private followReference(blockIndex: number, result: EntryLookup, probe?: CacheProbe): void {
     const reference = this.referenceIn(blockIndex);
-    if (probe !== undefined) return void this.blobs.isCached(reference, probe);
+    const { isForSize } = result;
+    if (probe !== undefined && !isForSize) return void this.blobs.isCached(reference, probe);
     result.kind = PUT_ENTRY;
-    result.valueBytes = this.blobs.get(reference);
+    if (!isForSize) result.valueBytes = this.blobs.get(reference);
     result.valueStart = 0;
     result.valueEnd = reference.valueBytes;
   }

@@ -162,6 +162,17 @@ export const CROWD_SCENES = {
       await node.close();
     }
   },
+  "a coordinator turns a large rewrite back before it runs the command"() {
+    const cluster = new ScriptedCluster(4);
+    const [coordinator, , , outsider] = cluster.walk("k");
+    coordinator.put("k", "x".repeat(5000));
+    const { replica } = coordinator.local.data;
+    const [mint, minted] = [replica.mint.bind(replica), []];
+    replica.mint = (...args) => (minted.push(args[1].contentType), mint(...args));
+    const init = { method: "POST", body: JSON.stringify(["APPEND", "k", "x"]) };
+    const { text } = cluster.sim.request(outsider.index, "/redis/demo", init);
+    same([JSON.parse(text), minted], [{ result: 5001 }, [""]]);
+  },
   "imports share their writes"() {
     const cluster = new ScriptedCluster(3);
     const writes = gauge(cluster.nodes[0].clients.keys, "write");

@@ -45,6 +45,19 @@ test("log and memtable hold references, and a flush writes no value again", asyn
   expect(await store.scrub()).toMatchObject({ damaged: 0 });
 });
 
+test("the size of a value is known from its reference, also without its blob", async () => {
+  const disk = new SimDisk();
+  const { store } = await streamingStore(disk, 3);
+  await store.apply(new WriteBatch().put(keyOf(3), valueOf(3).slice(0, 10)).delete(keyOf(2)));
+  const sizes = () => [0, 1, 2, 3, 4].map((index) => store.sizeOf(keyOf(index)));
+  expect(sizes()).toEqual([VALUE_BYTES, VALUE_BYTES, 0, 10, 0]);
+  const blob = newestBlob(disk);
+  await store.flush();
+  damageOf(disk).flipBit(blob, 100);
+  expect(sizes()).toEqual([VALUE_BYTES, VALUE_BYTES, 0, 10, 0]);
+  expect(() => store.get(keyOf(1))).toThrow(CorruptionError);
+});
+
 test("a value that is appended during a sync gets a sync of its own", () => appendDuringSync());
 
 test("a blob ends at the size of a memtable, and a segment after a pause has none", async () => {

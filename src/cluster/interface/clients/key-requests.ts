@@ -73,6 +73,12 @@ export class KeyRequests {
     return bucket.kind.isDurable ? view.effectiveN(view.copiesOf(bucket)) : 1;
   }
 
+  /** Only a hint: this node may have no copy of the key, or a stale one. */
+  storedBytes(bucketName: string, key: Uint8Array): number {
+    if (this.#gate.isClosed) return 0;
+    return this.#node.store.sizeOf(this.#placeOf(bucketName, key).internalKey);
+  }
+
   get knowsSteps(): boolean {
     return this.#node.cluster.versions.allHave("atomicSteps");
   }

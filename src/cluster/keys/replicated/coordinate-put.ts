@@ -51,10 +51,12 @@ import {
   awaitReturn,
   fetchColdBlocks,
   prepareFormat,
+  turnBackLarge,
 } from "./write-phases.ts";
 
 /** Each runs once for a write. */
 const PHASES: readonly Phase[] = [
+  turnBackLarge,
   fetchColdBlocks,
   awaitAdmission,
   awaitRestart,

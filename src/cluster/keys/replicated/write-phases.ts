@@ -5,6 +5,7 @@
  * Invariant: no phase stores or sends the write, so a failure in one is certain.
  */
 import { decodeChange, takesAway } from "../../../causality/change.ts";
+import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
 import { dependsOnStored } from "../../../quorum/operation.ts";
 import { hintKey } from "../../local/hints/hint-format.ts";
 import { purposeOfRequest } from "../../local/node/disk-reserve.ts";
@@ -35,6 +36,12 @@ export type Phase = (
   set: ReplicaSet,
   claim: Claim | undefined,
 ) => Wait;
+
+/** A command that has not waited for a large value is turned back before anything reads that value. */
+export function turnBackLarge({ node }: Coordinator, { request, place }: PendingWrite): Wait {
+  if (isOnlyForSmall(request)) expectSmallRewrite(node.store.sizeOf(place.internalKey));
+  return undefined;
+}
 
 /** A write reads its key, its idempotency entry, and the hints that it adds to. */
 export function fetchColdBlocks({ node }: Coordinator, write: PendingWrite, set: ReplicaSet): Wait {

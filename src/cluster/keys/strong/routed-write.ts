@@ -3,6 +3,7 @@
  * until one decides it or its time is over.
  */
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
+import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
 import { bodyOf } from "../../peers/topics.ts";
@@ -44,7 +45,9 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
     const { copies } = this.#writes;
     copies.node.work.deadlines.add(this);
     try {
-      const fetching = copies.whenCached(this.#write.place);
+      const { place, request } = this.#write;
+      if (isOnlyForSmall(request)) expectSmallRewrite(copies.node.store.sizeOf(place.internalKey));
+      const fetching = copies.whenCached(place);
       if (fetching === undefined) this.#follow();
       else detour(fetching, this, () => this.#follow());
     } catch (thrown) {

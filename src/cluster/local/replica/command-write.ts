@@ -2,6 +2,7 @@
 import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
+import { expectSmallRewrite, isOnlyForSmall } from "../../../quorum/large-rewrite.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
 import { OVER_QUOTA_TYPE, quotaExceeded } from "../../../quorum/quota-exceeded.ts";
 import { versionOf } from "../../../redis/atomic-step.ts";
@@ -34,6 +35,8 @@ export function runCommand(
 ): CommandWrite {
   const valueBytesMax = wholeBytesMax(properties);
   const before = visibleOf(current.siblings, properties);
+  const mustBeSmall = isOnlyForSmall(request);
+  if (mustBeSmall) expectSmallRewrite(before?.bytes.length ?? 0);
   const call = readSent(() => decodeCall(request.value));
   const setting = {
     nowMs,
@@ -62,6 +65,7 @@ export function runCommand(
   expectRoomFor(value.length, { valueBytesMax }, ", and a list, hash or set is one value");
   if (request.contentType === OVER_QUOTA_TYPE && value.length > (before?.bytes.length ?? -1))
     throw quotaExceeded(properties);
+  if (mustBeSmall) expectSmallRewrite(value.length);
   const expiry: Expiry = { kind: "at", wallMs: expiresAtMs };
   const { contentEncoding, meta } = traits ?? request;
   return { change: { ...request, value, contentType, contentEncoding, meta, expiry }, result };
