@@ -16,3 +16,7 @@ test("no tree that a crash leaves is taken for right and is not", async () => {
   expect(total.crashes).toBeGreaterThan(20);
   expect(total.refused).toBeGreaterThan(20);
 });
+
+test("the trees are right after the manifest has had no space for a long time (seed 743730406)", async () => {
+  expect(await new MerkleCrashRun(743730406).run()).toBe("");
+});
