@@ -1,5 +1,5 @@
 /**
- * Plans of `test/plans` that were shrunk from a run with a planted bug find their bug again; `test/simulator/runs/plans.test.ts` says that they find nothing without it.
+ * Some plans of `test/plans` that were shrunk from a run with a planted bug find their bug again; `test/simulator/runs/plans.test.ts` says that they find nothing without it.
  *
  * Asked of those only that find it under at least a sixth of all chances, and of bugs that no other test looks for. Where hutch has changed so that one of them
  * never does, it is made anew with `shrink.ts`.

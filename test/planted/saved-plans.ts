@@ -1,4 +1,7 @@
-/** The minimal plans of `test/plans` that were shrunk from a run with a planted bug. Such a plan finds its bug in seconds. */
+/**
+ * The minimal plans of `test/plans` that were shrunk from a run with a planted bug. Such a plan takes seconds, but a
+ * change may make it miss its bug. The search then goes on with seeds.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,6 +1,6 @@
 /**
- * Plans that once broke an invariant, shrunk to what it took (`hutch sim --shrink`). Each is a file of `test/plans`; its title says what it was about. Those of
- * bugs that were planted also say, in `test/planted/plans.test.ts`, that the plan still finds its bug.
+ * Plans that once broke an invariant, shrunk to what it took (`hutch sim --shrink`). Each is a file of `test/plans`; its title says what it was about. For four
+ * of the plans of planted bugs, `test/planted/plans.test.ts` checks that they still find them.
  */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "bun:test";
