@@ -176,6 +176,7 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
           globals: {
             AbortController: "readonly",
             Blob: "readonly",
+            process: "readonly",
             Request: "readonly",
             Response: "readonly",
             TextDecoder: "readonly",

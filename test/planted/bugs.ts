@@ -23,6 +23,7 @@ import { CONNECTIONS } from "./connection-bugs.ts";
 import { COPIES } from "./copy-bugs.ts";
 import { FAILOVER_BUGS } from "./failover-bugs.ts";
 import { FALSE_ALARM_BUGS } from "./false-alarm-bugs.ts";
+import { FAULT_INJECTION_BUGS } from "./fault-injection-bugs.ts";
 import { FAULTY_NODES } from "./faulty-node-bugs.ts";
 import { LARGE } from "./large-bugs.ts";
 import { LEVELS } from "./level-bugs.ts";
@@ -60,6 +61,7 @@ import { CROSSING_BUGS } from "./crossing-bugs.ts";
 import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
 import { MOVING_READ_BUGS } from "./moving-read-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
+import { QUORUM_BUGS } from "./quorum-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
@@ -71,7 +73,10 @@ export interface Edit {
   readonly replace: string;
 }
 
-/** The name of a scene (`scenes.ts`), or "feature NAME" for the plans of `hutch sim --features NAME`. */
+/**
+ * The name of a scene (`scenes.ts`), "feature NAME" for the plans of `hutch sim --features NAME`, or the file of a unit
+ * test (`unit-tests.ts`).
+ */
 export type RunName = string;
 
 export interface PlantedBug {
@@ -81,7 +86,7 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
   /** Left out: the runs of `hutch sim`. */
   readonly foundBy?: RunName;
-  /** The one scenario of that scene which finds it. If omitted, the search tries them in turn. */
+  /** The one scenario of that scene which finds it, or a part of the test's title. If omitted, all are tried in turn. */
   readonly scenario?: string;
   /** Where the search begins, for a bug that few seeds find. The default is 1. */
   readonly firstSeed?: number;
@@ -768,6 +773,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...IDLE_FAULT_BUGS,
   ...HANDOVER_GAP_BUGS,
   ...MOVING_READ_BUGS,
+  ...QUORUM_BUGS,
   ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,
   ...DAMAGED_REPLICA_BUGS,
@@ -777,6 +783,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...OLD_VALUES,
   ...HORIZON_BUGS,
   ...FALSE_ALARM_BUGS,
+  ...FAULT_INJECTION_BUGS,
   ...FAULTY_NODES,
   ...SECOND_FAULTS,
   ...RECOVERY,

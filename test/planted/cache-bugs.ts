@@ -1,5 +1,6 @@
 /** Mistakes about the keys and the memory of caches (`src/cluster/cache`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const LINE = "cluster/keys/cache/cache-primary.ts";
 
@@ -48,6 +49,12 @@ export const CACHES: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "returning-node-not-told",
+    "A node that the others have given up for longer than it knows keeps its cache.",
+    ["cluster/keys/cache/cache-run.test.ts", "that only the others know to have been replaced"],
+    ["cluster/keys/cache/cache-reports", "void this.tell(id);", "continue;"],
+  ),
   {
     name: "stands-in-with-old-cache",
     what: "A node that stands in once more shows what it held when it did so before.",

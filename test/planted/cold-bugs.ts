@@ -1,5 +1,6 @@
 /** Mistakes in waiting for a cold disk, as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 export const COLD: readonly PlantedBug[] = [
   {
@@ -63,4 +64,24 @@ export const COLD: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "starts-read-on-first-use",
+    "The starts of a new member are looked up on the disk without a wait.",
+    ["cluster/cold-reads.test.ts", "a node that meets a new member looks up no entry"],
+    [
+      "cluster/membership/member-lives",
+      "this.seen.get(node) ?? NONE",
+      "this.seen.get(node) ?? (this.node.store.get(LIVES.key(node)), NONE)",
+    ],
+  ),
+  bugOfTest(
+    "version-read-on-first-use",
+    "The version of a new member is looked up on the disk without a wait.",
+    ["cluster/cold-reads.test.ts", "a node that meets a new member looks up no entry"],
+    [
+      "cluster/local/node/announced-versions",
+      "const before = this.#entries.get(id);",
+      "const before = this.#entries.get(id) ?? void this.#parts.store.get(ANNOUNCED.key(id));",
+    ],
+  ),
 ];

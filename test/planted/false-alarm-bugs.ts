@@ -1,6 +1,6 @@
 /** Mistakes in the checkers and in their evidence, by which `hutch sim` reports a sound cluster as broken. */
 import type { PlantedBug } from "./bugs.ts";
-import { bugsFoundBy } from "./one-edit.ts";
+import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const historyBug = bugsFoundBy("false alarms");
 const recordBug = bugsFoundBy("loss records", "simulator/");
@@ -50,6 +50,16 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "isTombstone && piece === undefined && expiresAtMs !== 0",
     "false",
   ),
+  bugOfTest(
+    "quarantine-is-no-excuse",
+    "An old write that only a fallback node has acknowledged counts as lost in the quarantine.",
+    ["checkers/amnesty.test.ts", "it may hold an old write that no replica has acknowledged"],
+    [
+      "checkers/versions",
+      "this.amnesty?.isQuarantined(this.key, write.dot, read.endMs) === true",
+      "false",
+    ],
+  ),
   recordBug(
     "mapped-table-lost-at-once",
     "The loss of a table ends when its file is removed, although the node still reads the map.",
@@ -70,6 +80,13 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "contents",
     "isBeingDropped(cluster, index, key)",
     "false",
+  ),
+  recordBug(
+    "copy-survives-until-retirement",
+    "A former replica's copy counts as a surviving one after reads have moved, until its layout is retired.",
+    "contents",
+    "view.readLayout !== view.layout ||",
+    "view.isChanging ||",
   ),
   recordBug(
     "removal-dated-at-exit",

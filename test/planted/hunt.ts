@@ -1,11 +1,12 @@
 /**
  * Looks for the first seed of the simulator that a planted bug breaks: processes side by side, each with every n-th seed, until one of them has it.
  *
- * The runs are those of `hutch sim`, unless the bug names a scene or a workload.
+ * The runs are those of `hutch sim`, unless the bug names a scene or a workload. A unit test has no seeds, and runs once.
  */
 import { messageOf } from "../../src/base/errors.ts";
 import { RUNTIME_SETTINGS } from "../../src/cli/serve/runtime-settings.ts";
 import { BUGS, runOf, type RunName } from "./bugs.ts";
+import { runUnitTest, type UnitTest, unitTestOf } from "./unit-tests.ts";
 
 /** One run, as `hunt-child.ts` tells it. */
 export interface HuntedRun {
@@ -47,10 +48,14 @@ const FOLDER = import.meta.dir;
 /** What a broken child says last. */
 const ERROR_CHARACTERS_MAX = 2000;
 
+function runNameOf({ bug, run }: Hunt): RunName {
+  const planted = BUGS.find(({ name }) => name === bug);
+  return run ?? (planted && runOf(planted)) ?? "";
+}
+
 function start(hunted: Hunt, seed: number, step: number, seeds: number) {
   const { bug, words = 0 } = hunted;
-  const planted = BUGS.find(({ name }) => name === bug);
-  const run = hunted.run ?? (planted && runOf(planted)) ?? "";
+  const run = runNameOf(hunted);
   const preload = bug === "" ? [] : ["--preload", `${FOLDER}/plant.ts`];
   const options = { seed, step, seeds, words, run, "for-ms": hunted.limitMs };
   const flags = Object.entries(options).map(([name, value]) => `--${name}=${value}`);
@@ -64,6 +69,20 @@ type Child = ReturnType<typeof start>;
 
 /** Throws where a process ends in any other way than by its last seed: a bug that cannot be planted is none that is not found. */
 export async function hunt(hunted: Hunt): Promise<Catch> {
+  const test = unitTestOf(runNameOf(hunted));
+  return test === undefined ? huntInSeeds(hunted) : huntInTest(hunted, test);
+}
+
+async function huntInTest({ bug, firstSeed, words = 0 }: Hunt, test: UnitTest): Promise<Catch> {
+  const startMs = performance.now();
+  const { failed, output, cpuSeconds } = await runUnitTest(test, bug);
+  if (failed !== "" && words > 0) process.stderr.write(output);
+  const run = { seed: firstSeed, broken: failed, invariant: "its unit test", cpuSeconds };
+  const seconds = (performance.now() - startMs) / 1000;
+  return { found: failed === "" ? undefined : run, runs: 1, seconds, cpuSeconds };
+}
+
+async function huntInSeeds(hunted: Hunt): Promise<Catch> {
   const { firstSeed, seeds } = hunted;
   const jobs = Math.max(1, Math.min(hunted.jobs, seeds));
   const startMs = performance.now();

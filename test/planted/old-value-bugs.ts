@@ -1,5 +1,6 @@
 /** Mistakes in the verdict on a value that is older than a garbage-collected tombstone. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 export const OLD_VALUES: readonly PlantedBug[] = [
   {
@@ -50,6 +51,16 @@ export const OLD_VALUES: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "syncing-replicas-wait-for-each-other",
+    "Replicas that all wait for an old hint have no vote on it.",
+    ["cluster/repair/tombstones/suspects.test.ts", "owners that all wait for an old hint"],
+    [
+      "cluster/repair/tombstones/suspects",
+      "isHint && !this.node.view.isServing(this.node.id)",
+      "false",
+    ],
+  ),
   {
     name: "passed-over-counts-as-intact",
     what: "A passed-over member testifies against values in partitions that it has not fetched yet.",

@@ -10,3 +10,13 @@ export function bugsFoundBy(foundBy: RunName, folder = "") {
     foundBy,
   });
 }
+
+/** A mistake that one unit test finds (`unit-tests.ts`). Its file is named from `src`, without the extension. */
+export function bugOfTest(
+  name: string,
+  what: string,
+  [foundBy, scenario]: readonly [file: string, title: string],
+  [file, find, replace]: readonly [file: string, find: string, replace: string],
+): PlantedBug {
+  return { ...bugsFoundBy(foundBy)(name, what, file, find, replace), scenario };
+}

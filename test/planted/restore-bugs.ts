@@ -1,5 +1,6 @@
 /** Mistakes in the restore of backups. */
 import type { Edit, PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const bug = (name: string, what: string, edit: Edit): PlantedBug => ({
   name,
@@ -112,6 +113,12 @@ export const RESTORES: readonly PlantedBug[] = [
     find: "foreignHlc > (untilHlc ?? baselineHlc) && ",
     replace: "",
   }),
+  bugOfTest(
+    "backup-ends-by-own-clock",
+    "A backup ends before its newest tombstone if the clock of the command is behind.",
+    ["backup/odd-keys.test.ts", "a backup ends after its newest value"],
+    ["cli/backup/save/save", "Math.max(Date.now(), progress.writtenByMs)", "Date.now()"],
+  ),
   bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
     file: "cluster/keys/request/exact-write.ts",
     find: "savedHlc ?? node.tick()",

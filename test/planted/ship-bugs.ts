@@ -1,5 +1,6 @@
 /** Mistakes in the work on key ranges, and in filling, dropping and catching up a replica. */
 import type { PlantedBug, RunName } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const INGESTION = "storage/ingest/ingestion.ts";
 const UNPACK = "cluster/membership/shipping/unpack-pages.ts";
@@ -345,4 +346,23 @@ export const SHIPPING: readonly PlantedBug[] = [
   ...IN_RANGES,
   ...IN_THE_CLUSTER,
   ...MOVING,
+  bugOfTest(
+    "clients-starve-awaited-hints",
+    "The writes of clients hold the window of the hints for a syncing node at its minimum.",
+    [
+      "cluster/repair/handoff/hinted-handoff.test.ts",
+      "a syncing target gets more than the smallest window",
+    ],
+    [
+      "cluster/repair/handoff/hint-sender",
+      "this.isAwaited ? Math.floor(AWAITED_COUNT_MIN",
+      "false ? Math.floor(AWAITED_COUNT_MIN",
+    ],
+  ),
+  bugOfTest(
+    "rolled-back-table-asserts",
+    "An ingestion breaks an assertion if a full disk rolls its batch back at once.",
+    ["storage/ingestion.test.ts", "a table whose batch is rolled back at once"],
+    ["storage/ingest/ingestion", "    if (sequence <= before) await durable;\n", ""],
+  ),
 ];

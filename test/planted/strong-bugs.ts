@@ -1,5 +1,6 @@
 /** Mistakes in the order of strong keys (`src/cluster/strong`), as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const COPY = "cluster/keys/strong/strong-copy.ts";
 const TERMS = "cluster/local/replica/terms.ts";
@@ -136,6 +137,26 @@ export const STRONG: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "refusal-beside-a-silent-node",
+    "A client hears the refusal of a second node, although the first may still do the write.",
+    ["strong/leader-route.test.ts", "is no answer to a write that another node may still do"],
+    [
+      "cluster/keys/strong/leader-route",
+      "else if (this.isInDoubt && this.request !== undefined) throw",
+      "else if (false) throw",
+    ],
+  ),
+  bugOfTest(
+    "long-answer-forgotten",
+    "A repeated PATCH gets the present value if its first answer had more than 64 bytes.",
+    ["strong/strong-keys.test.ts", "where the number is a field among others"],
+    [
+      "cluster/keys/strong/strong-write",
+      "value.length <= LONG_ANSWERS_BYTES_MAX",
+      "value.length <= 64",
+    ],
+  ),
   {
     name: "archive-not-asked",
     what: "A new leader looks for the first attempt of a retry in its own archive only.",

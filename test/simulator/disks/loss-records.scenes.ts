@@ -84,6 +84,28 @@ export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
     same(survivorsOf(losses.all[0]!), [`b/${stranded}`]);
   },
 
+  "a handed-over copy is no survivor once reads have moved, although its layout is not retired"() {
+    const { cluster, losses } = formed(4);
+    ok(cluster.request(0, "/v1/buckets/b", { method: "PUT", body: '{"n":1}' }).status < 300);
+    cluster.quiesce();
+    const keys = Array.from({ length: 32 }, (_, at) => `k${at}`);
+    const keysOf = (index: number) => keys.filter((key) => cluster.ownersOf("b", key)[0] === index);
+    const written = keysOf(0);
+    for (const key of written) same(put(cluster, 0, key, "v").status, 204);
+    // A node that leaves lingers for two seconds before its last acknowledgement.
+    void new SimOperator(cluster).leave(0);
+    const haveReadsMoved = (): boolean => {
+      const { view } = cluster.clusterOf(0);
+      return view.isChanging && view.readLayout === view.layout;
+    };
+    cluster.waitFor("reads have moved", haveReadsMoved, WAIT_MS);
+    const moved = keysOf(1).filter((key) => written.includes(key));
+    ok(haveReadsMoved() && moved.length > 0, "no key is between two layouts");
+    void losses.cause("wipe", 1, CHOICES);
+    const others = written.filter((key) => !moved.includes(key)).map((key) => `b/${key}`);
+    same(survivorsOf(losses.all[0]!).sort(), others.sort());
+  },
+
   "the disk of a running node is given up when its removal is forced"() {
     const { cluster, losses } = formed(3);
     const askedMs = cluster.nowMs;

@@ -3,6 +3,7 @@ import { freshSeeds } from "../../../support/fresh-seeds.ts";
 import {
   anotherRing,
   givenUp,
+  givenUpUnawares,
   littleMemory,
   roomAndShortage,
   smallBesideFull,
@@ -19,6 +20,10 @@ describe("a cache shows nothing that an acknowledged write came after", () => {
 describe("what was replaced is not shown again", () => {
   test("by a node that was cut off, when the one that had its keys meanwhile is dead", () => {
     expect(givenUp("given up")).toBe("");
+  });
+
+  test("by a node that only the others know to have been replaced", () => {
+    expect(givenUpUnawares("unawares")).toBe("");
   });
 
   test("by a node that took a write when others still went by an older ring", () => {

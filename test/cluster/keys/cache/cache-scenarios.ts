@@ -1,6 +1,8 @@
 /** Moments in the life of a cache that random runs seldom meet, each made by hand. Each says what is wrong, "" for nothing. */
 import { utf8 } from "../../../../src/base/bytes.ts";
 import type { CacheReport } from "../../../../src/administration/reports.ts";
+import { CachePrimary } from "../../../../src/cluster/keys/cache/cache-primary.ts";
+import { CacheReports } from "../../../../src/cluster/keys/cache/cache-reports.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { SimOperator } from "../../../../src/simulator/operator.ts";
 
@@ -76,9 +78,8 @@ class Scene {
   }
 }
 
-/** While a node was cut off, another one had its keys, and is dead before it can say so. */
-export function givenUp(name: string): string {
-  const scene = new Scene(name);
+/** The primary of some keys is cut off, and the second node in their list takes later writes. */
+function replaceFirst(scene: Scene) {
   const { cluster } = scene;
   const { names, world } = cluster;
   const [first, second, third] = scene.lineOf("k0", 0) as [number, number, number];
@@ -90,10 +91,39 @@ export function givenUp(name: string): string {
   const isGivenUp = (): boolean => others.every((other) => !cluster.clusterOf(other).view.isUp(id));
   cluster.waitFor("the others have given it up", isGivenUp, WAIT_MS_MAX);
   scene.putAll(third, keys, "later");
-  cluster.crash(second);
+  return { second, keys, heal };
+}
+
+/** While a node was cut off, another one had its keys, and is dead before it can say so. */
+export function givenUp(name: string): string {
+  const scene = new Scene(name);
+  const { second, keys, heal } = replaceFirst(scene);
+  scene.cluster.crash(second);
   heal();
-  cluster.restart(second);
+  scene.cluster.restart(second);
   return scene.judge(keys);
+}
+
+/** The node draws no conclusion from gossip, as if it had refuted its suspicion long before the later writes. */
+export function givenUpUnawares(name: string): string {
+  const scene = new Scene(name);
+  const [{ begin }, { answer }] = [CachePrimary.prototype, CacheReports.prototype];
+  const ignore = (): void => undefined;
+  CachePrimary.prototype.begin = ignore;
+  CacheReports.prototype.answer = function (body) {
+    CachePrimary.prototype.begin = begin;
+    const answering = answer.call(this, body);
+    CachePrimary.prototype.begin = ignore;
+    return answering;
+  };
+  try {
+    const { keys, heal } = replaceFirst(scene);
+    heal();
+    return scene.judge(keys);
+  } finally {
+    CachePrimary.prototype.begin = begin;
+    CacheReports.prototype.answer = answer;
+  }
 }
 
 /** With a new ring another node has the key. It and the one that had it both take a write, because that one has not heard of it yet. */
