@@ -259,10 +259,12 @@ export class BucketCommands {
   async versioned(
     name: string,
   ): Promise<{ readonly version: string; readonly entry: StoredEntry | undefined }> {
-    return this.#readState(name, (state, stored) => ({
-      version: versionOf(state),
-      entry: stored && this.#copyOf(stored),
-    }));
+    return this.#reads.run(() =>
+      this.#readState(name, (state, stored) => ({
+        version: versionOf(state),
+        entry: stored && this.#copyOf(stored),
+      })),
+    );
   }
 
   /**
@@ -455,6 +457,7 @@ export class BucketCommands {
     const properties = store.buckets.properties(this.bucket);
     const result = store.keys.read(this.bucket, key, this.#options(properties));
     if (!(result instanceof Promise)) return take(result, this.#visible(result, properties), false);
+    this.#reads.foresee(store.keys.storedBytes?.(this.bucket, key) ?? 0);
     return result.then((state) =>
       take(state, this.#visible(state, store.buckets.properties(this.bucket)), true),
     );

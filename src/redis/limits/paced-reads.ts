@@ -1,6 +1,6 @@
 /**
- * The reads of one client, at a pace that leaves the event loop and the memory to others. The size of a value is known
- * only after its read, so the pace follows the values that came last:
+ * The reads of one client, at a pace that leaves the event loop and the memory to others. Unless this node has a copy,
+ * the size of a value is known only after its read. So the pace follows the values that came last:
  *
  *   - After `TURN_BYTES` the next read waits for a later turn of the loop.
  *   - The window of concurrent reads grows with each small value, and shrinks at once with a large one.
@@ -52,6 +52,11 @@ export class PacedReads {
     return new Promise((resolve) => {
       this.#waiting.push(() => resolve((async () => this.#begin(read))()));
     });
+  }
+
+  /** A read has begun, and this node's copy of its value has so many bytes. */
+  foresee(bytes: number): void {
+    if (bytes > LARGE_BYTES_MIN) this.#window = WINDOW.least;
   }
 
   /** Counts a value that was read; 0 for an absent key. */

@@ -116,6 +116,26 @@ test("a single command does not wait for the pipeline of another client", () => 
   cluster.world.runUntil(all);
 });
 
+test.each([
+  ["STRLEN", (key) => `STRLEN ${key}`],
+  ["RENAME", (key) => `RENAME ${key} ${key}`],
+])("a pipeline of %s reads few large values at once, also after small ones", (_, commandOf) => {
+  const cluster = withValues();
+  const redis = new SimRedis(cluster, 0);
+  redis.ask(...times(200, (at) => `GET absent${at}`));
+  const { keys } = cluster.node(0).redis.world.store;
+  const read = keys.read.bind(keys);
+  let [running, most] = [0, 0];
+  keys.read = (...args) => {
+    most = Math.max(most, ++running);
+    return Promise.resolve(read(...args)).finally(() => running--);
+  };
+  const replies = redis.ask(...times(COUNT, (at) => commandOf(`k${at}`)));
+  keys.read = read;
+  expect(replies.filter((reply) => reply instanceof Error)).toEqual([]);
+  expect(most).toBeWithin(1, 4);
+});
+
 test("simultaneous touches succeed", () => {
   const cluster = withValues();
   const init = { method: "POST", headers: { "X-TTL": "5000" } };
