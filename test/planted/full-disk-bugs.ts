@@ -99,7 +99,8 @@ export const FULL_DISK_BUGS: readonly PlantedBug[] = [
   {
     name: "full-disk-waits-for-a-tenth",
     what: "A full node compacts only if a tenth of it is dead.",
-    foundBy: "full disks",
+    foundBy: "storage/reclaim/reclaimer.test.ts",
+    scenario: "a disk that refuses puts frees less than a tenth",
     edits: [
       {
         file: "storage/compaction/idle-compaction.ts",

@@ -140,7 +140,7 @@ export const NETWORK_BUGS: readonly PlantedBug[] = [
     'granted = has(cluster.versions.of(peer), "networkLeases")',
     "granted = true",
   ),
-  bug(
+  ruleBug(
     "lossy-node-passes-over",
     "A node that loses packets becomes a rival coordinator.",
     HEALTH,

@@ -97,6 +97,17 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     replicas[1].put("k", "v");
     same(replicas[2].clients.keys.counters.minted, 1);
   },
+  "a lossy node fails a conditional write rather than ask another coordinator"() {
+    const cluster = new ScriptedCluster(3);
+    const [first, , lossy] = cluster.walk("k");
+    const init = { method: "PUT", headers: { "If-None-Match": "*" } };
+    const create = () => cluster.sim.request(lossy.index, "/v1/kv/demo/k", init).status;
+    cluster.intercept = ({ from, to }) => (from === lossy && to === first ? "full" : undefined);
+    holdLease(lossy, lossy, "lossy");
+    same([create(), cluster.minted], [503, 0]);
+    holdLease(lossy, lossy, "far");
+    same(create(), 204);
+  },
   "a lossy node fails a strong write rather than ask for another leader"() {
     const cluster = new ScriptedCluster(3);
     const [leader, , lossy] = cluster.walk("k", "strong");
