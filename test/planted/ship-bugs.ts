@@ -328,8 +328,8 @@ const MOVING: readonly PlantedBug[] = [
     "limited-sender-is-silent",
     "A sender that waits for the limit lets its shipment lapse.",
     "cluster/membership/shipping/ship-sender.ts",
-    "this.emptyPageAt(progress.cursor)",
-    "undefined",
+    "await this.ask(this.emptyPageAt(progress.cursor))",
+    "{ ...progress }",
   ),
   moving(
     "a change is refused if its data cannot fit",
