@@ -10,14 +10,14 @@ import { HutchError } from "../../../base/errors.ts";
 import type { Stage } from "../../../base/concurrency/stages.ts";
 import { type Waiter, detour } from "../../../base/concurrency/waiter.ts";
 import type { BucketKindName } from "../../../quorum/bucket-kind.ts";
+import { rewrittenBytesOf } from "../../../quorum/large-rewrite.ts";
 import type { WriteRequest, WriteResult } from "../../../quorum/operation.ts";
-import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import type { CoordinateMessage } from "../../peers/peer-messages.ts";
 import type { Coordination } from "../../keys/replicated/coordination.ts";
 import { MINT_MARGIN_MS } from "../../keys/request/forward-write.ts";
 import type { KeyProtocol } from "../../keys/request/key-protocol.ts";
-import type { CoordinatedWrite } from "../../keys/request/pending-write.ts";
+import type { CoordinatedWrite, PendingWrite } from "../../keys/request/pending-write.ts";
 import { AdmittedPeerRequest, type RequestGate } from "../../keys/request/request-gate.ts";
 import { expectSessions } from "../../keys/request/sessions.ts";
 import { type QuotaParts, writeAboveQuota } from "../../whole-buckets/sizes/above-quota.ts";
@@ -93,7 +93,7 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
   /** Set while the write is in the gate. */
   #epoch: Epoch | undefined = undefined;
   #hasEnded = false;
-  #place: KeyPlace | undefined = undefined;
+  #write: PendingWrite | undefined = undefined;
 
   constructor(
     parts: WriteParts,
@@ -117,7 +117,7 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
       const write = gate.pending(this.#bucketName, this.#key, request, request.timeoutMs);
       const { bucket } = write.place;
       const allowed = quota.admitted(bucket, this.#key, request);
-      this.#place = write.place;
+      this.#write = write;
       if (request.session !== "") {
         expectSessions(bucket);
         shared.sessions.decode(request.session);
@@ -130,12 +130,16 @@ class ClientWrite implements Waiter<CoordinatedWrite> {
   }
 
   resolve(written: CoordinatedWrite): void {
-    this.#parts.bounded.written(this.#place!); // set before the protocol got the write
+    this.#parts.bounded.written(this.#write!.place); // set before the protocol got the write
     this.#end().resolve(written);
   }
 
   reject(thrown: unknown): void {
-    if (this.#place !== undefined) this.#parts.bounded.written(this.#place);
+    if (this.#write !== undefined) {
+      this.#parts.bounded.written(this.#write.place);
+      if (rewrittenBytesOf(thrown) !== undefined)
+        this.#parts.quota.takeBack(this.#write, this.#key);
+    }
     const isAboveQuota = thrown instanceof HutchError && thrown.code === "quota-exceeded";
     if (!isAboveQuota) return this.#end().reject(thrown);
     this.#writeAboveQuota(thrown).then(

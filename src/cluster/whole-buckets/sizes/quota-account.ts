@@ -21,8 +21,9 @@ const ROUNDING_MS = 1;
 export class QuotaAccount {
   /** An upper bound of the growth that this node has admitted, and that its estimate may lack. */
   admittedBytes = 0;
-  /** When the open question was asked, on the monotonic clock; `undefined` if there is none. */
-  #askedAtMs: number | undefined;
+  /** When the last question was asked, on the monotonic clock. */
+  #askedAtMs: number;
+  #isAsking = true;
   /** The part of `admittedBytes` from before the question. */
   #askedBytes = 0;
 
@@ -33,16 +34,22 @@ export class QuotaAccount {
 
   needsCount(estimate: Estimate, quotaBytes: number, nodeCount: number, nowMs: number): boolean {
     const countedAtMs = startOf(estimate);
-    if (this.#askedAtMs !== undefined) {
+    if (this.#isAsking) {
       if (countedAtMs < this.#askedAtMs - ROUNDING_MS) return true;
       this.admittedBytes -= this.#askedBytes;
-      this.#askedAtMs = undefined;
+      this.#isAsking = false;
     }
     const shareBytes = ((quotaBytes - (estimate.size?.bytes ?? 0)) * ROOM_SHARE) / nodeCount;
     if (this.admittedBytes < shareBytes && nowMs - countedAtMs < RECOUNT_MS) return false;
     this.#askedAtMs = nowMs;
+    this.#isAsking = true;
     this.#askedBytes = this.admittedBytes;
     return true;
+  }
+
+  /** For a write that has had no effect. If a question came after it, its bytes go with that count instead. */
+  takeBack(bytes: number, admittedAtMs: number): void {
+    if (this.#askedAtMs < admittedAtMs - ROUNDING_MS) this.admittedBytes -= bytes;
   }
 }
 

@@ -124,3 +124,12 @@ test("a count that began before the question, or is not complete, does not answe
   ]);
   expect(account.admittedBytes).toBe(0);
 });
+
+test("a command that was turned back gets its bytes back, unless a count will take them", () => {
+  const account = new QuotaAccount(10_000);
+  account.admittedBytes = 3000;
+  account.takeBack(1000, 9000);
+  expect(account.admittedBytes).toBe(3000);
+  account.takeBack(1000, 11_000);
+  expect(account.admittedBytes).toBe(2000);
+});
