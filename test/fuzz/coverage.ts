@@ -29,6 +29,8 @@ export const NOT_IN_TABLE: Readonly<Record<string, string>> = {
   "http/findings/cluster-findings.ts": "`JSON.parse` and a schema, on the response of another node",
   "bun/transport/transport-stripes.ts StripeReader":
     "interleaves streams by offset, and interprets no byte",
+  "cli/keys/older-checkpoint.ts":
+    "`JSON.parse` of a member that `records/` has checked, and `recordFromJson`",
   "cli/init/deployment.ts": "`JSON.parse` of its own file, and `parseMachines`; `test/cli/init`",
   "cli/init/secrets.ts readSecrets": "files, by `parseKeyFile` and `parseTokenFile`",
   "base/encoding/byte-reader.ts": "every row reads through it",
