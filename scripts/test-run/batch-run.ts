@@ -13,6 +13,8 @@ import type { Timing } from "./timings.ts";
 const TEST_MS_MAX = 300_000;
 /** A process that is still running after this time is killed, and its batch fails. */
 const BATCH_MS_MAX = 30 * 60_000;
+/** A batch in the background gets only idle time, so it can last as long as the whole run. */
+const BACKGROUND_MS_MAX = 2 * BATCH_MS_MAX;
 
 /** A line of `meter.ts`. `file` is the one whose test has ended, or "" at the start. */
 export interface Reading extends Timing {
@@ -41,7 +43,7 @@ export interface BatchOptions {
 
 export async function runBatch(files: readonly string[], options: BatchOptions): Promise<Results> {
   const { directory, scratch, environment, isMeasured, isBackground } = options;
-  const timeoutMs = isBackground ? BATCH_MS_MAX : TEST_MS_MAX;
+  const timeoutMs = isBackground ? BACKGROUND_MS_MAX : TEST_MS_MAX;
   const [report, log, meter] = [`${scratch}.xml`, `${scratch}.log`, `${scratch}.meter`];
   const command = [
     ...(isBackground ? ["nice", "-n", "19"] : []),
@@ -62,7 +64,7 @@ export async function runBatch(files: readonly string[], options: BatchOptions):
       TEST_TIMEOUT_MS: `${timeoutMs}`,
     },
     stdio: ["ignore", descriptor, descriptor],
-    timeout: BATCH_MS_MAX,
+    timeout: isBackground ? BACKGROUND_MS_MAX : BATCH_MS_MAX,
     killSignal: "SIGKILL",
   });
   closeSync(descriptor);
