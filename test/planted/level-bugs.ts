@@ -16,7 +16,43 @@ function stepBug(name: string, what: string, scenario: string, edit: Edit): Plan
 
 const COMPACTOR = "storage/compaction/compactor.ts";
 
+function yieldBug(
+  name: string,
+  what: string,
+  scenario: string,
+  edit: Omit<Edit, "file">,
+): PlantedBug {
+  return { name, what, foundBy: "busy store", scenario, edits: [{ file: COMPACTOR, ...edit }] };
+}
+
 export const LEVELS: readonly PlantedBug[] = [
+  yieldBug(
+    "request-takes-half",
+    "A full compaction takes every other step of a store that is behind.",
+    "aFullCompactionRefusesNoWrite",
+    { find: "YIELDED_TURNS_MAX = 4", replace: "YIELDED_TURNS_MAX = 0" },
+  ),
+  yieldBug(
+    "drop-takes-half",
+    "Only a full compaction yields to writes, and a drop does not.",
+    "aDropRefusesNoWrite",
+    {
+      find: "turn < YIELDED_TURNS_MAX &&",
+      replace: "turn < YIELDED_TURNS_MAX && !this.dropping &&",
+    },
+  ),
+  yieldBug(
+    "request-starves",
+    "A full compaction waits for as long as the store is behind.",
+    "aFullCompactionEndsInAnOverloadedStore",
+    { find: "YIELDED_TURNS_MAX = 4", replace: "YIELDED_TURNS_MAX = Infinity" },
+  ),
+  yieldBug(
+    "drop-waits-for-room",
+    "A drop on a full disk waits for a merge that has no room.",
+    "aDropOnAFullDiskDoesNotYield",
+    { find: 'YIELDED_TURNS_MAX && this.space.state === "ok"', replace: "YIELDED_TURNS_MAX" },
+  ),
   stepBug(
     "step-merges-whole-level",
     "Only the free space limits a step.",

@@ -5,9 +5,10 @@
  *     unlinked after the last pin
  *
  * Work that a level needs comes first (`pick-compaction.ts`), then blobs that are mostly unused, then idle work from
- * `idle-compaction.ts`. A corrupt input goes to the quarantine and the pick is repeated. A step that overlaps too
- * much, or for which the disk has no room, is made smaller (`fit-compaction.ts`). A disk without room for the smallest
- * is waited out.
+ * `idle-compaction.ts`. A full compaction or a drop takes every other step, and fewer while the levels are behind.
+ *
+ * A corrupt input goes to the quarantine and the pick is repeated. A step that overlaps too much, or for which the disk
+ * has no room, is made smaller (`fit-compaction.ts`). A disk without room for the smallest is waited out.
  */
 import { assert } from "../../base/assert.ts";
 import { CorruptionError, messageOf } from "../../base/errors.ts";
@@ -30,7 +31,7 @@ import { boundCompaction, fitCompaction } from "./fit-compaction.ts";
 import { joinIfTiny } from "./join-level-0.ts";
 import { LevelSizes } from "./level-sizes.ts";
 import type { MergeResult } from "./merge-tables.ts";
-import { InheritedBytes, pickCompaction, pickWasteful } from "./pick-compaction.ts";
+import { InheritedBytes, isBehind, pickCompaction, pickWasteful } from "./pick-compaction.ts";
 import { pickFullStep } from "./pick-full.ts";
 import type { RangeDrop } from "./range-drop.ts";
 import { isHurried } from "./rate-limiter.ts";
@@ -46,6 +47,8 @@ const SMALL_BLOB_SHARE = 1 / 4;
 const WASTED_SHARE_MIN = 0.1;
 /** The part of the space beyond the reserve that a merge may use to join small blobs. */
 const COPIED_SHARE_MAX = 1 / 4;
+/** The turns that a requested compaction gives up in a row. It keeps a tenth of the steps, so it ends under any load. */
+const YIELDED_TURNS_MAX = 4;
 
 export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
 
@@ -89,10 +92,7 @@ export class Compactor {
     this.running ??= this.run();
   }
 
-  /**
-   * Merges all current tables into the last level, which also drops every entry that retention rejects. Other
-   * compactions alternate with its steps.
-   */
+  /** Merges all current tables into the last level, which also drops every entry that retention rejects. */
   compactAll(): Promise<void> {
     const start = this.tables.manifest.state;
     return this.compactBy((levels, options) => pickFullStep(levels, options, start));
@@ -111,8 +111,22 @@ export class Compactor {
       failStop.refuseStopped();
       return this.compact(pick(manifest.state.levels, options));
     };
-    while (await changes.run(step)) continue;
+    do await this.yieldToWrites();
+    while (await changes.run(step));
     this.kick();
+  }
+
+  /**
+   * With only every other step, a store would fall behind at half of the writes that it can take. A disk that is short
+   * of space needs the requested steps first, because they free it.
+   */
+  private async yieldToWrites(): Promise<void> {
+    const { manifest, options, failStop } = this.tables;
+    for (let turn = 0; turn < YIELDED_TURNS_MAX && this.space.state === "ok"; turn++) {
+      failStop.refuseStopped();
+      if (!isBehind(manifest.state.levels, options, this.inherited)) return;
+      await this.compactOnce();
+    }
   }
 
   /**

@@ -41,28 +41,22 @@ export function pickCompaction(
   const sinking = pickSinking(levels);
   if (sinking !== undefined) return sinking;
   const sizes = new LevelSizes(levels, options);
-  const pressures = [levels.tables[0]!.length / options.level0Trigger];
-  const weights = [0];
-  const tableShare =
-    totalOf(levels.tables, "fileBytes") / Math.max(1, totalOf(levels.tables, "dataBytes"));
-  for (let level = 1; level < LAST_LEVEL; level++) {
-    const { fileBytes, dataBytes, deletionCount } = sumsOf(levels.tables[level]!);
-    // A level above the base level is left over from a larger store: it is emptied when there is time.
-    const isLeftOver = level < sizes.baseLevel;
-    const targetBytes = isLeftOver ? options.levelBaseBytes : sizes.targetBytes(level);
-    const entryBytes = fileBytes + deletionCount * meanEntryBytesBelow(levels, level);
-    const weight = Math.max(entryBytes, (dataBytes - fileBytes) * tableShare) / targetBytes;
-    const newBytes = fileBytes - Math.max(targetBytes, inherited.of(level, fileBytes));
-    pressures.push(newBytes > 0 ? 1 + newBytes / targetBytes : 0);
-    weights.push(isLeftOver && fileBytes > 0 ? Math.max(1, weight) : weight);
-  }
-  const level = highest(pressures) ?? highest(weights);
+  const level = highest(pressuresOf(levels, sizes, inherited)) ?? highest(weightsOf(levels, sizes));
   if (level === undefined) return undefined;
   if (level === 0) return mergeLevel0(levels, sizes);
   const deletionBytes = meanEntryBytesBelow(levels, level);
   const weightOf = (table: TableMetadata): number =>
     dataBytesOf(table) + table.deletionCount * deletionBytes;
   return pushDown(levels, level, sizes, weightOf);
+}
+
+/** Has a level a pressure of at least 1? Level 0 then waits, or is due itself. */
+export function isBehind(
+  levels: Levels,
+  options: CompactionOptions,
+  inherited: InheritedBytes,
+): boolean {
+  return highest(pressuresOf(levels, new LevelSizes(levels, options), inherited)) !== undefined;
 }
 
 /** All of level 0 into the base level, or into a level above it that still has tables. */
@@ -125,6 +119,36 @@ function pickSinking({ tables }: Levels): Compaction | undefined {
   if (sourceLevel < 1) return undefined;
   const inputs = tables[sourceLevel]!;
   return { sourceLevel, targetLevel, inputs, isBottommost: false, isMove: true };
+}
+
+function pressuresOf({ tables }: Levels, sizes: LevelSizes, inherited: InheritedBytes): number[] {
+  const pressures = [tables[0]!.length / sizes.options.level0Trigger];
+  for (let level = 1; level < LAST_LEVEL; level++) {
+    const { fileBytes } = sumsOf(tables[level]!);
+    const targetBytes = allowedBytes(sizes, level);
+    const newBytes = fileBytes - Math.max(targetBytes, inherited.of(level, fileBytes));
+    pressures.push(newBytes > 0 ? 1 + newBytes / targetBytes : 0);
+  }
+  return pressures;
+}
+
+function weightsOf(levels: Levels, sizes: LevelSizes): number[] {
+  const weights = [0];
+  const tableShare =
+    totalOf(levels.tables, "fileBytes") / Math.max(1, totalOf(levels.tables, "dataBytes"));
+  for (let level = 1; level < LAST_LEVEL; level++) {
+    const { fileBytes, dataBytes, deletionCount } = sumsOf(levels.tables[level]!);
+    const entryBytes = fileBytes + deletionCount * meanEntryBytesBelow(levels, level);
+    const weight =
+      Math.max(entryBytes, (dataBytes - fileBytes) * tableShare) / allowedBytes(sizes, level);
+    weights.push(level < sizes.baseLevel && fileBytes > 0 ? Math.max(1, weight) : weight);
+  }
+  return weights;
+}
+
+/** A level above the base level is left over from a larger store: it is emptied when there is time. */
+function allowedBytes(sizes: LevelSizes, level: number): number {
+  return level < sizes.baseLevel ? sizes.options.levelBaseBytes : sizes.targetBytes(level);
 }
 
 function meanEntryBytesBelow({ tables }: Levels, level: number): number {

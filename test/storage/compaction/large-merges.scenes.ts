@@ -6,13 +6,13 @@ import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
 import { AgedStore } from "../../support/aged-store.ts";
 
 const KIB = 1024;
-const KEY_COUNT = 700;
-const VALUE_BYTES = 1500;
+export const KEY_COUNT = 700;
+export const VALUE_BYTES = 1500;
 /** A merge of the whole store takes about 27 s at this rate, and level 0 has room for 16 s of the writes. */
 const MERGED_BYTES_PER_MS = 40;
 const FLUSH_EVERY_MS = 2000;
 const FLUSHES_MAX = 100;
-const OPTIONS = {
+export const OPTIONS = {
   memtableBytes: 2048 * KIB,
   walSegmentBytes: 4096 * KIB,
   tableBytes: 4 * KIB,
@@ -31,7 +31,7 @@ function afterScatteredDeletes(seed: number, changes = {}): AgedStore {
 }
 
 /** From now on a merge takes its time, also if it is told to hurry. The result collects the sizes of the merges. */
-function slowDownMerges({ machine: { workers, clock } }: AgedStore): number[] {
+export function slowDownMerges({ machine: { workers, clock } }: AgedStore): number[] {
   const sizes: number[] = [];
   const run = workers.run.bind(workers);
   workers.run = async (name, job, ...more) => {
