@@ -58,6 +58,10 @@ const PHOTO_BYTES = 50_000;
 /** 32 SSTables of the target level, and a level 0 of 16 MiB. */
 const STEP_BYTES_MAX = 48 * TABLE_BYTES;
 const STEP_POLL_MS = 200;
+/** The default of the setting. */
+const LEVEL_0_SLOWDOWN = 12;
+/** They fill two memtables. */
+const FILL_WRITES = 400;
 
 /** A bucket that is filled and dropped. */
 interface Doomed {
@@ -68,7 +72,7 @@ interface Doomed {
 
 /** From `/v1/admin/storage`. */
 interface StoreCounts {
-  readonly levels: readonly { readonly bytes: number }[];
+  readonly levels: readonly { readonly tables: number; readonly bytes: number }[];
   readonly compactions: number;
   readonly compactionBytesRead: number;
 }
@@ -284,7 +288,7 @@ export class AgeingDrill {
     const { name, keyCount, valueBytes } = ARCHIVE;
     const bucket = `${name}-${this.#month}`;
     const writes = this.#writes(name, keyCount, valueBytes);
-    await this.#application.writeAll(
+    await this.#fill(
       writes.map((write, index) => (index % 5 === 0 ? { ...write, bucket } : write)),
     );
     await this.#onEachNode("compact");
@@ -295,13 +299,30 @@ export class AgeingDrill {
     ]);
   }
 
+  /**
+   * Writes as fast as the slowest node compacts. Batches can outrun it, because a quorum does not wait for that node,
+   * and it would then be right to refuse them.
+   */
+  async #fill(writes: readonly Write[]): Promise<void> {
+    const hasRoom = async (name: string): Promise<boolean> =>
+      (await this.#storeOf(name)).levels[0]!.tables < LEVEL_0_SLOWDOWN;
+    for (let start = 0; start < writes.length; start += FILL_WRITES) {
+      for (const name of this.#cluster.names)
+        await until(`${name} catches up`, () => hasRoom(name), Boolean, SETTLE_MS, STEP_POLL_MS);
+      await this.#application.writeAll(writes.slice(start, start + FILL_WRITES));
+    }
+  }
+
+  #storeOf(name: string): Promise<StoreCounts> {
+    return this.#cluster.json(name, "/v1/admin/storage");
+  }
+
   /** Watches the compactions of a node until its last level has shrunk by `freedBytes`. */
   async #expectSmallSteps(name: string, freedBytes: number): Promise<void> {
-    const read = (): Promise<StoreCounts> => this.#cluster.json(name, "/v1/admin/storage");
-    const first = await read();
+    const first = await this.#storeOf(name);
     let [last, stepBytes] = [first, 0];
     const hasShrunk = async (): Promise<boolean> => {
-      const now = await read();
+      const now = await this.#storeOf(name);
       const stepCount = Math.max(1, now.compactions - last.compactions);
       stepBytes = Math.max(
         stepBytes,
