@@ -47,7 +47,7 @@ const SMALL_BLOB_SHARE = 1 / 4;
 const WASTED_SHARE_MIN = 0.1;
 /** The part of the space beyond the reserve that a merge may use to join small blobs. */
 const COPIED_SHARE_MAX = 1 / 4;
-/** The turns that a requested compaction gives up in a row. It keeps a tenth of the steps, so it ends under any load. */
+/** The turns that requested work gives up in a row. It keeps a tenth of the steps, so it ends under any load. */
 const YIELDED_TURNS_MAX = 4;
 
 export type IdlePick = (levels: Levels, options: StoreOptions) => Compaction | undefined;
