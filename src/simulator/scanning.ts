@@ -26,6 +26,7 @@ import {
   type Step,
 } from "./plan.ts";
 import { KEPT_SCAN_MS_MAX } from "../cluster/whole-buckets/listing/kept-scans.ts";
+import { PAGE_KEYS_MAX } from "../cluster/whole-buckets/listing/scan-answer.ts";
 import { GROUPED_SUFFIX } from "../base/bucket-name.ts";
 
 /** So many keys are written at once. Further puts and deletes follow throughout the run. */
@@ -143,6 +144,13 @@ export class Scanning {
     await Promise.all(
       scans.map((scan) => this.#scan(scan, buckets[scan.bucket % buckets.length]!.name)),
     );
+  }
+
+  /** Ends the small pages of exports, with which a listing of many keys on distant nodes takes seconds. */
+  atRest(): void {
+    const cluster = this.#cluster;
+    for (const node of cluster.present.filter((index) => cluster.isStarted(index)))
+      cluster.clusterOf(node).clients.listing.pageKeysMax = PAGE_KEYS_MAX;
   }
 
   async #scan(planned: PlannedScan, bucket: string): Promise<void> {

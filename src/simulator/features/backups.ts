@@ -10,6 +10,7 @@ import { fromBase64url, utf8Text } from "../../base/bytes.ts";
 import { UNVERSIONED } from "../../causality/restore-plan.ts";
 import type { PlannedFeature } from "../plan.ts";
 import { FINAL_RETRY_MS, FINAL_TRIES } from "../clients.ts";
+import { makeBuckets } from "../run-parts.ts";
 import type { Entry, Shown } from "./ledger.ts";
 import { LedgerClient, listAll } from "./ledger-client.ts";
 import type { Stage } from "./stage.ts";
@@ -40,7 +41,7 @@ interface Point {
 }
 
 export class Backups implements WorkloadRun {
-  readonly buckets = [SHARED, strictBucket(RESTORED)];
+  readonly buckets = [SHARED];
   readonly findings: Findings;
   readonly #client: LedgerClient;
   readonly #part: PlannedFeature;
@@ -182,10 +183,14 @@ export class Backups implements WorkloadRun {
     return errors.length === 0 ? counts : undefined;
   }
 
-  /** Restores the shared bucket under another name. */
+  /**
+   * Restores the shared bucket into a new one. A bucket that existed when a node lost its floors would rightly skip the
+   * older keys (docs/decisions/backups.md#restores).
+   */
   #checkRestore(point: Point): void {
     const client = this.#client;
     const { caller, stage } = client;
+    makeBuckets(stage.cluster, [strictBucket(RESTORED)]);
     const entries = [...stage.ledger.values()].filter(({ bucket }) => bucket === SHARED.name);
     const lines = entries.flatMap(({ place }) => point.lines.get(place) ?? []);
     const body = lines.map((line) => `${line}\n`).join("");

@@ -42,6 +42,7 @@ export class OrdinaryKeys implements WorkloadRun {
   /** The looks at the disks end before the last garbage is collected. */
   atRest(): void {
     this.#watch.end();
+    this.#scanning.atRest();
   }
 
   check(): void {
