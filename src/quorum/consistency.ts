@@ -24,4 +24,6 @@ export interface Consistency {
   readonly isSloppy: boolean;
   /** The named level, or "" for a dictionary. */
   readonly level: "" | "ONE" | "QUORUM" | "ALL" | "STRONG" | "EACH_QUORUM";
+  /** The caller has named no level, so this is the one that its bucket had when the request arrived. */
+  readonly isDefault?: true;
 }

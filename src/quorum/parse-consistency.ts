@@ -14,7 +14,7 @@
 import { HutchError } from "../base/errors.ts";
 import type { Consistency } from "./consistency.ts";
 import type { BucketProperties } from "./operation.ts";
-import { kindOf } from "./bucket-kind.ts";
+import { type BucketKind, kindOf } from "./bucket-kind.ts";
 
 export type Level = Exclude<Consistency["level"], "">;
 
@@ -136,16 +136,20 @@ export function checkDefaultConsistency(text: string, n: number, strict: boolean
 /** The bucket's default, with every count clamped to what the layout can give. */
 function defaultConsistency(properties: BucketProperties, n: number): Consistency {
   const { defaultLevel } = kindOf(properties);
-  if (defaultLevel !== undefined)
-    return levelConsistency(defaultLevel, n, defaultLevel === "STRONG");
+  if (defaultLevel !== undefined) return unnamedLevel(defaultLevel, n, defaultLevel === "STRONG");
   // Nearly every bucket has this level, so it skips the parser.
-  if (properties.consistency === "QUORUM") return levelConsistency("QUORUM", n, properties.strict);
+  if (properties.consistency === "QUORUM") return unnamedLevel("QUORUM", n, properties.strict);
   const request = parseConsistency(properties.consistency);
-  if (request.kind === "level") return levelConsistency(request.level, n, properties.strict);
+  if (request.kind === "level") return unnamedLevel(request.level, n, properties.strict);
   const counts = { ...request.counts };
   for (const key of ANSWER_KEYS) counts[key] = Math.min(counts[key], n);
   const isSloppy = (counts.sloppy ?? true) && !properties.strict;
-  return complete(n, counts, { r: quorumOf(n), w: quorumOf(n) }, isSloppy);
+  return { ...complete(n, counts, { r: quorumOf(n), w: quorumOf(n) }, isSloppy), isDefault: true };
+}
+
+/** For Redis, imports and deletions: the level of the kind, or else a strict quorum whatever the bucket's default is. */
+export function strictDefault({ defaultLevel }: BucketKind, n: number): Consistency {
+  return unnamedLevel(defaultLevel ?? "QUORUM", n, true);
 }
 
 /** Counts that a client gave. */
@@ -215,8 +219,12 @@ function complete(
  * objects are cached.
  */
 export function levelConsistency(level: Level, n: number, isStrict: boolean): Consistency {
-  const slot = n * SLOTS_OF_N + SLOTS[level] + (isStrict ? 1 : 0);
-  return (knownLevels[slot] ??= makeLevel(level, n, isStrict));
+  return (knownLevels[slotOf(level, n, isStrict)] ??= makeLevel(level, n, isStrict));
+}
+
+function unnamedLevel(level: Level, n: number, isStrict: boolean): Consistency {
+  const slot = slotOf(level, n, isStrict);
+  return (knownDefaults[slot] ??= { ...makeLevel(level, n, isStrict), isDefault: true });
 }
 
 /**
@@ -264,6 +272,11 @@ const SLOTS = { QUORUM: 0, ONE: 2, ALL: 4, STRONG: 6, EACH_QUORUM: 8 } as const 
 const SLOTS_OF_N = 10;
 /** Indexed by N, level and strictness; N is small. */
 const knownLevels: Consistency[] = [];
+const knownDefaults: Consistency[] = [];
+
+function slotOf(level: Level, n: number, isStrict: boolean): number {
+  return n * SLOTS_OF_N + SLOTS[level] + (isStrict ? 1 : 0);
+}
 
 function makeLevel(level: Level, n: number, isStrict: boolean): Consistency {
   const count = level === "ONE" ? 1 : level === "ALL" ? n : quorumOf(n);

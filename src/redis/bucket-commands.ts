@@ -24,7 +24,7 @@ import {
   type WriteResult,
   emptyWrite,
 } from "../quorum/operation.ts";
-import { levelConsistency } from "../quorum/parse-consistency.ts";
+import { strictDefault } from "../quorum/parse-consistency.ts";
 import { bytesOfText } from "./byte-text.ts";
 import { type Parsed, keysOf, knownCommand } from "./commands/command-table.ts";
 import { readExpiryOption } from "./commands/expiry.ts";
@@ -520,10 +520,8 @@ export class BucketCommands {
   #options(properties: BucketProperties): ReadRequest {
     const { store, timeoutMs } = this.world;
     const n = store.keys.effectiveN(this.bucket);
-    const level = kindOf(properties).defaultLevel ?? "QUORUM";
-    if (this.#made?.consistency.n === n && this.#made.consistency.level === level)
-      return this.#made;
-    const consistency = levelConsistency(level, n, true);
+    const consistency = strictDefault(kindOf(properties), n);
+    if (this.#made?.consistency === consistency) return this.#made;
     return (this.#made = { consistency, timeoutMs, session: "" });
   }
 }

@@ -21,8 +21,8 @@ export const BUCKETS: readonly PlantedBug[] = [
   }),
   bug("fence-lets-writes-through", "kind changes", "A fenced bucket takes client writes.", {
     file: "cluster/keys/request/request-gate.ts",
-    find: "node.buckets.fences.expectWritable(bucketName);\n    const bucket = node.buckets.served(bucketName);\n    refuse",
-    replace: "const bucket = node.buckets.served(bucketName);\n    refuse",
+    find: "node.buckets.fences.expectWritable(bucketName);\n    const bucket = node.buckets.served(bucketName);\n    // A default",
+    replace: "const bucket = node.buckets.served(bucketName);\n    // A default",
   }),
   bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
     file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",

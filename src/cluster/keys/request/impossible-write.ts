@@ -7,7 +7,8 @@ import { isManifest } from "../../../causality/large-value.ts";
 import type { BucketProperties, Expiry, WriteRequest } from "../../../quorum/operation.ts";
 import { expectRoomFor } from "../../../quorum/whole-value.ts";
 import { YEAR_10000_MS } from "../../../base/text/dates.ts";
-import { kindOf } from "../../../quorum/bucket-kind.ts";
+import { type BucketKind, kindOf } from "../../../quorum/bucket-kind.ts";
+import type { Consistency } from "../../../quorum/consistency.ts";
 
 /** @param isDurable does an acknowledged write survive a power loss? */
 export function refuseImpossibleWrite(
@@ -25,16 +26,8 @@ export function refuseImpossibleWrite(
       "Cannot store the large value: its bucket is a cache or linked by now; use another bucket",
     );
   expectWritable(properties);
-  if (kind.name === "strong" && consistency.level !== "STRONG")
-    throw new HutchError(
-      "bad-consistency",
-      "Cannot write to a strong bucket at another level; use STRONG, or omit X-Consistency",
-    );
-  if (!kind.isDurable && consistency.dw > 0)
-    throw new HutchError(
-      "bad-consistency",
-      'Cannot write durably to a cache: it is in memory only; omit "dw"',
-    );
+  const misfit = misfitOf(kind, consistency);
+  if (misfit !== undefined) throw new HutchError("bad-consistency", misfit);
   if (!isExpirySane(expiry))
     throw new HutchError(
       "bad-ttl",
@@ -60,4 +53,13 @@ export function expectWritable({ readOnly, links }: BucketProperties): void {
 function isExpirySane(expiry: Expiry): boolean {
   if (expiry.kind === "after") return expiry.ttlMs > 0 && expiry.ttlMs < YEAR_10000_MS;
   return expiry.kind !== "at" || Number.isSafeInteger(expiry.wallMs);
+}
+
+/** Why a bucket of this kind takes no write at that level; `undefined` if it does. */
+export function misfitOf(kind: BucketKind, { level, dw }: Consistency): string | undefined {
+  if (kind.name === "strong" && level !== "STRONG")
+    return "Cannot write to a strong bucket at another level; use STRONG, or omit X-Consistency";
+  if (!kind.isDurable && dw > 0)
+    return 'Cannot write durably to a cache: it is in memory only; omit "dw"';
+  return undefined;
 }

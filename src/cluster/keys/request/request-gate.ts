@@ -9,7 +9,7 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Epoch } from "../../local/node/operation-epochs.ts";
 import { shuttingDown } from "./errors.ts";
-import { refuseImpossibleWrite } from "./impossible-write.ts";
+import { misfitOf, refuseImpossibleWrite } from "./impossible-write.ts";
 import { type PendingWrite, pendingWrite } from "./pending-write.ts";
 
 type NodeParts = NodeWith<"config" | "clock" | "time" | "buckets" | "work" | "view">;
@@ -102,6 +102,9 @@ export class RequestGate {
     const node = this.#node;
     node.buckets.fences.expectWritable(bucketName);
     const bucket = node.buckets.served(bucketName);
+    // A default that does not fit is that of the kind which the bucket had when the request arrived.
+    if (request.consistency.isDefault && misfitOf(bucket.kind, request.consistency) !== undefined)
+      throw kindIsChanging(bucketName);
     refuseImpossibleWrite(bucket.properties, request, node.config.isDurable);
     // A strong write needs a majority of the replicas in any case, and a cache may lose its entries.
     if (bucket.kind.name === "replicated") this.#lease?.expectWritable();

@@ -22,7 +22,7 @@ import { wallMsOfHlc } from "../../../causality/hlc.ts";
 import { isLive } from "../../../causality/restore-plan.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import { type ReadResult, type Sibling, emptyWrite } from "../../../quorum/operation.ts";
-import { levelConsistency } from "../../../quorum/parse-consistency.ts";
+import { strictDefault } from "../../../quorum/parse-consistency.ts";
 import {
   DELETED_KEYS_PER_SECOND,
   DELETION_ATTEMPTS_MAX,
@@ -282,7 +282,7 @@ export class DeletionRun {
   #consistency(): Consistency {
     const { node, requests } = this.#parts;
     const { kind, name } = node.buckets.served(this.#job.bucket);
-    return levelConsistency(kind.defaultLevel ?? "QUORUM", requests.keys.effectiveN(name), true);
+    return strictDefault(kind, requests.keys.effectiveN(name));
   }
 }
 

@@ -19,7 +19,7 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 import { importState, mayBeDeleted, untilReached } from "../../keys/replicated/import-state.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { type KeyRestore, type RestoreParts, isOlderNode } from "./key-restore.ts";
-import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts";
+import { quorumOf, strictDefault } from "../../../quorum/parse-consistency.ts";
 import { importedWrite } from "../../keys/request/imported-write.ts";
 
 type NodeParts = NodeWith<"clock" | "time" | "buckets" | "cluster" | "data" | "view" | "nowMs">;
@@ -164,8 +164,8 @@ export class KeyImport {
     const nowMs = this.#node.nowMs();
     const live = liveValues(record, nowMs);
     if (live.length === 0) return 0;
-    const level = this.#node.buckets.served(bucket).kind.defaultLevel ?? "QUORUM";
-    const consistency = levelConsistency(level, this.#keys.effectiveN(bucket), true);
+    const { kind } = this.#node.buckets.served(bucket);
+    const consistency = strictDefault(kind, this.#keys.effectiveN(bucket));
     let request = importedWrite(record, consistency, nowMs);
     if (mode === "merge") {
       const { siblings, context } = await this.#keys.read(bucket, key, request);

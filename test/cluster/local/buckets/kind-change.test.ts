@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import type { HutchError } from "../../../../src/base/errors.ts";
 import { emptyWrite } from "../../../../src/quorum/operation.ts";
-import { levelConsistency } from "../../../../src/quorum/parse-consistency.ts";
+import { levelConsistency, strictDefault } from "../../../../src/quorum/parse-consistency.ts";
+import type { Answer } from "../../../../src/simulator/clients.ts";
 import { SimCluster } from "../../../../src/simulator/cluster.ts";
 import { CHANGES, KindChangeRun, runKindChanges } from "./kind-change.scenes.ts";
 import { setBucket } from "./many-buckets.scenes.ts";
@@ -214,3 +215,37 @@ test.each(["down", "dead but not suspected"])(
     }
   },
 );
+
+test.each([
+  ["an ordinary bucket becomes strong", {}, STRONG],
+  ["a cache becomes strong", CACHE, STRONG],
+  ["a bucket with a durable level becomes a cache", { consistency: "w=2, dw=2" }, CACHE],
+])("kind change: a PUT without a level may be retried if %s during its upload", (_, from, to) => {
+  const cluster = formed("slow upload");
+  expect(setBucket(cluster, 0, "b", from).status).toBe(200);
+  const { readable: body, writable } = new TransformStream();
+  const sent = cluster.send(0, "/v1/kv/b/k", { method: "PUT", body });
+  cluster.world.run(10);
+  expect(cluster.request(0, "/v1/buckets/b", setting(to)).status).toBe(200);
+  const upload = writable.getWriter();
+  void upload.write(utf8("x")).then(() => upload.close());
+  const answer = cluster.world.runUntil(sent) as Answer;
+  expect(JSON.parse(answer.text)).toMatchObject({ status: 503, retry: "safe" });
+  expect(get(cluster, 0, "k").status).toBe(404);
+  expect(put(cluster, 0, "k", "x").status).toBe(204);
+});
+
+test("kind change: a write of Redis, an import or a deletion with the level of the old kind may be retried", () => {
+  const cluster = formed("old level");
+  const { local, clients } = cluster.clusterOf(0);
+  const unnamed = strictDefault(local.buckets.get("b").kind, 3);
+  expect(setBucket(cluster, 0, "b", STRONG).status).toBe(200);
+  const codeAt = (consistency: typeof unnamed): unknown =>
+    cluster.world.runUntil(
+      clients.keys
+        .write("b", utf8("k"), emptyWrite("put", consistency, 1000))
+        .catch(({ code }: HutchError) => code),
+    );
+  expect(codeAt(unnamed)).toBe("unavailable");
+  expect(codeAt(levelConsistency("QUORUM", 3, true))).toBe("bad-consistency");
+});
