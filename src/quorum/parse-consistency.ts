@@ -147,7 +147,7 @@ function defaultConsistency(properties: BucketProperties, n: number): Consistenc
   return { ...complete(n, counts, { r: quorumOf(n), w: quorumOf(n) }, isSloppy), isDefault: true };
 }
 
-/** For Redis, imports and deletions: the level of the kind, or else a strict quorum whatever the bucket's default is. */
+/** For Redis, imports and deletions: the level of the kind, or else a strict quorum whatever the bucket says. */
 export function strictDefault({ defaultLevel }: BucketKind, n: number): Consistency {
   return unnamedLevel(defaultLevel ?? "QUORUM", n, true);
 }

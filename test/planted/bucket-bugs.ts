@@ -1,5 +1,6 @@
 /** Mistakes in the bucket table and in changes of a bucket's kind. */
 import type { Edit, PlantedBug, RunName } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const bug = (name: string, foundBy: RunName, what: string, ...edits: Edit[]): PlantedBug => ({
   name,
@@ -24,6 +25,12 @@ export const BUCKETS: readonly PlantedBug[] = [
     find: "node.buckets.fences.expectWritable(bucketName);\n    const bucket = node.buckets.served(bucketName);\n    // A default",
     replace: "const bucket = node.buckets.served(bucketName);\n    // A default",
   }),
+  bugOfTest(
+    "old-default-blames-client",
+    "A write without a level gets HTTP 400 if its bucket has just become strong.",
+    ["cluster/local/buckets/kind-change.test.ts", "may be retried"],
+    ["cluster/keys/request/request-gate", "request.consistency.isDefault &&", "false &&"],
+  ),
   bug("vote-expires", "kind changes", "A voter lifts its fence without knowing the outcome.", {
     file: "cluster/whole-buckets/bucket-changes/kind-voter.ts",
     find: "    const outcome = await this.resolve(ballot);",

@@ -27,6 +27,7 @@ function codeOf(run: () => unknown): string {
 describe("consistencyFor()", () => {
   test("QUORUM is the default, sloppy, a majority of N", () => {
     expect(consistencyFor(undefined, bucket(), 3)).toEqual({
+      isDefault: true,
       n: 3,
       r: 2,
       w: 2,
