@@ -18,7 +18,11 @@ const SPREAD_MS_MAX = 10_000;
 export function makeBuckets(cluster: SimCluster, buckets: readonly PlannedBucket[]): void {
   for (const bucket of buckets) {
     const init = { method: "PUT", body: propertiesOf(bucket), headers: JSON_BODY };
-    const { status, text } = cluster.request(0, `/v1/buckets/${bucket.name}`, init);
+    const { status, text } = cluster.request(
+      cluster.present[0]!,
+      `/v1/buckets/${bucket.name}`,
+      init,
+    );
     if (status !== 200 && status !== 204) throw cluster.broken(`bucket ${bucket.name}`, text);
   }
   const paths = buckets.map(({ name }) => `/v1/buckets/${name}`);
