@@ -15,6 +15,13 @@ const RELAY = "local/view/relay";
 
 export const NETWORK_BUGS: readonly PlantedBug[] = [
   ruleBug(
+    "last-resort-by-own-leases",
+    "If all replicas stand aside, each node chooses the coordinator by the leases that it holds.",
+    ROUTE,
+    "byCause(passing, this.#passing)",
+    "byCause(passing)",
+  ),
+  ruleBug(
     "far-lease-renewed-often",
     "Each node of a far zone is asked every second.",
     "membership/slow-nodes",

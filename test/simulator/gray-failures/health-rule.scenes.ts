@@ -97,6 +97,20 @@ export const HEALTH_RULE_SCENES: Record<string, () => void> = {
     replicas[1].put("k", "v");
     same(replicas[2].clients.keys.counters.minted, 1);
   },
+  "if all replicas stand aside, nodes that hold different leases choose one coordinator"() {
+    for (const [causes, wanted] of [
+      [["far", "far", "far"], 0],
+      [["lossy", "lossy", "lossy"], 0],
+      [["lossy", "far", "slow"], 2],
+    ] as const) {
+      const cluster = new ScriptedCluster(3);
+      const replicas = cluster.walk("k");
+      for (const [at, holder] of replicas.entries())
+        for (const known of [at, (at + 2) % 3]) holdLease(holder, replicas[known], causes[known]);
+      for (const { index } of replicas) same(cluster.sim.request(index, ...INCR).status, 200);
+      same(replicas[wanted].clients.keys.counters.minted, 3);
+    }
+  },
   "a lossy node fails a conditional write rather than ask another coordinator"() {
     const cluster = new ScriptedCluster(3);
     const [first, , lossy] = cluster.walk("k");

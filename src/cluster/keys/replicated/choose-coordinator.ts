@@ -18,8 +18,8 @@
  * A Redis command does not skip a coordinator that other nodes consider alive, because two coordinators would return
  * the same counts. It waits for the link instead, as does any write that could reach no coordinator.
  *
- * A replica that stands aside (docs/decisions/failures.md) passes a write on. If no other replica accepts it, the
- * first of those in ring order that does not refuse it has to coordinate it.
+ * A replica that stands aside (docs/decisions/failures.md) passes a write on, and names its cause. If no other replica
+ * accepts it, the first of those by cause and ring order that does not refuse it has to coordinate it.
  *
  * Until something has been sent, a failure is certain and is HTTP 503. Afterwards, it is HTTP 504.
  */
@@ -32,7 +32,12 @@ import { neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
-import { isPassedOn, standingAside } from "../../peers/health/stand-aside.ts";
+import {
+  type ToldCauses,
+  isPassedOn,
+  standingAside,
+  toldCause,
+} from "../../peers/health/stand-aside.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
 import { unavailable } from "../request/errors.ts";
@@ -53,6 +58,7 @@ import { asRetry } from "./recall-attempt.ts";
 /** A write is offered to at most this many coordinators. */
 const MINTERS_MAX = 3;
 const NO_NODES: readonly NodeId[] = [];
+const NO_CAUSES: ToldCauses = new Map();
 
 /** A write that this node has received from a client. It waits for one coordinator after the other. */
 export class WriteRoute implements Waiter<CoordinatedWrite> {
@@ -68,7 +74,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
   /** Set once a node may have stored the write. A refusal by another node then does not make the outcome certain. */
   #doubt: HutchError | undefined = undefined;
   /** The replicas that stand aside, and have passed the write on. */
-  #passing: readonly NodeId[] = NO_NODES;
+  #passing = NO_CAUSES;
   /** A coordinator that is alive was skipped, because its link took no request. */
   #lacksLink = false;
 
@@ -115,7 +121,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     if (attemptsLeft === 0 || leftMs <= 0) return this.#insist();
     const node = this.#node;
     const minter = this.#minters[this.#attempt]!;
-    if (this.#wouldPassOn(minter)) return this.reject(standingAside());
+    if (this.#wouldPassOn(minter)) return this.reject(standingAside("lossy"));
     const isLast = attemptsLeft === 1 || this.#isInsisting;
     if (minter !== node.id) this.#forwardTo(minter).begin(leftMs, isLast);
     else if (isPassingOn(node, this.#set, this.#write)) passOn(node, this.#write, this);
@@ -124,7 +130,7 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
 
   /** A lossy node ranks after one that has passed the write on, and its silence would leave the outcome unknown. */
   #wouldPassOn(minter: NodeId): boolean {
-    if (this.#passing.length === 0 || this.#isInsisting) return false;
+    if (this.#passing.size === 0 || this.#isInsisting) return false;
     return this.#node.cluster.aside.isLossy(minter);
   }
 
@@ -163,7 +169,8 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     // That replica keeps coordinating other writes of the key, so the next one must not decide beside it.
     if (this.#isInsisting && isPassedOn(thrown)) return this.#fail(thrown);
     if (thrown instanceof PeerError) this.#doubt ??= lateForward(set, minter, request);
-    else if (isPassedOn(thrown)) this.#passing = [...this.#passing, minter];
+    else if (isPassedOn(thrown))
+      this.#passing = new Map(this.#passing).set(minter, toldCause(thrown));
     else if (isRefusal(thrown))
       this.#refusal = isHealing(thrown, set.owners.length) ? this.#refusal : thrown;
     else if (this.#doubt === undefined || !isSiblingLimit(thrown))
@@ -183,10 +190,10 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
 
   /** Offers the write once more to the replicas that have passed it on, which then have to coordinate it. */
   #insist(): void {
-    if (this.#isInsisting || this.#passing.length === 0) return this.#fail(this.#refusal);
+    if (this.#isInsisting || this.#passing.size === 0) return this.#fail(this.#refusal);
     this.#write = { ...this.#write, isLastResort: true };
-    const passing = this.#set.owners.filter((node) => this.#passing.includes(node));
-    this.#minters = this.#node.cluster.aside.byCause(passing);
+    const passing = this.#set.owners.filter((node) => this.#passing.has(node));
+    this.#minters = this.#node.cluster.aside.byCause(passing, this.#passing);
     this.#attempt = 0;
     this.#offer();
   }
@@ -230,8 +237,9 @@ function isPassingOn(node: LocalNode, set: ReplicaSet, write: PendingWrite): boo
 /** Sends the waiter to the next replica. */
 function passOn(node: LocalNode, write: PendingWrite, waiter: Waiter<CoordinatedWrite>): void {
   const drained = whenDrained(node, write);
-  if (drained === undefined) waiter.reject(standingAside());
-  else detour(drained, waiter, () => waiter.reject(standingAside()));
+  const refusal = standingAside(node.cluster.aside.causeOf(node.id));
+  if (drained === undefined) waiter.reject(refusal);
+  else detour(drained, waiter, () => waiter.reject(refusal));
 }
 
 /** The next replica must not decide on a stored value before the earlier writes of this node have ended. */

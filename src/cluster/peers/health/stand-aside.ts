@@ -17,6 +17,9 @@ export interface AsideLease extends Partial<AsideVerdict> {
   readonly untilMs: number;
 }
 
+/** By the nodes that have passed a write on. An older node names no cause. */
+export type ToldCauses = ReadonlyMap<NodeId, AsideCause | undefined>;
+
 /** After its last lease, a node waits this long for the writes that the next replica is still coordinating. */
 const RETURN_MS = 200;
 
@@ -51,10 +54,15 @@ export class StandAside {
     return this.causeOf(node) === "lossy";
   }
 
-  /** The order in which nodes that stand aside coordinate if no other one does. */
-  byCause(nodes: readonly NodeId[]): readonly NodeId[] {
+  /**
+   * The order in which nodes that stand aside coordinate if no other one does.
+   *
+   * @param told the causes that the nodes have named themselves, which count before the leases
+   */
+  byCause(nodes: readonly NodeId[], told?: ToldCauses): readonly NodeId[] {
     if (nodes.length === 1) return nodes;
-    const rankOf = (node: NodeId): number => ASIDE_CAUSES.indexOf(this.causeOf(node) ?? "slow");
+    const rankOf = (node: NodeId): number =>
+      ASIDE_CAUSES.indexOf(told?.get(node) ?? this.causeOf(node) ?? "slow");
     return nodes.toSorted((a, b) => rankOf(a) - rankOf(b));
   }
 
@@ -102,15 +110,20 @@ export class StandAside {
     if (!this.has(self)) return;
     // The write has outlasted the drain, and the next replica may already be coordinating.
     if (!wasAside && this.#draining === undefined && dependsOnStored(request))
-      throw standingAside();
+      throw standingAside(this.causeOf(self));
   }
 }
 
-export function standingAside(): HutchError {
+/** It names the cause, because the nodes that forward writes hold different leases, and must choose one coordinator. */
+export function standingAside(asideCause: AsideCause | undefined): HutchError {
   const message = "Cannot take the write: this node is slow, and stands aside";
-  return new HutchError("unavailable", message, { data: { standsAside: true } });
+  return new HutchError("unavailable", message, { data: { standsAside: true, asideCause } });
 }
 
-export function isPassedOn(thrown: unknown): boolean {
+export function toldCause({ data }: HutchError): AsideCause | undefined {
+  return ASIDE_CAUSES.find((cause) => cause === data["asideCause"]);
+}
+
+export function isPassedOn(thrown: unknown): thrown is HutchError {
   return thrown instanceof HutchError && thrown.data["standsAside"] === true;
 }
