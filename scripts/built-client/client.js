@@ -4016,7 +4016,7 @@ function countOf({ kind, hasResponse, isCostly }, call, rules) {
     return "overload";
   if (isLastAttempt(call, rules))
     return;
-  const isFree = (kind === "closed" || call.hasLostBatch) && call.failedCount === 0 || !hasResponse && call.hasFreshNode;
+  const isFree = (kind === "closed" || call.hasLostBatch) && call.failedCount === 0 || kind === "closed" && call.downMs < OUTAGE_MS_MAX || !hasResponse && call.hasFreshNode;
   return isFree ? "retry" : "budgeted-retry";
 }
 function pauseOf(failure, call, isWait) {
@@ -4599,6 +4599,7 @@ class Transport {
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
       outageMs: outageMsOf(running, nowMs),
+      downMs: node.health.downMs(nowMs),
       random: platform.random()
     };
     const next = nextAttempt(failure, state, this.options);
@@ -4781,6 +4782,7 @@ var BACKOFF_MS_MAX = 8000;
 class NodeHealth {
   state = "up";
   heardMs = -Infinity;
+  #downSinceMs = 0;
   #trialDueMs = Infinity;
   #backoffMs = BACKOFF_MS_MIN;
   responded(nowMs) {
@@ -4798,7 +4800,12 @@ class NodeHealth {
   failed(nowMs) {
     if (this.state === "up")
       this.#trialDueMs = nowMs + this.#backoffMs;
+    if (this.state !== "down")
+      this.#downSinceMs = nowMs;
     this.state = "down";
+  }
+  downMs(nowMs) {
+    return this.state === "down" ? nowMs - this.#downSinceMs : 0;
   }
   takeTrial(nowMs) {
     if (nowMs < this.#trialDueMs)

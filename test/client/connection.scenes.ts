@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { HutchClient, type HutchClientOptions, type Send } from "../../src/client/index.ts";
 import { runtimeOf } from "../../src/client/platform/runtime.ts";
 import { webPlatform } from "../../src/client/platform/web-platform.ts";
-import { type Answer, FakeWorld, reply } from "./fake-world.ts";
+import { type Answer, FakeWorld, cut, reply } from "./fake-world.ts";
 import type { Scenes } from "../planted/scenes.ts";
 
 const [A, B] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
@@ -111,6 +111,36 @@ export const CONNECTION_SCENES: Readonly<Record<string, () => Promise<void>>> = 
     const batchCount = await burst();
     assert.ok(batchCount > 0);
     assert.equal(await burst(), batchCount);
+  },
+
+  async "no call fails while retries meet further connections that a proxy has closed"() {
+    const endings = [cut, () => ofProxy(408)];
+    for (const [coalesce, end] of endings.flatMap((end) => [
+      [true, end],
+      [false, end],
+    ])) {
+      let closedCount = 0;
+      const { world, bucket } = setUp(() => (closedCount-- > 0 ? end() : ok()), { coalesce });
+      await bucket.get("k");
+      for (const call of [(key) => bucket.get(key), (key) => bucket.put(key, 1)]) {
+        world.nowMs += 60_000;
+        closedCount = 200;
+        await world.run(times(100, call));
+        assert.ok(closedCount < 0);
+      }
+    }
+  },
+
+  async "the retry budget holds once an address has closed every connection for 4 s"() {
+    const { world, bucket } = setUp(cut);
+    const requestsAt = async (nowMs: number) => {
+      [world.nowMs, world.sent.length] = [nowMs, 0];
+      await world.run(times(100, (key) => assert.rejects(bucket.get(key))));
+      return world.sent.length;
+    };
+    assert.equal(await requestsAt(0), 400);
+    // Each call has one free retry, and the budget has ten and a fifth of the 200 calls.
+    assert.ok((await requestsAt(4000)) <= 250, `${world.sent.length} requests`);
   },
 
   async "calls wait through each runtime's errors of a restart, and claim no more than these prove"() {

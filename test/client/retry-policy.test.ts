@@ -4,7 +4,7 @@ import { OVERLOADS_MAX, WAITS_MAX, nextAttempt } from "../../src/client/transpor
 const FAILURE = { kind: "other", retry: "safe", hasResponse: true, retryAfterMs: 0 };
 const CALL = {
   ...{ failedCount: 0, overloadCount: 0, waitCount: 0, leftMs: 10_000 },
-  ...{ isRepeatable: true, hasFreshNode: false, outageMs: 0, random: 0.5 },
+  ...{ isRepeatable: true, hasFreshNode: false, outageMs: 0, downMs: 0, random: 0.5 },
 };
 const RULES = { retries: 3, isRetryingProblems: true, isPatient: true };
 const REFUSED = { kind: "away", hasResponse: false };
@@ -33,7 +33,10 @@ test.each([
     "budgeted-retry after 25",
   ],
   ["a closed connection", CLOSED, {}, {}, "retry after 25"],
-  ["a second one", CLOSED, { failedCount: 1 }, {}, "budgeted-retry after 50"],
+  ["a second one", CLOSED, { failedCount: 1, downMs: 3999 }, {}, "retry after 50"],
+  ["a fourth one", CLOSED, { failedCount: 3 }, {}, "fails"],
+  ["a first one after 4 s", CLOSED, { downMs: 4000 }, {}, "retry after 25"],
+  ["a second one then", CLOSED, { failedCount: 1, downMs: 4000 }, {}, "budgeted-retry after 50"],
   [
     "the same with a fresh node",
     CLOSED,

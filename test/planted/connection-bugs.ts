@@ -58,6 +58,20 @@ export const CONNECTIONS: readonly PlantedBug[] = [
     "",
   ),
   bug(
+    "closed-again-is-budgeted",
+    "Retries that meet further closed connections use up the retry budget.",
+    "transport/retry-policy.ts",
+    "call.downMs < OUTAGE_MS_MAX",
+    "false",
+  ),
+  bug(
+    "closed-is-never-budgeted",
+    "An address that closes every connection gets all retries for ever.",
+    "transport/node-health.ts",
+    'if (this.state !== "down") this.#downSinceMs',
+    "this.#downSinceMs",
+  ),
+  bug(
     "lost-batch-is-forgotten",
     "A proxy that fails batches keeps getting them.",
     "transport/outbox.ts",

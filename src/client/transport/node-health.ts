@@ -18,6 +18,7 @@ export class NodeHealth {
   state: HealthState = "up";
   /** The time of the last response, or of a piece of it. */
   heardMs: number = -Infinity;
+  #downSinceMs = 0;
   #trialDueMs = Infinity;
   #backoffMs = BACKOFF_MS_MIN;
 
@@ -36,7 +37,12 @@ export class NodeHealth {
 
   failed(nowMs: number): void {
     if (this.state === "up") this.#trialDueMs = nowMs + this.#backoffMs;
+    if (this.state !== "down") this.#downSinceMs = nowMs;
     this.state = "down";
+  }
+
+  downMs(nowMs: number): number {
+    return this.state === "down" ? nowMs - this.#downSinceMs : 0;
   }
 
   /** Returns true if a trial is due. The next one does not depend on its end, because a Worker may drop it. */

@@ -245,6 +245,7 @@ export class Transport {
       isRepeatable: outgoing?.isRepeatable !== false && !running.request.isOnce,
       hasFreshNode: pool.hasFresh(tried),
       outageMs: outageMsOf(running, nowMs),
+      downMs: node.health.downMs(nowMs),
       random: platform.random(),
     };
     const next = nextAttempt(failure, state, this.options);

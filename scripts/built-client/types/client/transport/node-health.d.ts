@@ -17,6 +17,7 @@ export declare class NodeHealth {
 	responded(nowMs: number): void;
 	wasSilent(nowMs: number): void;
 	failed(nowMs: number): void;
+	downMs(nowMs: number): number;
 	/** Returns true if a trial is due. The next one does not depend on its end, because a Worker may drop it. */
 	takeTrial(nowMs: number): boolean;
 }

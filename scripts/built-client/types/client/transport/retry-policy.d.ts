@@ -9,6 +9,7 @@
 *   `overloaded`                                  after the backoff                   `OVERLOADS_MAX`
 *   no response, and a fresh node is left         at once                             `retries`
 *   a closed connection or lost batch, at first   after the backoff                   `retries`
+*   further closed ones, until 4 s of downtime    after the backoff                   `retries`
 *   any other                                     after the backoff                   `retries` and the retry budget
 *
 * The backoff is full jitter: evenly in [0, cap), the cap doubling ("Exponential Backoff And Jitter", AWS architecture
@@ -24,7 +25,7 @@ export declare const WAITS_MAX = 1e3;
 export interface Failure {
 	/**
 	* `away`: the node or the replicas are not there. `closed`: a connection broke, as a proxy may close any number of
-	* idle ones at once.
+	* idle ones at once. The runtime may give a retry another one of those.
 	*/
 	readonly kind: "away" | "closed" | "no-descriptor" | "overloaded" | "other";
 	readonly retry: Retry;
@@ -56,6 +57,8 @@ export interface CallState extends Readonly<FailureCounts> {
 	readonly hasFreshNode: boolean;
 	/** The age of the youngest outage among the nodes that it has tried. */
 	readonly outageMs: number;
+	/** The time for which the node of the failed attempt has been down. */
+	readonly downMs: number;
 	/** Evenly in [0, 1). */
 	readonly random: number;
 }
