@@ -10,6 +10,7 @@
 import { ABSENCES } from "./absence-bugs.ts";
 import { CLIENT } from "./client-bugs.ts";
 import { FULL_DISK_BUGS } from "./full-disk-bugs.ts";
+import { HINT_ACCOUNT_BUGS } from "./hint-account-bugs.ts";
 import { HORIZON_BUGS } from "./horizon-bugs.ts";
 import { OLD_VALUES } from "./old-value-bugs.ts";
 import { ATTEMPTS } from "./attempt-bugs.ts";
@@ -776,6 +777,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...QUORUM_BUGS,
   ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,
+  ...HINT_ACCOUNT_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,
   ...FIT,

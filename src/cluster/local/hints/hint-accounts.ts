@@ -19,6 +19,8 @@ export class HintAccount {
   sweptMonoMs = -Infinity;
   /** The number of hints stored since the start. It shows whether hints are still being added. */
   additions = 0;
+  /** The number of changes that were undone since the start. */
+  rollbacks = 0;
   /** Incremented when the account is reset, so that earlier batches are not undone in the new era. */
   era = 0;
 }
@@ -69,14 +71,17 @@ export class HintAccounts {
   }
 
   private undoOf(account: HintAccount, count: number, bytes: number): () => void {
-    const { oldestMs } = account;
+    const { oldestMs, newestMs } = account;
     let { era } = account;
     return () => {
       if (era !== account.era) return;
       era = -1;
       this.change(account, -count, -bytes);
       account.isOldestExact = account.count === 0;
-      if (account.count > 0) account.oldestMs = Math.min(account.oldestMs, oldestMs);
+      account.rollbacks++;
+      if (account.count <= 0) return;
+      account.oldestMs = Math.min(account.oldestMs, oldestMs);
+      account.newestMs = Math.max(account.newestMs, newestMs);
     };
   }
 

@@ -16,6 +16,7 @@
  * Invariants:
  * - A hint counts as held as soon as its batch is made, so no node is told "no hints" while one is being written.
  * - A hint is read, merged and written in one turn, and callers apply the batch before their next `await`.
+ * - While a target has hints, the times of its account are finite, because peers and reports get them.
  * - A refused or dropped hint marks its target for repair (`hint-needs-repair.ts`).
  */
 import { compareBytes } from "../../../base/bytes.ts";
@@ -103,6 +104,8 @@ export class HintStore {
   readonly needsRepair: NeedsRepair;
   /** The functions that undo the accounting of each batch. */
   private readonly undos = new WeakMap<WriteBatch, (() => void)[]>();
+  /** A page was read while a lost range hid hints, so the accounts may lack those that have survived. */
+  private mayLackSurvivors = false;
 
   /** Loads the hints that the previous process left. */
   constructor(store: Store, options: HintOptions, clock: Clock, logger: Logger) {
@@ -118,14 +121,22 @@ export class HintStore {
   private load(): void {
     using snapshot = this.store.snapshot();
     try {
-      if (snapshot.lostRanges.some((range) => HINTS.meets(range))) this.needsRepair.markAnybody();
+      if (this.hasLostRange) this.needsRepair.markAnybody();
       this.needsRepair.load(snapshot.iterator());
       this.count(snapshot.iterator());
     } catch (thrown) {
-      if (!(thrown instanceof CorruptionError)) throw thrown;
-      this.store.reportDamage(thrown);
-      this.needsRepair.markAnybody();
+      this.countFailed(thrown);
     }
+  }
+
+  private countFailed(thrown: unknown): void {
+    if (!(thrown instanceof CorruptionError)) throw thrown;
+    this.store.reportDamage(thrown);
+    this.needsRepair.markAnybody();
+  }
+
+  private get hasLostRange(): boolean {
+    return this.store.lostRanges.some((range) => HINTS.meets(range));
   }
 
   private count(iterator: VisibleIterator): void {
@@ -188,6 +199,21 @@ export class HintStore {
   async damaged(members: readonly NodeId[]): Promise<void> {
     for (const target of members) this.needsRepair.lose(target, "damaged");
     await this.needsRepair.saved();
+    this.recount();
+  }
+
+  /** Counts the hints that a lost range has hidden from a page, once that range is healed. */
+  countSurvivors(): void {
+    if (!this.mayLackSurvivors || this.hasLostRange) return;
+    try {
+      this.recount();
+    } catch (thrown) {
+      this.countFailed(thrown);
+    }
+  }
+
+  private recount(): void {
+    this.mayLackSurvivors = false;
     for (const target of this.accounts.targets()) this.accounts.reset(this.accounts.of(target));
     using snapshot = this.store.snapshot();
     this.count(snapshot.iteratorWithLost());
@@ -365,6 +391,7 @@ export class HintStore {
     countMax: number,
     bytesMax: number,
   ): HintPage {
+    this.mayLackSurvivors ||= this.hasLostRange;
     using snapshot = this.store.snapshot();
     try {
       const hints: StoredHint[] = [];
@@ -460,7 +487,7 @@ export class HintStore {
   async sweep(target: NodeId): Promise<void> {
     const account = this.accounts.of(target);
     account.sweptMonoMs = this.clock.monoMs();
-    const { additions } = account;
+    const { additions, rollbacks } = account;
     let oldestMs = Infinity;
     for await (const page of this.pages(target, SWEEP_HINTS)) {
       await this.whenExpiryCached(page);
@@ -474,8 +501,10 @@ export class HintStore {
         else oldestMs = Math.min(oldestMs, stored.hint.storedAtMs);
       if (old.length > 0) await this.drop(target, old);
     }
-    // The scan may have missed a hint that was stored meanwhile, so the old bound stays until the next sweep.
-    if (account.count === 0 || additions !== account.additions) return;
+    // The scan may have missed a hint that was stored or rolled back meanwhile, so the old bound stays.
+    if (additions !== account.additions || rollbacks !== account.rollbacks) return;
+    // Damage may hide all the hints that are still counted.
+    if (account.count === 0 || oldestMs === Infinity) return;
     account.oldestMs = oldestMs;
     account.isOldestExact = true;
   }

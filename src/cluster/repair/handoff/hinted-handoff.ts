@@ -177,6 +177,7 @@ export class HintedHandoff implements Mechanism {
   }
 
   private look(): void {
+    this.hints.countSurvivors();
     this.viewChanged();
     for (const target of this.hints.targets())
       if (this.hints.isSweepDue(target))

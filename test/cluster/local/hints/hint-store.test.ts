@@ -266,6 +266,69 @@ test("hints that vanish with their table are not counted for ever", async () => 
   expect(world.hints.needsRepair.has(B)).toBe(true);
 });
 
+/** A lost range hides the hint "b", which has survived, and the healer has counted it. */
+async function withHiddenHint() {
+  const world = await HintWorld.start();
+  const { store } = world.opened;
+  for (const keys of ["b", "ac"]) {
+    for (const key of keys) await world.add(key, "v");
+    await store.flush();
+  }
+  const tables = world.disk.list("").filter((name) => name.endsWith(".sst"));
+  damageOf(world.disk).flipBit(tables.sort().at(-1)!, 8 * 20);
+  await store.scrub();
+  await world.hints.damaged([B]);
+  expect([store.lostRanges.length, world.held()]).toEqual([1, 1]);
+  return world;
+}
+
+test("a sweep that sees none of the remaining hints keeps their age", async () => {
+  const world = await withHiddenHint();
+  const { oldestMs } = world.hints.heldFor(B);
+  await world.add("z", "v");
+  await world.writeOwn("z", "v");
+  world.handoff.stop();
+  world.clock.advance(4 * HOUR);
+  await world.hints.sweep(B);
+  expect(world.hints.heldFor(B)).toMatchObject({ count: 1, oldestMs });
+});
+
+test("a hint that a lost range has hidden is delivered after the healing", async () => {
+  const world = await withHiddenHint();
+  const { store } = world.opened;
+  world.set(B, "alive");
+  await world.pass(5000);
+  expect(world.valuesAt(B, "b")).toBe("");
+  await store.healed(store.lostRanges);
+  await world.pass(5000);
+  expect([world.valuesAt(B, "b"), world.held()]).toEqual(["v", 0]);
+});
+
+test("a removal that the disk refuses leaves the time of the newest hint", async () => {
+  const world = await HintWorld.start();
+  await world.add("k", "v");
+  const [stored] = world.hints.page(B, undefined, 1, MIB).hints;
+  world.disk.faults.failNth("append", 1, "no-space");
+  expect(await codeOf(world.hints.remove(B, stored))).toBe("disk-full");
+  expect(world.hints.newestMs).toBe(stored.hint.storedAtMs);
+});
+
+test("a sweep that has missed a hint whose removal is rolled back keeps its age", async () => {
+  const world = await HintWorld.start();
+  await world.add("old", "v");
+  world.clock.advance(1000);
+  await world.add("young", "v");
+  const before = world.hints.heldFor(B);
+  world.disk.faults.failNth("append", 1, "no-space");
+  const [old] = world.hints.page(B, undefined, 1, MIB).hints;
+  // The sweep waits for the disk after it has read its page.
+  world.hints.whenExpiryCached = () => removal;
+  const sweep = world.hints.sweep(B);
+  const removal = codeOf(world.hints.remove(B, old));
+  await sweep;
+  expect([await removal, world.hints.heldFor(B)]).toEqual(["disk-full", before]);
+});
+
 test("a page reads nothing behind the hints of its target, be it large or damaged", async () => {
   const world = await HintWorld.start();
   const { store } = world.opened;
