@@ -31,6 +31,8 @@ export interface DiskLoss {
   readonly known: ReadonlyMap<string, Seen>;
   /** The versions of each key on the lost disk; `undefined` if they are unknown. */
   readonly held?: ReadonlyMap<string, Seen> | undefined;
+  /** The same two at `removedMs`, before the context of a client could bring a lost dot to another disk. */
+  readonly atRemoval?: Pick<DiskLoss, "known" | "held"> | undefined;
   /** The node cannot detect the loss, and responds as if there were none. */
   readonly isSilent?: boolean;
 }
@@ -106,27 +108,37 @@ export class Amnesty {
   private isBurnt(place: string, dot: string, byMs: number): boolean {
     const assignedMs = this.timeOf(dot);
     return this.options.losses.some(
-      ({ atMs, removedMs = atMs, known, held }) =>
+      ({ atMs, removedMs = atMs, known, held, atRemoval }) =>
         atMs >= assignedMs &&
         removedMs <= byMs &&
         mayHaveHeld(held, place, dot) &&
-        (!knows(known.get(place), dot) || byMs < this.broughtBackMs(place, dot, removedMs)),
+        (!knows(known.get(place), dot) ||
+          byMs < this.broughtBackMs(place, dot, removedMs, atRemoval)),
     );
   }
 
   /**
-   * A client may read a dot from a key's only replica after its forced removal, and bring it to another disk in the
-   * context of a write. Returns the end of the first such write, before which that disk lacked the dot.
+   * A client may get a dot from a key's only replica, also after its forced removal, and bring it to another disk in
+   * the context of a write. Returns the end of the first such write, before which that disk lacked the dot.
    */
-  private broughtBackMs(place: string, dot: string, removedMs: number): number {
+  private broughtBackMs(
+    place: string,
+    dot: string,
+    removedMs: number,
+    atRemoval: DiskLoss["atRemoval"],
+  ): number {
     const wasServed = (own: Operation): boolean => own.outcome === "ok" || this.forgiven.has(own);
     const since = (this.byKey.get(place) ?? []).filter(
       (own) => own.bucket.n === 1 && wasServed(own) && own.endMs >= removedMs,
     );
     const read = since.find((own) => !isWrite(own) && own.primary === 0 && covers(own.seen, dot));
-    if (read === undefined) return -Infinity;
     const write = since.find(({ primary, given }) => primary > 0 && knows(given, dot));
-    return write !== undefined && write.startMs >= read.endMs ? write.endMs : -Infinity;
+    if (write === undefined) return -Infinity;
+    if (read !== undefined && write.startMs >= read.endMs) return write.endMs;
+    const wasOnlyCopy =
+      knows(atRemoval?.held?.get(place), dot) && !knows(atRemoval?.known.get(place), dot);
+    const shown = since.find(({ primary, seen }) => primary > 0 && covers(seen, dot)) ?? write;
+    return wasOnlyCopy ? Math.min(shown.endMs, write.endMs) : -Infinity;
   }
 
   /**

@@ -104,15 +104,18 @@ export class DiskLosses {
   async #fence(index: number, prng: Prng): Promise<boolean> {
     const cluster = this.#cluster;
     const isAway = prng.chance(0.5);
+    const heldAtCrash = isAway ? heldAt(cluster, index) : undefined;
     if (isAway) cluster.crash(index);
     await cluster.sleep(prng.between(0, 2000));
     const askedMs = cluster.nowMs;
+    const held = heldAtCrash ?? heldAt(cluster, index);
+    const atRemoval = held && { held, known: knownWithout(cluster, index, this.#destroyed, held) };
     const isAccepted = await this.#remove(index, { force: !isAway });
     if (isAway) cluster.restart(index);
     await cluster.until(() => !cluster.isUp(index), FOLLOW_MS_MAX);
     cluster.goes(index);
     // The node may have exited long before all others have adopted the layout (seeds 70496 and 70805).
-    const loss = this.#note(index, { atMs: cluster.goneMs.get(index)! });
+    const loss = this.#note(index, { atMs: cluster.goneMs.get(index)!, atRemoval });
     loss.removedMs = Math.min(askedMs, loss.atMs);
     return isAccepted;
   }
@@ -176,7 +179,10 @@ export class DiskLosses {
     if (this.#destroyed.get(index) === entries) this.#destroyed.delete(index);
   }
 
-  #note(node: number, how: Partial<Pick<Loss, "atMs" | "isSilent" | "isPartial">> = {}): Loss {
+  #note(
+    node: number,
+    how: Partial<Pick<Loss, "atMs" | "atRemoval" | "isSilent" | "isPartial">> = {},
+  ): Loss {
     const cluster = this.#cluster;
     const { nowMs } = cluster;
     const held = heldAt(cluster, node);

@@ -83,6 +83,24 @@ export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
     same(verdictOn(broughtBackFrom("n2"), losses), ["quorum read", "no step back"]);
   },
 
+  "nor does a context from before the removal, if no other disk had the value then"() {
+    const verdictWith = (held: Seen, known: Seen, goOn?: (story: Story) => void) => {
+      const story = missingAtSuccessor();
+      goOn?.(story);
+      story.put("y", `${B}.2`, KNOWS_BOTH, { ...via("n2", 250), given: KNOWS_X });
+      const atRemoval = { held: new Map([["b/k", held]]), known: new Map([["b/k", known]]) };
+      return verdictOn(story, [{ ...removal(100, KNOWS_BOTH), atRemoval }]);
+    };
+    const showsAndMisses = (story: Story) => {
+      story.get(X, KNOWS_X, via("n2", 180));
+      story.get([], NONE, via("n2", 210));
+    };
+    const broken = ["quorum read", "no step back"];
+    same(verdictWith(KNOWS_X, NONE), []);
+    same([verdictWith(KNOWS_X, KNOWS_X), verdictWith(NONE, NONE)], [broken, broken]);
+    same(verdictWith(KNOWS_X, NONE, showsAndMisses), broken);
+  },
+
   "a write has brought its context back although a later disk loss takes it"() {
     const later = { node: 1, atMs: 20_000, untilMs: 20_000, known: new Map() };
     const losses = [removal(100, KNOWS_BOTH), later];

@@ -26,8 +26,15 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "returned-context-blames-read",
     "A context that a client brings back from a removed node makes an earlier 404 a violation.",
     AMNESTY,
-    " || byMs < this.broughtBackMs(place, dot, removedMs)",
-    "",
+    "byMs < this.broughtBackMs(place, dot, removedMs, atRemoval)",
+    "false",
+  ),
+  historyBug(
+    "earlier-context-blames-read",
+    "A context from before a forced removal counts as a surviving copy of its value.",
+    AMNESTY,
+    "return wasOnlyCopy ?",
+    "return false ?",
   ),
   historyBug(
     "forgiven-write-brings-nothing",
