@@ -16,7 +16,7 @@ export const HINT_ACCOUNT_BUGS: readonly PlantedBug[] = [
     "surviving-hints-stay",
     "Hints that a lost range has hidden from their sender are not delivered.",
     [TESTS, "a hint that a lost range has hidden is delivered after the healing"],
-    [STORE, "this.mayLackSurvivors ||= this.hasLostRange;", ""],
+    [STORE, "this.mayLackSurvivors ||= hidesHints(snapshot);", ""],
   ),
   bugOfTest(
     "sweep-ignores-rollback",

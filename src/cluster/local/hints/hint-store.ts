@@ -121,7 +121,7 @@ export class HintStore {
   private load(): void {
     using snapshot = this.store.snapshot();
     try {
-      if (this.hasLostRange) this.needsRepair.markAnybody();
+      if (hidesHints(snapshot)) this.needsRepair.markAnybody();
       this.needsRepair.load(snapshot.iterator());
       this.count(snapshot.iterator());
     } catch (thrown) {
@@ -133,10 +133,6 @@ export class HintStore {
     if (!(thrown instanceof CorruptionError)) throw thrown;
     this.store.reportDamage(thrown);
     this.needsRepair.markAnybody();
-  }
-
-  private get hasLostRange(): boolean {
-    return this.store.lostRanges.some((range) => HINTS.meets(range));
   }
 
   private count(iterator: VisibleIterator): void {
@@ -204,7 +200,7 @@ export class HintStore {
 
   /** Counts the hints that a lost range has hidden from a page, once that range is healed. */
   countSurvivors(): void {
-    if (!this.mayLackSurvivors || this.hasLostRange) return;
+    if (!this.mayLackSurvivors || hidesHints(this.store)) return;
     try {
       this.recount();
     } catch (thrown) {
@@ -391,8 +387,8 @@ export class HintStore {
     countMax: number,
     bytesMax: number,
   ): HintPage {
-    this.mayLackSurvivors ||= this.hasLostRange;
     using snapshot = this.store.snapshot();
+    this.mayLackSurvivors ||= hidesHints(snapshot);
     try {
       const hints: StoredHint[] = [];
       let bytes = 0;
@@ -524,6 +520,10 @@ export class HintStore {
     this.logger.warn("hints_too_old", { target, count: hints.length });
     return this.apply(batch);
   }
+}
+
+function hidesHints({ lostRanges }: Pick<Store, "lostRanges">): boolean {
+  return lostRanges.some((range) => HINTS.meets(range));
 }
 
 function hintsOf(target: NodeId): OwnTable {
