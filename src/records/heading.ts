@@ -42,6 +42,8 @@ export const HEADING_LENGTH_MAX = 64 * 1024;
 const NO_WORD = /[^\p{L}\p{M}\p{N}]+/gu;
 
 export interface Heading extends CellForm {
+  /** The name of the file, or the media type, says CSV and not TSV. */
+  readonly isNamedCsv?: boolean;
   /** The names as written. */
   readonly names: readonly string[];
   /** The meaning of each column; `undefined` for one without a name. */

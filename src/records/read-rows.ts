@@ -24,6 +24,8 @@ export interface RowOptions {
    * heading can.
    */
   readonly format?: "" | "csv" | "ndjson";
+  /** The name of the file, or the media type, says CSV and not TSV. A table of one column does not show which it is. */
+  readonly isNamedCsv?: boolean;
   /** Label of the character set of a text without a byte-order mark; "" for UTF-8. */
   readonly encoding?: string;
   /** A table escapes with backslashes, in one layer or in two. */

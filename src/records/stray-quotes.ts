@@ -11,7 +11,8 @@ export function looksLikeRows(heading: Heading, cells: readonly string[], raw: B
   const { names } = heading;
   // A table of one column shows no separator.
   const swallowed = names.length === 1 ? LINE_END : /\t/;
-  if (!isQuotingUnknown(heading) || !cells.some((cell) => swallowed.test(cell))) return false;
+  if (heading.quoting !== undefined || !mayBePlainTsv(heading)) return false;
+  if (!cells.some((cell) => swallowed.test(cell))) return false;
   const [first = "", ...others] = raw
     .toString()
     .split(LINE_END)
@@ -28,13 +29,15 @@ export function looksLikeRows(heading: Heading, cells: readonly string[], raw: B
 
 /** Completes a message about broken quotes. */
 export function quotingAdvice(heading: Heading): string {
-  return isQuotingUnknown(heading)
+  return heading.quoting === undefined && (heading.names.length === 1 || mayBePlainTsv(heading))
     ? "; if quotes are text in this file, pass --quoting none (in a request ?quoting=none)"
     : "";
 }
 
-function isQuotingUnknown({ separator, quoting, names }: Heading): boolean {
-  if (quoting !== undefined || (separator !== "\t" && names.length > 1)) return false;
+/** Whether the table may be in the dialect of databases. */
+export function mayBePlainTsv({ separator, quoting, names, isNamedCsv }: Heading): boolean {
+  const mayHaveTabs = separator === "\t" || (names.length === 1 && isNamedCsv !== true);
+  if (quoting === "csv" || !mayHaveTabs) return false;
   return (
     names.length !== EXPORTED_COLUMNS.length ||
     names.some((name, at) => name !== EXPORTED_COLUMNS[at])

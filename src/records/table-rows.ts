@@ -27,6 +27,7 @@ const HEADING_BYTES_MAX = 3 * HEADING_LENGTH_MAX;
 const BYTE_ORDER_MARK = Buffer.from("\ufeff");
 
 interface TableOptions {
+  readonly isNamedCsv?: boolean;
   readonly quoting?: Quoting | undefined;
   readonly warnings?: ImportWarnings | undefined;
 }
@@ -132,11 +133,11 @@ export class TableRows implements RowReader {
   }
 
   #recordsBelow(line: string): TableRecords {
-    const { quoting, warnings } = this.#options;
+    const { quoting, warnings, isNamedCsv = false } = this.#options;
     const headingOf = this.#isFree ? freeHeading : readHeading;
     const heading = headingOf(line, this.#separator, this.#skipped);
     if (warnings !== undefined) warnings.hasIndexColumn ||= hasIndexColumn(heading.names);
-    return new TableRecords({ ...heading, quoting });
+    return new TableRecords({ ...heading, quoting, isNamedCsv });
   }
 
   /** @returns the offset after the last complete row, or after a byte-order mark */

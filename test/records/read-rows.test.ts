@@ -77,6 +77,9 @@ describe("quotes in TSV", () => {
   test("a table of one column is refused too", () =>
     expectRead('title\n"Tea\nMilk\nSingle 12"\n', ["2! bad-request"], { keyField: "title" }));
 
+  test("tabs count for more than the name of the file", () =>
+    expectRead(titles, ["2! bad-request", "5 d=4"], { isNamedCsv: true }));
+
   test("an export is read as it was written, although a value looks like rows", () => {
     const table = new ExportTable(false, "\t");
     const value = `1${"\t".repeat(5)}\nb\t\t2`;

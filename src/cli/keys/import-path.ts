@@ -9,6 +9,7 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { HutchError, attempt } from "../../base/errors.ts";
+import { JsonRows } from "../../records/json-rows.ts";
 import type { RowOptions } from "../../records/read-rows.ts";
 import {
   APPEND_ONLY,
@@ -20,7 +21,7 @@ import { isDump } from "../../redis/dump/rdb.ts";
 import { shellWord } from "../console/shell-word.ts";
 import { note, visible } from "../console/terminal.ts";
 import { DynamoDbExport, FILE_LIST, SUMMARY } from "./import-dynamodb.ts";
-import { FolderSource, listText } from "./import-folder.ts";
+import { FILE_BYTES_MAX, FolderSource, listText } from "./import-folder.ts";
 import { FileSource, type ImportSource, isStandardInput, statsOf } from "./import-source.ts";
 
 /** More than the manifest of an append-only file has. */
@@ -29,6 +30,8 @@ const EXPORT_METADATA = /(?:^|[\\/])(?:_started|manifest-(?:summary|files)\.[\w.
 /** Hadoop and Hive give their parts no extension. */
 const ROWS_NAME =
   /(?:\.(?:csv|tsv|tab|json|jsonl|ndjson)|(?:^|[\\/])(?:part-[\w-]+|\d{6}_\d+))(?:\.gz)?$/i;
+/** A part of Spark may have a single row. */
+const DOCUMENT_NAME = /^(?!part-\d{5}).*\.json$/i;
 /** Spark, Athena and Redshift put these beside the parts. */
 const ABOUT_PARTS = /(?:^|[\\/])(?:_SUCCESS|_committed_\w+|_started_\w+|manifest)$|\.metadata$/;
 
@@ -75,7 +78,7 @@ export async function sourceAt(
     const found = options.keyField ? await exportIn(folder) : undefined;
     if (found !== undefined) return found;
     for (const store of [DYNAMODB, REDIS]) await checkNotOf(store, folder);
-    if (options.keyField) checkNotParts(folder, options.keyField);
+    if (options.keyField) await checkNotParts(folder, options.keyField);
     const dump = folder.files.find((file) => basename(file) === "dump.rdb");
     if (dump !== undefined) warn(`"${dump}" becomes one value; name that file to import its keys`);
   }
@@ -138,15 +141,34 @@ async function checkNotOf(store: Store, folder: FolderSource): Promise<void> {
 }
 
 /** `--key` shows that the user means the rows in the files. */
-function checkNotParts({ path, files }: FolderSource, keyField: string): void {
+async function checkNotParts({ path, files }: FolderSource, keyField: string): Promise<void> {
   const parts = files.filter((file) => !ABOUT_PARTS.test(file));
-  if (parts.length === 0 || !parts.every((file) => ROWS_NAME.test(file))) return;
-  const command = `hutch import BUCKET ${shellWord(join(path, parts[0]!))} --key ${shellWord(keyField)}`;
+  if (!parts.every((file) => ROWS_NAME.test(file))) return;
+  const part = await firstWithRows(path, parts);
+  if (part === undefined) return;
+  const command = `hutch import BUCKET ${shellWord(join(path, part))} --key ${shellWord(keyField)}`;
   throw refusal(
     path,
     `--key reads the rows of one file, not of a folder; import each file, as in \`${command}\` ` +
       "(--as-files stores the files themselves)",
   );
+}
+
+/** A JSON file with at most one row is a document, which makes a good value. */
+async function firstWithRows(
+  folder: string,
+  files: readonly string[],
+): Promise<string | undefined> {
+  for (const file of files) {
+    if (!DOCUMENT_NAME.test(basename(file))) return file;
+    const reader = new JsonRows(FILE_BYTES_MAX, true);
+    const rows = [
+      ...reader.push(await headOf(join(folder, file), FILE_BYTES_MAX)),
+      ...reader.end(),
+    ];
+    if (rows.filter(({ refusal }) => refusal === undefined).length > 1) return file;
+  }
+  return undefined;
 }
 
 async function marksOf(store: Store, { path, files }: FolderSource): Promise<string[]> {
@@ -157,9 +179,9 @@ async function marksOf(store: Store, { path, files }: FolderSource): Promise<str
 }
 
 /** An unreadable file marks nothing. The import of a folder reports it by its name. */
-function headOf(path: string): Promise<string> {
+function headOf(path: string, bytesMax: number = HEAD_BYTES): Promise<string> {
   return Bun.file(path)
-    .slice(0, HEAD_BYTES)
+    .slice(0, bytesMax)
     .text()
     .catch(() => "");
 }

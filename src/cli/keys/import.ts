@@ -45,14 +45,13 @@ const PLAIN_START = /^\{"key":"([^"\\]*)","(record|value)":/;
 const SEEN_KEYS_BYTES_MAX = 128 * 1024 * 1024;
 /** Tables, compressed or not. Any other format is detected from its first line. */
 const TABLE_NAME = /\.(?:csv|tsv|tab|txt)(?:\.gz)?$/i;
+const CSV_NAME = /\.csv(?:\.gz)?$/i;
 const DUMP_NAME = /\.rdb(?:\.gz)?$/i;
-/** They would meet all further records too. `forbidden` is not among them: a token may cover only some keys. */
-const BUCKET_REFUSALS: readonly string[] = [
-  "read-only",
-  "quota-exceeded",
-  "cache-full",
-  "disk-full",
-];
+/**
+ * They would meet all further records too. `forbidden` and `cache-full` are not among them: a token may cover only
+ * some keys, and a full cache may take a smaller record, or one on another node.
+ */
+const BUCKET_REFUSALS: readonly string[] = ["read-only", "quota-exceeded", "disk-full"];
 
 export async function importFile(bucket: string, file: string, options: Options): Promise<void> {
   checkBucket(bucket);
@@ -143,6 +142,7 @@ function rowOptionsOf(
   const isTable = format === "csv" || (format === undefined && TABLE_NAME.test(file));
   return {
     format: isTable ? "csv" : format === "ndjson" ? "ndjson" : "",
+    isNamedCsv: CSV_NAME.test(file),
     encoding: String(encoding ?? ""),
     escape: escapeTwice === true ? "twice" : escape === true ? "backslash" : undefined,
     quoting: QUOTINGS.find((quoting) => quoting === options["quoting"]),

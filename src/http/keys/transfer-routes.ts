@@ -408,6 +408,7 @@ function rowOptionsOf(exchange: Exchange): RowOptions {
   const charset = isTable ? /;\s*charset="?([^\s";]+)/i.exec(type)?.[1] : undefined;
   return {
     format: format ?? (isTable ? "csv" : ""),
+    isNamedCsv: mediaTypeOf(type) === "text/csv",
     encoding: named("encoding") || (charset ?? ""),
     skipColumns: named("skip-columns").split(","),
     escape: exchange.query.word("escape", ESCAPES),

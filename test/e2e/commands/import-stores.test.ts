@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { sourceAt } from "../../../src/cli/keys/import-path.ts";
 import { expectExit, expectFailure, Site, type Store } from "../../backup/fixture.ts";
 import { hutch } from "../../harness/node-process.ts";
 import {
@@ -202,6 +203,46 @@ test("an ordinary folder stays one, and --as-files makes any folder one", async 
 test("a folder of nothing but parts is refused with --key", async () => {
   const parts = { "part-0.csv": "id,n\na,1\n", "day=1/part-1.csv": "id,n\nb,2\n", _SUCCESS: "" };
   await expectRefused("import each file", folder(parts), "--key", "id");
+});
+
+test("a folder of JSON documents is stored file by file with --key, and one of JSON rows is refused", async () => {
+  const documents = { "a.json": '{\n  "id": "a",\n  "tags": [{}, {}]\n}\n', "b.json": "[1,2]" };
+  expect(await imported(folder(documents), "--key", "id")).toMatchObject({
+    keys: documents,
+    stderr: expect.stringContaining("--key is ignored"),
+  });
+  for (const [name, text] of Object.entries({
+    "lines.json": lines({ id: "c", text: "x".repeat(70_000) }, { id: "d" }),
+    "array.json": '[{"id":"c"},{"id":"d"}]',
+    "part-00000-c000.json": lines({ id: "c" }),
+  }))
+    await expect(
+      sourceAt(folder({ ...documents, [name]: text }), { keyField: "id" }, false),
+    ).rejects.toThrow(`${name} --key id`);
+});
+
+test("a quoted line break in CSV of one column is imported", async () => {
+  const body = 'title\n"Tea\nMilk"\n';
+  const { keys } = await imported(join(folder({ "a.csv": body }), "a.csv"), "--key", "title");
+  expect(Object.keys(keys)).toEqual(["Tea\nMilk"]);
+  for (const [type, failed] of [
+    ["text/csv", 0],
+    ["text/tab-separated-values", 1],
+  ] as const) {
+    const request = { method: "POST", body, headers: { "Content-Type": type } };
+    const response = await fetch(`${store.url}/v1/import/${newName()}?key=title`, request);
+    expect(await response.json()).toMatchObject({ imported: 1 - failed, failed });
+  }
+});
+
+test("an import goes on after the records that do not fit a full cache, and fails at its end", async () => {
+  await store.setBucket("full", { cache: { bytesMax: 1024 * 1024, policy: "no-eviction" } });
+  const value = "x".repeat(100_000);
+  const large = Array.from({ length: 40 }, (_, at) => ({ key: `k${at}`, value }));
+  const path = file(lines({ key: "a", value: "old" }, ...large, { key: "a", value: "new" }));
+  const { stderr } = expectExit(await store.run("import", "full", path), 78);
+  expect(stderr).toMatch(/^line 41: cache-full: .* \(key "k39"\)$/m);
+  expect(await (await fetch(`${store.url}/v1/kv/full/a`)).text()).toBe("new");
 });
 
 test("a scan is imported with its numbers, and fails if a page is missing", async () => {
