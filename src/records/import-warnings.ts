@@ -1,4 +1,5 @@
 /** What an import has read differently than its user may expect. No record fails because of it. */
+import { CopyTextSigns } from "./copy-text.ts";
 
 const NUMBER = /^(-?)(\d+)(?:\.\d+)?$/;
 
@@ -10,6 +11,7 @@ export class ImportWarnings {
   ignoredTtlCount = 0;
   hasIndexColumn = false;
   isBulkGet = false;
+  readonly copyText: CopyTextSigns = new CopyTextSigns();
   /** For each position in a composite key, the number of digits before the point of its first number. */
   readonly #digitCounts: number[] = [];
   readonly #unsortedFields = new Set<string>();
@@ -46,6 +48,11 @@ export class ImportWarnings {
       );
     if (this.hasIndexColumn)
       texts.push("skipped the first column, which has no name; name it in the heading to keep it");
+    if (this.copyText.isLikely)
+      texts.push(
+        "if this is the text format of PostgreSQL or MySQL, its backslashes or quotes were misread; " +
+          "import it with --escape --quoting none (in a request ?escape=backslash&quoting=none)",
+      );
     if (this.isBulkGet)
       texts.push(
         "`wrangler kv bulk get` may leave out expiries and metadata, and keeps only values that are text",

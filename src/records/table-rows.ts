@@ -7,6 +7,7 @@
  * of a row says that another file begins there, maybe with a heading of its own.
  */
 import { type Quoting, parseCells } from "./cells.ts";
+import type { Escape } from "./escaped-rows.ts";
 import {
   HEADING_LENGTH_MAX,
   beginsTable,
@@ -27,6 +28,7 @@ const HEADING_BYTES_MAX = 3 * HEADING_LENGTH_MAX;
 const BYTE_ORDER_MARK = Buffer.from("\ufeff");
 
 interface TableOptions {
+  readonly escape?: Escape | undefined;
   readonly isNamedCsv?: boolean;
   readonly quoting?: Quoting | undefined;
   readonly warnings?: ImportWarnings | undefined;
@@ -157,7 +159,9 @@ export class TableRows implements RowReader {
         }
         return start;
       }
-      const row = records.rowOf(this.#line, cells, block.subarray(start, end));
+      const raw = block.subarray(start, end);
+      this.#options.warnings?.copyText.see(raw, records.heading, this.#options.escape);
+      const row = records.rowOf(this.#line, cells, raw);
       if (row !== undefined) rows.push(row);
       this.#line += lineEnds(block, start, end);
       at = end;

@@ -124,6 +124,22 @@ describe("the escapes of MySQL and PostgreSQL", () => {
     expect(await jsonOf(table, "id")).toEqual([{ key: "1", value }]);
   });
 
+  test.each<[string, RowOptions, number]>([
+    ["id\ta\n1\tC:\\\\new\n2\tx\\ny\n", {}, 1],
+    ["id\ta\n1\t\\N\n", { quoting: "none" }, 1],
+    ["id\nC:\\\\new\n", {}, 1],
+    ['id\ta\n1\t"Tea"\n', { escape: "backslash" }, 1],
+    ["id\ta\n1\tC:\\new\n2\tC:\\Users\n3\tC:\\temp\n", {}, 0],
+    ["id\ta\n1\tC:\\new\n", { quoting: "csv" }, 0],
+    ['id\ta\n1\t"[""x\\ny""]"\n', {}, 0],
+    ["id,a\n1,C:\\new\n", {}, 0],
+    [`${new ExportTable(false, "\t").heading}a\t\tC:\\new\n`, { keyField: "" }, 0],
+  ])("%j with %j gets %d warnings", async (text, options, count) => {
+    const warnings = new ImportWarnings(0);
+    await read([bytesOf(text)], { keyField: "id", ...options, warnings });
+    expect(warnings.texts()).toHaveLength(count);
+  });
+
   test("a null is no ttl, and no value", () =>
     expectRead(
       "key,value,ttl\na,1,\\N\nb,\\N,\n",

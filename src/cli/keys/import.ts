@@ -86,7 +86,8 @@ export async function importFile(bucket: string, file: string, options: Options)
   for (const text of reading.warnings.texts()) note(`hutch: warning: ${text}`);
   if (sink.hasConsulRecords)
     note('read the records with "flags" as those of Consul, and decoded their values from base64');
-  if (reading.escape === "backslash" && sink.hasEscapes)
+  // cqlsh encloses cells in quotes.
+  if (reading.escape === "backslash" && reading.quoting !== "none" && sink.hasEscapes)
     note(
       "hutch: warning: some texts still look escaped; cqlsh on Python 3.10 or later needs --escape-twice",
     );

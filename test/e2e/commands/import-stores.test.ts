@@ -331,3 +331,14 @@ test("the wrong number of layers names the other option", async () => {
   expect((await imported(file(CQLSH.twice), "--escape")).stderr).toContain("--escape-twice");
   await expectRefused("pass --escape instead", file(CQLSH.backslash), "--escape-twice");
 });
+
+test("the text of PostgreSQL's COPY gets one warning, and none with the options that it names", async () => {
+  const text = 'key\tvalue\npath\tC:\\\\new\njson\t{"a": "x\\\\ny"}\ntitle\t"Tea"\n';
+  expect(JSON.parse((await posted(text)).text).warnings).toEqual([
+    expect.stringContaining("--escape --quoting none"),
+  ]);
+  expect(await imported(file(text), "--escape", "--quoting", "none")).toMatchObject({
+    keys: { path: "C:\\new", json: '{"a": "x\\ny"}', title: '"Tea"' },
+    stderr: "imported 3, failed 0\n",
+  });
+});
