@@ -6,6 +6,7 @@
  *
  * A user's own row without `--key` may look the same. So an object is read in this way only if wrangler's last line
  * follows it, or if it has the first form and is the whole input. It is held back until the next row shows that.
+ * Newer versions of wrangler print no such line, so `docs/import.md` has a script that makes records of their output.
  */
 import { HutchError, attempt } from "../base/errors.ts";
 import { isObject } from "./dynamodb-item.ts";
@@ -15,11 +16,16 @@ import { keyAdvice } from "./key-advice.ts";
 import { type Row, type RowReader, refusedRow } from "./row.ts";
 
 const WRAPPED_START = /^\{\s*"(?:[^"\\]|\\.){0,4096}"\s*:\s*\{\s*"(?:value|metadata)"\s*:/;
+const INDENTED_START = /^\{\r?\n {2}"/;
 /** Every record has such a member, usually at its start. */
 const KEY_MEMBER = /"key(?:B64)?"\s*:\s*"/i;
 const WRAPPED_MEMBERS: readonly string[] = ["value", "metadata", "expiration"];
 /** How `json-rows.ts` refuses wrangler's last line. */
 const LAST_LINE = /: "Success!" is no JSON object$/;
+/** Decoding a binary value as text leaves this character in it. */
+const REPLACEMENT = "\ufffd";
+/** A record of Workers KV whose value is text, as the script of the manual writes it. */
+const TEXT_MARK = /"base64"\s*:\s*false/;
 const LINE_END = /\r\n?|\n/g;
 
 interface Held {
@@ -50,7 +56,8 @@ export class BulkGetRows implements RowReader {
     if (held.isWrapped)
       return this.#rowCount > 1 ? [...rows, ambiguous(held)] : this.#recordsOf(held.row);
     // wrangler indents its output. Any other row gets the usual message.
-    const isLikely = this.#rowCount === 1 && held.row.json.includes("\n");
+    const isLikely =
+      this.#rowCount === 1 ? held.row.json.includes("\n") : INDENTED_START.test(held.row.json);
     return [...rows, isLikely ? ambiguous(held) : held.row];
   }
 
@@ -58,9 +65,11 @@ export class BulkGetRows implements RowReader {
     const held = this.#held;
     this.#rowCount++;
     this.#held = heldOf(row);
+    if (row.json.includes(REPLACEMENT) && TEXT_MARK.test(row.json)) this.#warnIfGarbled(row);
     if (held === undefined) return this.#held === undefined ? row : [];
     if (LAST_LINE.test(row.refusal?.message ?? "")) return this.#recordsOf(held.row);
-    const earlier = held.isWrapped ? ambiguous(held) : held.row;
+    const earlier =
+      held.isWrapped || INDENTED_START.test(held.row.json) ? ambiguous(held) : held.row;
     return this.#held === undefined ? [earlier, row] : earlier;
   }
 
@@ -78,7 +87,14 @@ export class BulkGetRows implements RowReader {
       rows.push(recordOf(line, name, json.slice(start, end)));
       at = behindSpaces(json, end);
     }
+    for (const row of rows) if (row.json.includes(REPLACEMENT)) this.#warnIfGarbled(row);
     return rows;
+  }
+
+  #warnIfGarbled({ json }: Row): void {
+    const { key, value } = Object(attempt(SyntaxError, (): unknown => JSON.parse(json)));
+    if (typeof key === "string" && typeof value === "string" && value.includes(REPLACEMENT))
+      this.#warnings?.seeGarbledValue(key);
   }
 }
 
@@ -126,6 +142,6 @@ function ambiguous({ row, names }: Held): Row {
     row.line,
     "unknown-field",
     `it has no "key"; ${keyAdvice(names)}; if its fields are the keys, as from ` +
-      '`wrangler kv bulk get`, put a line "Success!" after it, as wrangler does',
+      '`wrangler kv bulk get`, put a line "Success!" after it',
   );
 }

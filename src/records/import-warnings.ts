@@ -2,6 +2,10 @@
 import { CopyTextSigns } from "./copy-text.ts";
 
 const NUMBER = /^(-?)(\d+)(?:\.\d+)?$/;
+/** Further keys are only counted. */
+const GARBLED_KEYS_MAX = 100;
+/** Workers KV has no longer key. */
+const KEY_SHOWN_MAX = 512;
 
 export class ImportWarnings {
   /** The age of a TTL counts from here. */
@@ -17,9 +21,16 @@ export class ImportWarnings {
   readonly #unsortedFields = new Set<string>();
   readonly #emptyFields = new Set<string>();
   #incompleteKeyCount = 0;
+  readonly #garbledKeys: string[] = [];
+  #garbledCount = 0;
 
   constructor(nowMs: number) {
     this.nowMs = nowMs;
+  }
+
+  seeGarbledValue(key: string): void {
+    if (++this.#garbledCount <= GARBLED_KEYS_MAX)
+      this.#garbledKeys.push(JSON.stringify(key.slice(0, KEY_SHOWN_MAX)));
   }
 
   /** @param fields the names of the parts, with commas between them */
@@ -55,8 +66,9 @@ export class ImportWarnings {
       );
     if (this.isBulkGet)
       texts.push(
-        "`wrangler kv bulk get` may leave out expiries and metadata, and keeps only values that are text",
+        "`wrangler kv bulk get` may leave out expiries and metadata, and garbles values that are not text",
       );
+    if (this.#garbledCount > 0) texts.push(this.#garbledText());
     if (count > 0)
       texts.push(
         `kept ${count} ${count === 1 ? "item" : "items"} without an expiry, because DynamoDB ignores ` +
@@ -74,6 +86,16 @@ export class ImportWarnings {
           "fill or remove those rows, or name other fields with --key (in a request ?key=)",
       );
     return texts;
+  }
+
+  #garbledText(): string {
+    const unnamedCount = this.#garbledCount - this.#garbledKeys.length;
+    const keys =
+      this.#garbledKeys.join(", ") + (unnamedCount > 0 ? ` and ${unnamedCount} more` : "");
+    return (
+      `the value of ${keys} may be garbled, because it contains U+FFFD; ` +
+      "copy a binary value with `wrangler kv key get` and `hutch put --file`"
+    );
   }
 }
 

@@ -232,3 +232,33 @@ test("a dump of Redis: every kind, long and short, as its commands would have ma
   expect(await ask("ZRANGE", "scores", 0, -1, "WITHSCORES")).toEqual(scores);
   expect(await ask("ZSCORE", "large-scores", "m7")).toBe("7.25");
 });
+
+/** Prints as wrangler does with `--remote`, where a call takes 100 keys. */
+const WRANGLER = `
+const [command, file] = process.argv.slice(5);
+const print = (result) => console.log(JSON.stringify(result, null, 2));
+if (command === "list")
+  print(Array.from({ length: 250 }, (_, at) => ({ name: "k" + at, expiration: ${EXPIRY} })));
+else {
+  const keys = await Bun.file(file).json();
+  if (keys.length > 100) process.exit(1);
+  print(Object.fromEntries(keys.map(({ name }) => [name, name === "k7" ? "\\ufffdPNG" : name])));
+}`;
+
+test("the script for Workers KV moves 250 keys with their expiry, and a garbled value is named", async () => {
+  const page = pageText("docs/import.md");
+  const script = blocksOf(page).find(({ language }) => language === "js")!;
+  writeFileSync(join(directory, "save-kv.mjs"), script.lines.join("\n"));
+  writeFileSync(join(directory, "wrangler.mjs"), WRANGLER);
+  makeTool("npx", `"${process.execPath}" wrangler.mjs`);
+  const save = `"${process.execPath}" save-kv.mjs --binding KV --remote > saved.json`;
+  expect(await run(`${save}; hutch import saved saved.json`)).toEqual([
+    0,
+    "imported 250, failed 0",
+    expect.stringContaining('the value of "k7" may be garbled'),
+  ]);
+  const listing = await fetch(`${node.url}/v1/kv/saved?values=1&prefix=k249`);
+  expect(await listing.json()).toMatchObject({
+    keys: [{ value: "k249", expiresAt: expect.any(String) }],
+  });
+});

@@ -172,6 +172,20 @@ describe("the output of wrangler kv bulk get", () => {
     ],
   ])("%s", (_, text, expected) => expectRead(text, expected));
 
+  test("each call that lacks its last line is refused with that advice", async () => {
+    const rows = (await Array.fromAsync(readRows(pieces(bytesOf(remote + remote))))).flat();
+    expect(rows.map(({ refusal }) => refusal?.message.includes("Success!"))).toEqual([true, true]);
+  });
+
+  test("a warning names the first keys whose values may be garbled", async () => {
+    const binary = Array.from({ length: 102 }, (_, at) => [`k${at}`, { value: "\ufffdPNG" }]);
+    const text = printed({ "\ufffd": { value: "1" }, ...Object.fromEntries(binary) });
+    const warnings = new ImportWarnings(0);
+    await read([bytesOf('{"key":"own","value":"\ufffd"}')], { warnings });
+    expect(await read([bytesOf(text)], { warnings })).toHaveLength(103);
+    expect(warnings.texts()[1]).toMatch(/^the value of "k0", .* "k99" and 2 more may be garbled/);
+  });
+
   test("it may have more keys than a record has members", async () => {
     const entries = Array.from({ length: 100 }, (_, at) => [`k${at}`, "v"]);
     expect(await read([bytesOf(printed(Object.fromEntries(entries)) + SUCCESS)])).toHaveLength(100);
