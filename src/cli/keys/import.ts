@@ -72,7 +72,7 @@ export async function importFile(bucket: string, file: string, options: Options)
       .run(linesFrom(source.rows(reading), place, modeOf(options) !== "write"))
       .finally(() => sink.stop());
   } catch (error) {
-    if (!(error instanceof HutchError) || !BUCKET_REFUSALS.includes(error.code)) throw error;
+    if (!(error instanceof HutchError) || !sink.fatal.includes(error.code)) throw error;
     note(`the import has stopped, because bucket ${bucket} takes no more records`);
     complain(error);
     // Scripts know this code for any record that is refused.
@@ -196,7 +196,6 @@ function keyBytesOf({ row }: ImportLine): Uint8Array | undefined {
 }
 
 class ImportSink implements Sink<ImportLine> {
-  readonly fatal = BUCKET_REFUSALS;
   readonly leftOut = new LeftOut();
   hasEscapes = false;
   hasConsulRecords = false;
@@ -233,11 +232,17 @@ class ImportSink implements Sink<ImportLine> {
     Object.assign(this.#report.counts, from.counts);
   }
 
+  /** An import with increments cannot be repeated once it has ended, so it stops at a full cache, and can resume. */
+  get fatal(): readonly string[] {
+    return this.#hasIncrements ? [...BUCKET_REFUSALS, "cache-full"] : BUCKET_REFUSALS;
+  }
+
   get failed(): number {
     return this.#report.failed + this.#unnamedCount;
   }
 
   async post(client: Client, lines: readonly ImportLine[]): Promise<PageAnswer> {
+    this.#hasIncrements ||= lines.some(({ isIncrement }) => isIncrement);
     const request = {
       method: "POST",
       path: bucketPath("import", this.#bucket),
@@ -261,7 +266,6 @@ class ImportSink implements Sink<ImportLine> {
     this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
     this.#unnamedCount += unlistedCount;
     this.leftOut.expired += expiredCount;
-    this.#hasIncrements ||= page.hasIncrement;
     this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
     // Such a page is in flight alone, so all earlier ones are done.

@@ -168,29 +168,35 @@ test("every failure is shown with its key, by the command and over HTTP", async 
   expect(await failedKeys("id,end\na,soon\n", "?key=id&expiry-field=end")).toEqual(["a"]);
 });
 
-test("a refusal of the whole bucket ends the import, and the next run repeats no increment", async () => {
-  const bodies: string[] = [];
-  using node = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    async fetch(request) {
-      if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
-      const isFirst = bodies.push(await request.text()) === 1;
-      const errors = isFirst ? [{ line: 2, code: "quota-exceeded", detail: "it is full" }] : [];
-      return Response.json({ failed: errors.length, errors }, { headers: { "X-Node": "n1" } });
-    },
-  });
-  const lines = Array.from(
-    { length: 1001 },
-    (_, at) => `{"key":"k${at}","patch":{"increment":1}}\n`,
-  );
-  const path = file("counts.ndjson", lines.join(""));
-  const run = () => site.storeAt(node.url.origin).run("import", "counts", path);
-  expect(expectExit(await run(), 78).stderr).toContain("hutch: it is full");
-  expect(bodies).toHaveLength(1);
-  expectExit(await run(), 0);
-  expect(bodies.slice(1)).toEqual([lines[1]! + lines[1000]]);
+test.each(["quota-exceeded", "cache-full"])(
+  "%s ends an import of increments, and the next run repeats none",
+  async (code) => {
+    const bodies: string[] = [];
+    using node = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      async fetch(request) {
+        if (request.method !== "POST") return fetch(store.url + new URL(request.url).pathname);
+        const isFirst = bodies.push(await request.text()) === 1;
+        const errors = isFirst ? [{ line: 2, code, detail: "it is full" }] : [];
+        return Response.json({ failed: errors.length, errors }, { headers: { "X-Node": "n1" } });
+      },
+    });
+    const lines = Array.from(
+      { length: 1001 },
+      (_, at) => `{"key":"k${at}","patch":{"increment":1}}\n`,
+    );
+    const path = file("counts.ndjson", lines.join(""));
+    const run = () => site.storeAt(node.url.origin).run("import", "counts", path);
+    expect(expectExit(await run(), 78).stderr).toContain("hutch: it is full");
+    expect(bodies).toHaveLength(1);
+    expectExit(await run(), 0);
+    expect(bodies.slice(1)).toEqual([lines[1]! + lines[1000]]);
+  },
+);
 
+test("a read-only bucket ends the import", async () => {
+  const path = file("frozen.ndjson", '{"key":"k","patch":{"increment":1}}\n'.repeat(1001));
   await store.setBucket("frozen", { readOnly: true });
   const { stderr } = expectExit(await store.run("import", "frozen", path), 78);
   expect(stderr).toMatch(/^imported 0, failed 0\nthe import has stopped.*\n.*read-only.*\n$/);
