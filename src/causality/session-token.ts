@@ -10,8 +10,9 @@
  *     varint
  *   | marker u8 = 0x53 | SipHash-2-4, 8 bytes
  *
- * For each key, the token keeps the newest dot of each actor among the values seen. A replica whose vector covers these
- * dots has merged the states that held them, and thus everything that they superseded, so older dots are not needed.
+ * For a key with one value, the token keeps its dot. A replica whose vector covers that dot has merged a state that
+ * held it, and thus everything that it superseded. For a key with siblings, the token keeps the version vector. The
+ * context of a sibling's writer has single dots, and a coordinator that is cut off may apply it without knowing them.
  * Beyond 64 keys, the oldest key is dropped and the floor is raised to its newest dot. Reads of unlisted keys then need
  * a quorum of primary replicas.
  */
@@ -22,7 +23,7 @@ import { attempt, HutchError } from "../base/errors.ts";
 import { type Actor, readActor, writeActor } from "./actor.ts";
 import type { ContextEntry } from "./causal-context.ts";
 import { MAC_BYTES, isSealed, seal } from "./mac.ts";
-import type { Siblings } from "./siblings.ts";
+import { type Siblings, valueCount } from "./siblings.ts";
 
 export const SESSION_KEYS_MAX = 64;
 /** The maximum number of dots for one key. A key with more concurrent actors is dropped, and raises the floor. */
@@ -77,10 +78,19 @@ function isKnown<P>(state: Siblings<P>, { actor, counter }: ContextEntry): boole
 /**
  * The session after it has seen `state` of `key`. Earlier dots that `state` does not cover stay, because a coordinator
  * on the other side of a network partition may not have known them.
+ *
+ * @param outlivedHlc as for `satisfies`
  */
-export function remember<P>(session: Session, key: KeyHash, state: Siblings<P>): Session {
+export function remember<P>(
+  session: Session,
+  key: KeyHash,
+  state: Siblings<P>,
+  outlivedHlc = 0,
+): Session {
   const before = seenOf(session, key)?.dots ?? [];
   const dots = [...newestDots(state), ...before.filter((dot) => !isKnown(state, dot))];
+  if (valueCount(state) > 1 && dots.length < SESSION_DOTS_MAX)
+    dots.push(...supersededDots(state, outlivedHlc).slice(0, SESSION_DOTS_MAX - dots.length));
   const others = session.keys.filter((seen) => !isSameKey(seen, key));
   if (dots.length === 0) return session;
   const { hashLow, hashHigh } = key;
@@ -92,13 +102,20 @@ export function remember<P>(session: Session, key: KeyHash, state: Siblings<P>):
   return { floorHlc, keys: keys.slice(0, SESSION_KEYS_MAX) };
 }
 
+/** The vector's entries of the actors that have a value. */
 function newestDots<P>(state: Siblings<P>): ContextEntry[] {
   const dots: ContextEntry[] = [];
-  for (const { actor, values } of state) {
-    const newest = values.at(-1);
-    if (newest !== undefined) dots.push({ actor, counter: newest.counter });
-  }
+  for (const { actor, counterMax, values } of state)
+    if (values.length > 0) dots.push({ actor, counter: counterMax });
   return dots;
+}
+
+/** Its other entries, the newest first. An outlived one would only make the next read ask a quorum. */
+function supersededDots<P>(state: Siblings<P>, outlivedHlc: number): ContextEntry[] {
+  return state
+    .filter(({ counterMax, values }) => values.length === 0 && counterMax >= outlivedHlc)
+    .map(({ actor, counterMax }) => ({ actor, counter: counterMax }))
+    .sort((a, b) => b.counter - a.counter);
 }
 
 function isSameKey(a: KeyHash, b: KeyHash): boolean {

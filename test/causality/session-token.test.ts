@@ -73,3 +73,19 @@ test("`new` is the empty session; everything not made here is bad-session", () =
     ),
   );
 });
+
+test("entries without values are kept only beside siblings, and cost no key its place", () => {
+  const superseded = Array.from({ length: 30 }, (_, at) => ({
+    actor: joinActor("0000000000000001", at + 1),
+    counterMax: at + 1,
+    values: [],
+  }));
+  const single = append(superseded, ME, 100, "v");
+  const countersOf = (state, outlivedHlc) =>
+    seenOf(remember(EMPTY_SESSION, key(1), state, outlivedHlc), key(1)).dots.map(
+      (dot) => dot.counter,
+    );
+  expect(countersOf(single, 0)).toEqual([100]);
+  expect(countersOf(append(single, ME, 101, "w"), 29)).toEqual([101, 30, 29]);
+  expect(countersOf(append(single, ME, 101, "w"), 0)).toHaveLength(16);
+});

@@ -71,12 +71,13 @@ export class Sessions {
     const seen = seenOf(session, place);
     if (seen !== undefined && !satisfies(record, seen.dots, this.outlivedHlc()))
       throw sessionUnsatisfied();
-    return this.tokens.encode(remember(session, place, record));
+    return this.tokens.encode(remember(session, place, record, this.outlivedHlc()));
   }
 
   /** The token with this write added. */
   afterWrite(token: string, place: KeyPlace, record: Record): string {
-    return token === "" ? "" : this.tokens.encode(remember(this.decode(token), place, record));
+    if (token === "") return "";
+    return this.tokens.encode(remember(this.decode(token), place, record, this.outlivedHlc()));
   }
 }
 
