@@ -57,4 +57,35 @@ export const MOVING_READ_BUGS: readonly PlantedBug[] = [
     ),
     scenario: ONLY_REPLICA,
   },
+  {
+    ...bug(
+      "down-joiner-fails-reads",
+      "A strict read needs a new replica that no node can read yet.",
+      "write-back",
+      '? "owed" : "failed"',
+      '? "failed" : "failed"',
+    ),
+    scenario: "one node serves strict reads while the second, which it takes, is down",
+  },
+  {
+    ...bug(
+      "read-relies-on-reported-handover",
+      "A read leaves its state to a handover that is over.",
+      "write-back",
+      " || !isAwaited",
+      "",
+    ),
+    scenario: ONLY_REPLICA,
+  },
+  {
+    ...bug(
+      "read-relies-on-finished-push",
+      "A read leaves its state to a push that is not repeated.",
+      "write-back",
+      'if (outcome === "owed") node',
+      "if (false) node",
+    ),
+    scenario:
+      "a state that a read could not write back is pushed before its node reports the handover",
+  },
 ];

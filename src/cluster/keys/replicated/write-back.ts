@@ -4,10 +4,14 @@
  * Invariant: a state that replicas alone have replied with, and whose write-back is `done`, is on a majority of the
  * replicas in each layout that some node may read. A later quorum read then finds it, under any of these layouts.
  * Hints cannot stand in for that, because they overlap with no quorum. They only let a sloppy read respond.
+ *
+ * No node reads a newer layout before this node has reported its handover. Until then, a state that it holds needs only
+ * the old majority, if the node pushes the partition once more before that report (`handover.ts`).
  */
 import type { NodeId } from "../../../gossip/member.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
+import type { ClusterView } from "../../local/view/cluster-view.ts";
 import type { ActingReplica } from "../../local/view/replica-set.ts";
 import type { Coordination } from "./coordination.ts";
 
@@ -57,15 +61,18 @@ export function writeBack(
   const holders = [...plan.holders];
   const pending = new Set(recipients.map((replica) => replica.node));
   let isEnded = false;
-  const outcomeWith = (nodes: readonly NodeId[]): WriteBackOutcome => {
+  const outcomeWith = (nodes: readonly NodeId[]): WriteBackOutcome | "owed" => {
     if (areHeld(wanted, nodes)) return "done";
-    return areHeld(required, nodes) ? "incomplete" : "failed";
+    if (areHeld(required, nodes)) return "incomplete";
+    return mayLeaveToHandover(node.view, place, nodes) ? "owed" : "failed";
   };
   const endNow = (): void => {
     if (isEnded) return;
     isEnded = true;
     cancelAlarm();
-    end(outcomeWith(holders));
+    const outcome = outcomeWith(holders);
+    if (outcome === "owed") node.cluster.owedPartitions.add(place.partition);
+    end(outcome === "owed" ? "done" : outcome);
   };
   const look = (): void => {
     if (outcomeWith(holders) === outcomeWith([...holders, ...pending])) endNow();
@@ -82,4 +89,18 @@ export function writeBack(
       look();
     });
   }
+}
+
+/** It goes by this node's own progress alone, because its view of the others may be outdated. */
+function mayLeaveToHandover(
+  view: ClusterView,
+  place: KeyPlace,
+  holders: readonly NodeId[],
+): boolean {
+  const { self, state, readLayout } = view;
+  const isAwaited = !state.absences.has(self) && state.trackers.of(self).sync <= readLayout.version;
+  if (!view.isChanging || readLayout !== view.layouts[0] || !isAwaited) return false;
+  const owners = view.ownersOf(place);
+  const pushesState = view.isServing(self) && owners.includes(self) && holders.includes(self);
+  return pushesState && areHeld([majorityOf(owners)], holders);
 }

@@ -32,6 +32,8 @@ export class KnownCluster {
   readonly copies: BucketCopies;
   readonly replicaSets: ReplicaSets;
   readonly leftOver = new LeftOver();
+  /** The partitions with a state that a read could not write back to the new replicas. The handover has to bring it. */
+  readonly owedPartitions = new Set<number>();
   /** The protocol versions of the members. */
   readonly versions: AnnouncedVersions;
   readonly aside: StandAside;

@@ -100,6 +100,7 @@ export class Handover {
     if (!(await this.stranded.copyHintsForAbsent(mayContinue))) return false;
     if (!(await this.stranded.pushFormerReplicas(mayContinue))) return false;
     const pushes = this.plan();
+    this.node.cluster.owedPartitions.clear();
     this.total = pushes.length;
     this.done = 0;
     for (const isFirst of [true, false]) {
@@ -107,6 +108,18 @@ export class Handover {
       if (!(await this.pushAll(open, mayContinue))) return false;
     }
     return this.areHintsDelivered();
+  }
+
+  /** Repeats the pushes on which reads have relied since `run`. Returns false if this must be retried. */
+  async pushOwed(isWanted: () => boolean): Promise<boolean> {
+    if (!this.isServing) return false;
+    const { owedPartitions } = this.node.cluster;
+    const pushes = this.plan().filter(({ partition }) => owedPartitions.has(partition));
+    owedPartitions.clear();
+    this.done = this.total - pushes.length;
+    if (await this.pushAll(pushes, () => isWanted() && !this.isStopped)) return true;
+    for (const { partition } of pushes) owedPartitions.add(partition);
+    return false;
   }
 
   /** A node that leaves was a fallback node until reads moved. Returns false if this must be retried. */

@@ -440,6 +440,7 @@ export class LayoutManager {
     if (!isNewest()) return true;
     this.pushedFor = version;
     if (!this.current.trackers.maySync(self)) return false;
+    if (this.node.cluster.owedPartitions.size > 0) return handover.pushOwed(isNewest);
     assert(
       this.current.trackers.of(self).ack >= version,
       "a handover follows the acknowledgement of its layout",

@@ -112,11 +112,12 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
 
   "the only replica of a moving key writes back, and a new one that does not know the layout fails no read"() {
     const cluster = clusterWith(4, { n: 1, strict: true });
-    const [leaving] = cluster.walk("k");
+    const [leaving, other] = cluster.walk("k");
     leaving.put("k", "v");
-    holdHandover(leaving);
+    holdHandover(other);
     leave(leaving);
     const next = successorOf(leaving, 1);
+    cluster.until("it has pushed", () => syncOf(leaving) === leaving.local.view.layout.version);
     let code = "not-owner";
     cluster.tamper = (reply, { to, request }) =>
       to === next && request.kind === "merge" ? { kind: "failed", code, message: "" } : reply;
@@ -126,6 +127,60 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
       codeOf(() => leaving.get("k")),
       "unavailable",
     );
+  },
+
+  "one node serves strict reads while the second, which it takes, is down"() {
+    const {
+      sim,
+      nodes: [only],
+    } = clusterWith(1, { strict: true });
+    only.put("k", "v");
+    const release = holdHandover(only);
+    only.cluster.intercept = () => 0; // the new node is not scripted
+    const second = sim.add();
+    only.cluster.until(
+      "the transfer is due",
+      () => only.local.view.state.trackers.ackedByAll() > 1,
+    );
+    sim.crash(second);
+    release();
+    for (const waitMs of [0, 20_000]) {
+      only.cluster.pass(waitMs);
+      same(only.values("k"), ["v"]);
+      same(JSON.parse(sim.request(0, "/redis/demo/get/k").text), { result: "v" });
+    }
+    sim.restart(second);
+    untilChanged(only);
+  },
+
+  "a state that a read could not write back is pushed before its node reports the handover"() {
+    const cluster = clusterWith(4, { n: 1, strict: true });
+    const [leaving] = cluster.walk("k");
+    leaving.put("k", "old");
+    // The pushes end, and their report waits.
+    const { handover } = leaving.parts.layouts;
+    const [run, report] = [handover.run.bind(handover), Promise.withResolvers()];
+    let hasPushed = false;
+    handover.run = async (...parts) => (hasPushed = await run(...parts)) && report.promise;
+    leave(leaving);
+    const next = successorOf(leaving, 1);
+    cluster.until("it has pushed", () => hasPushed);
+    leaving.mintAlone("k", "new");
+    cluster.intercept = ({ to }) => (to === next ? "full" : undefined);
+    same(leaving.values("k"), ["new"]);
+    // No push of a node that lacks the state can bring it.
+    const other = cluster.nodes.find((node) => node !== leaving && node !== next);
+    same(
+      codeOf(() => other.get("k")),
+      "unavailable",
+    );
+    report.resolve(true);
+    cluster.pass(1500);
+    same(syncOf(leaving), leaving.local.view.layouts[0].version, "the handover is not reported");
+    same(leaving.local.view.isChanging, true);
+    cluster.intercept = undefined;
+    untilChanged(next);
+    same(next.values("k"), ["new"]);
   },
 };
 
