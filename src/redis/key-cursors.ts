@@ -11,8 +11,10 @@
  * - Rounding to a double and printing it changes the 16th digit by less than 3, so the 5 keeps any
  *   carry from the number. A double ends at 308 digits, which hold a key of 116 bytes.
  * - The key counts only if the last digits confirm it. A rounded cursor may be printed in full.
- * - Up to 0.8.0, a cursor was `key` alone. The 0 is added where the whole would have that form, so
- *   that no version takes one form for the other.
+ * - A `key` below 2^53, which has up to six bytes, is the whole cursor. It fits a double, and the
+ *   integers of a shell.
+ * - Up to 0.8.0, every cursor was `key` alone. The 0 is added where the whole would have that form,
+ *   so that no version takes one form for the other.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { bytesOfText } from "./byte-text.ts";
@@ -42,8 +44,9 @@ export class KeyCursors implements ScanCursors {
     this.#numbers = numbers;
   }
 
-  hasRoom(): boolean {
-    return this.#numbers.hasRoom();
+  /** A short cursor is the same for all scans, so it cannot lead to the names that one of them has read ahead. */
+  readsAheadAt(cursor: string): boolean {
+    return !Number.isSafeInteger(Number(cursor)) && this.#numbers.readsAheadAt(cursor);
   }
 
   async resume(cursor: string, request: PageRequest): Promise<Position | undefined> {
@@ -70,6 +73,7 @@ export class KeyCursors implements ScanCursors {
 function withKey(page: ScanPage): ScanPage {
   if (page.cursor === "0") return page;
   const key = BigInt(`0x1${bytesOfText(page.names.at(-1)!.key).toHex()}`); // only the last page is empty
+  if (key <= Number.MAX_SAFE_INTEGER) return { names: page.names, cursor: String(key) };
   const plain = withCheck(`${page.cursor}5${key}`);
   // The old form has 8n + 1 bits, and a further digit adds three or four.
   const cursor = keyOfInteger(plain) === undefined ? plain : withCheck(`${page.cursor}50${key}`);

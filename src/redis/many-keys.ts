@@ -92,7 +92,7 @@ async function moveItem(
 interface Selection {
   /** In capitals; "" for all. */
   readonly type?: string;
-  /** Includes the keys whose values a newer delete hides (`values/stored-entry.ts`). */
+  /** Includes the keys whose values a newer delete or expiry hides (`values/stored-entry.ts`). */
   readonly withHidden?: boolean;
 }
 
@@ -218,7 +218,8 @@ async function pageAt(
   const position = await cursors.resume(cursor, { scope, count });
   if (position === undefined) throw new CommandError(INVALID_CURSOR);
   if (position.page !== undefined) return position.page;
-  const limit = cursor !== "0" && cursors.hasRoom() ? PAGE_KEYS - (PAGE_KEYS % count) : count;
+  const limit =
+    cursor !== "0" && cursors.readsAheadAt(cursor) ? PAGE_KEYS - (PAGE_KEYS % count) : count;
   const listed = await listNames(bucket, position.after, { prefix, limit, withValues });
   return cursors.firstPageOf({ ...listed, atMs: clock.monoMs() }, { scope, count });
 }

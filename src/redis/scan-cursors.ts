@@ -37,8 +37,8 @@ export interface Position {
 }
 
 export interface ScanCursors {
-  /** Whether `firstPageOf` would keep further names. */
-  hasRoom(): boolean;
+  /** Whether names beyond the page at `cursor` would be kept, and are likely to be used. */
+  readsAheadAt(cursor: string): boolean;
   /**
    * Returns `undefined` for an unknown cursor, or throws a `CommandError` that says more.
    *
@@ -91,7 +91,7 @@ export class NumberedCursors implements ScanCursors {
     this.#nodePart = nodePart;
   }
 
-  hasRoom(): boolean {
+  readsAheadAt(): boolean {
     return this.#ahead.hasRoom();
   }
 

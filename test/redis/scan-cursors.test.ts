@@ -9,7 +9,7 @@ import { AHEAD_MS_MAX } from "../../src/redis/names-ahead.ts";
 import { NumberedCursors } from "../../src/redis/scan-cursors.ts";
 import { sharedAlone } from "../../src/node/node-redis.ts";
 
-const keysOf = (count: number, prefix = "k"): string[] =>
+const keysOf = (count: number, prefix = "key"): string[] =>
   Array.from({ length: count }, (_, at) => prefix + String(at).padStart(4, "0"));
 
 class Server {
@@ -79,7 +79,8 @@ async function pausedAt(length: number) {
   return { server, cursor, key, rest: ["0", [`${key}\0`, "\xff"]] as [string, string[]] };
 }
 
-const LENGTHS = Array.from({ length: 116 }, (_, at) => at + 1);
+const SHORT_LENGTHS = [1, 2, 3, 4, 5, 6];
+const LENGTHS = Array.from({ length: 110 }, (_, at) => at + 7);
 const ROUNDINGS: readonly ((cursor: string) => string)[] = [
   (cursor) => JSON.stringify(Number(cursor)),
   (cursor) => String(BigInt(Number(cursor))),
@@ -118,6 +119,29 @@ test("an exact cursor is an integer that survives a restart, and that 0.8.0 refu
   }
 });
 
+test("behind a key of up to six bytes, the cursor is that of 0.8.0, which no rounding changes", async () => {
+  for (const length of SHORT_LENGTHS) {
+    const { server, cursor, key, rest } = await pausedAt(length);
+    expect(cursor).toBe(String(BigInt(`0x1${bytesOfText(key).toHex()}`)));
+    server.restart("second");
+    expect(await server.scan(JSON.stringify(Number(cursor)))).toEqual(rest);
+  }
+});
+
+test("a scan with short cursors reads no names ahead, and one of mixed keys is whole", async () => {
+  const server = new Server(keysOf(95, "k:"));
+  expect((await server.pagesFrom("0")).flat()).toEqual(keysOf(95, "k:"));
+  expect(new Set(server.listings)).toEqual(new Set([10]));
+  server.buckets.app = keysOf(95, "k:").map((key, at) => (at % 3 === 0 ? key : `${key}-long`));
+  expect((await server.pagesFrom("0")).flat()).toEqual(server.buckets.app);
+});
+
+test("a cursor of 0.9.0 behind a short key stays valid", async () => {
+  expect(
+    await new Server(keysOf(3, "k:")).scan("4194304010485765399372637450288524001935"),
+  ).toEqual(["0", ["k:0001", "k:0002"]]);
+});
+
 test("a cursor of 0.8.0 stays valid", async () => {
   for (const length of [...LENGTHS, 1023]) {
     const { server, key, rest } = await pausedAt(length);
@@ -128,7 +152,7 @@ test("a cursor of 0.8.0 stays valid", async () => {
 test("a lone node's Redis port refuses a cursor from before its restart", async () => {
   const server = new Server(keysOf(30));
   const [cursor] = await server.scan("0", { isHttp: false });
-  expect((await server.scan(cursor))[1][0]).toBe("k0010");
+  expect((await server.scan(cursor))[1][0]).toBe("key0010");
   server.restart("second");
   await server.scan("0 COUNT 20", { isHttp: false });
   await expect(server.scan(cursor, { isHttp: false })).rejects.toThrow("invalid cursor");
@@ -179,12 +203,12 @@ test("names are listed again when they are old, and after a shortage of memory",
   server.nowMs = AHEAD_MS_MAX;
   expect((await server.scan(young))[1]).toHaveLength(10);
   server.nowMs++;
-  expect(await server.scan(old)).toEqual(["0", ["k0020"]]);
+  expect(await server.scan(old)).toEqual(["0", ["key0020"]]);
   server.buckets.app = keysOf(50);
   const dropped = await server.begin();
   server.buckets.app = keysOf(21);
   for (const release of server.releases) release();
-  expect(await server.scan(dropped)).toEqual(["0", ["k0020"]]);
+  expect(await server.scan(dropped)).toEqual(["0", ["key0020"]]);
 });
 
 test("without room, a scan lists page by page until abandoned names are old", async () => {

@@ -3,7 +3,7 @@ import { beforeAll, expect, spyOn, test } from "bun:test";
 import { ScriptedCluster } from "../support/scripted-cluster.ts";
 import { SimRedis } from "../support/sim-redis.ts";
 
-const KEYS = Array.from({ length: 300 }, (_, at) => `k${1000 + at}`.padEnd(5 + (at % 96), "x"));
+const KEYS = Array.from({ length: 300 }, (_, at) => `k${1000 + at}`.padEnd(5 + (at % 95), "x"));
 let cluster: ScriptedCluster;
 
 type Send = (node: number, words: readonly unknown[]) => unknown;

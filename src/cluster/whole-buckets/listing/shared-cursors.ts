@@ -82,8 +82,8 @@ export class SharedCursors implements ScanCursors {
     this.#own = new NumberedCursors({ ...node.ports, clock: node.clock }, partOf(node.id));
   }
 
-  hasRoom(): boolean {
-    return this.#own.hasRoom();
+  readsAheadAt(): boolean {
+    return this.#own.readsAheadAt();
   }
 
   firstPageOf(listed: Listed, request: PageRequest): ScanPage {
