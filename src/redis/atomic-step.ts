@@ -21,9 +21,12 @@ export interface Step {
   readonly commands: readonly (readonly string[])[];
 }
 
-/** Changes with every write of the key, and when its value expires. */
+/** Changes with every write of the key, and when its newest or its last value expires. */
 export function versionOf(state: Pick<KeyState, "siblings" | "context" | "etag">): string {
-  if (state.siblings.some(({ isDeleted }) => !isDeleted)) return liveVersion(state.context);
+  if (state.siblings.some(({ isDeleted }) => !isDeleted)) {
+    const { isDeleted, expiresAtMs } = state.siblings[0]!;
+    return isDeleted && expiresAtMs !== 0 ? `~${state.context}` : liveVersion(state.context);
+  }
   // A strong key without any version has a context in a read, but none at its leader.
   return state.etag === "" ? "-" : `-${state.context}`;
 }

@@ -1,9 +1,10 @@
-/** A delete that is the newest sibling of a key makes it absent for Redis, while REST still has the older values. */
+/** A key whose newest sibling is deleted or has expired is absent for Redis, while REST still has the older values. */
 import { expect, test } from "bun:test";
 import { utf8 } from "../../src/base/bytes.ts";
 import type { Sibling } from "../../src/quorum/operation.ts";
 import { visibleOf } from "../../src/redis/values/stored-entry.ts";
 import { ScriptedCluster, type ScriptedNode, every } from "../support/scripted-cluster.ts";
+import { SimRedis } from "../support/sim-redis.ts";
 
 function scripted(options = {}) {
   const cluster = new ScriptedCluster(3, options);
@@ -17,11 +18,13 @@ function scripted(options = {}) {
   };
   const run = (...words: string[]) => runAt(third, ...words);
   const stored = () => third.values("k", { level: "ALL" });
-  /** Leaves a value, and a later tombstone that has not seen it. */
-  const hide = (): void => {
+  /** Leaves a value, and a later dead sibling that has not seen it. */
+  const hide = (by = "a delete"): void => {
     first.mintAlone("k", "old");
     cluster.pass(5);
-    second.mintAlone("k", "", { kind: "delete" });
+    if (by === "a delete") second.mintAlone("k", "", { kind: "delete" });
+    else second.mintAlone("k", "brief", { expiry: { kind: "after", ttlMs: 10 } });
+    cluster.pass(20);
     expect(stored()).toEqual(["-", "old"]);
   };
   return { cluster, sim, first, second, third, send, runAt, run, stored, hide };
@@ -46,9 +49,11 @@ test("a deleted key stays absent when a paused coordinator returns with its copy
   expect(sim.request(third.index, "/v1/kv/demo/k").status).toBe(300);
 });
 
-test("reads, scans and conditions agree that the key is absent", () => {
+const CAUSES = ["a delete", "an expiry"];
+
+test.each(CAUSES)("reads, scans and conditions agree that the key is absent after %s", (by) => {
   const { run, stored, hide } = scripted();
-  hide();
+  hide(by);
   expect([run("GET", "k"), run("MGET", "k"), run("EXISTS", "k")]).toEqual([null, [null], 0]);
   expect([run("TYPE", "k"), run("TTL", "k"), run("RANDOMKEY")]).toEqual(["none", -2, null]);
   expect([run("KEYS", "*"), run("DBSIZE")]).toEqual([[], 0]);
@@ -58,7 +63,7 @@ test("reads, scans and conditions agree that the key is absent", () => {
   expect(stored()).toEqual(["-", "old"]);
 });
 
-test("each write replaces the hidden siblings too", () => {
+test.each(CAUSES)("each write replaces the siblings that %s hides", (by) => {
   const { run, stored, hide } = scripted();
   for (const [words, reply, after] of [
     [["DEL", "k"], 0, "-"],
@@ -70,7 +75,7 @@ test("each write replaces the hidden siblings too", () => {
     [["INCR", "k"], 1, "1"],
   ] as const) {
     run("DEL", "k");
-    hide();
+    hide(by);
     expect([words, run(...words), stored()]).toEqual([words, reply, [after]]);
   }
 });
@@ -83,24 +88,66 @@ test("a value that is newer than the delete is read and listed", () => {
   expect([stored(), run("GET", "k"), run("KEYS", "*")]).toEqual([["-", "new"], "new", ["k"]]);
 });
 
-test("an expiry hides nothing", () => {
-  const { cluster, first, second, run, stored } = scripted();
-  first.mintAlone("k", "old");
-  cluster.pass(5);
-  second.mintAlone("k", "brief", { expiry: { kind: "after", ttlMs: 100 } });
-  cluster.pass(2000);
-  expect([stored(), run("GET", "k"), run("KEYS", "*")]).toEqual([["-", "old"], "old", ["k"]]);
+test.each(CAUSES)("unstorage neither reads nor lists what %s hides, and deletes it", (by) => {
+  const { sim, third, stored, hide } = scripted();
+  const ask = (path: string, method = "GET") =>
+    sim.request(third.index, `/unstorage/demo/${path}`, { method });
+  for (const path of ["k", ":"]) {
+    third.put("other", "v");
+    hide(by);
+    expect([ask("k").status, ask("k", "HEAD").status]).toEqual([404, 404]);
+    expect(JSON.parse(ask(":").text)).toEqual(["other"]);
+    expect([ask(path, "DELETE").status, stored()]).toEqual([204, ["-"]]);
+  }
 });
 
-test("a delete hides nothing in a linked bucket", () => {
-  const plain = { contentType: "", contentEncoding: "", meta: [], expiresAtMs: 0, dot: "" };
-  const siblings: Sibling[] = [
-    { ...plain, hlc: 2, isDeleted: true, value: utf8("") },
-    { ...plain, hlc: 1, isDeleted: false, value: utf8("old") },
-  ];
-  expect(visibleOf(siblings, { links: [] })).toBeUndefined();
-  expect(visibleOf(siblings, { links: ["east"] })?.bytes).toEqual(utf8("old"));
+test("an expired value hides an older one beyond trimming and gc-delay, and ends a WATCH", () => {
+  const flags = {
+    redisBuckets: "demo",
+    gcDelayMs: "12s",
+    hintTtlMs: "3s",
+    hintWindowMs: "3s",
+    requestTimeoutMaxMs: "2s",
+  };
+  const { cluster, sim, first, second, third, run, stored } = scripted({ flags });
+  const value = "x".repeat(2000);
+  first.mintAlone("k", "old");
+  cluster.pass(5);
+  second.mintAlone("k", value, { expiry: { kind: "after", ttlMs: 1000 } });
+  expect([stored(), run("GET", "k")]).toEqual([["old", value], value]);
+  const redis = new SimRedis(sim, third.index);
+  redis.ask("WATCH k");
+  cluster.pass(1100);
+  expect(redis.ask("MULTI", "SET k late", "EXEC").at(-1)).toBeNull();
+  cluster.pass(60_000);
+  expect([third.stored("k"), run("GET", "k")]).toEqual([["-", "old"], null]);
+  expect(redis.ask("WATCH k", "MULTI", "SET k new", "EXEC").at(-1)).toEqual(["OK"]);
 });
+
+test("an expired sibling between two live ones hides nothing", () => {
+  const { cluster, sim, first, second, third, run, stored } = scripted();
+  first.mintAlone("k", "old");
+  cluster.pass(5);
+  second.mintAlone("k", "brief", { expiry: { kind: "after", ttlMs: 10 } });
+  cluster.pass(20);
+  third.mintAlone("k", "new");
+  expect([stored(), run("GET", "k")]).toEqual([["-", "new", "old"], "new"]);
+  expect(run("EXPIRE", "k", "60")).toContain("it would drop the siblings");
+  expect(JSON.parse(sim.request(0, "/unstorage/demo/:").text)).toEqual(["k"]);
+});
+
+test.each([0, 1])(
+  "a dead sibling with the expiry %d hides nothing in a linked bucket",
+  (expiresAtMs) => {
+    const plain = { contentType: "", contentEncoding: "", meta: [], expiresAtMs: 0, dot: "" };
+    const siblings: Sibling[] = [
+      { ...plain, hlc: 2, expiresAtMs, isDeleted: true, value: utf8("") },
+      { ...plain, hlc: 1, isDeleted: false, value: utf8("old") },
+    ];
+    expect(visibleOf(siblings, { links: [] })).toBeUndefined();
+    expect(visibleOf(siblings, { links: ["east"] })?.bytes).toEqual(utf8("old"));
+  },
+);
 
 test.each(["from its start", "after a step"])(
   "a SET stays visible if its coordinator has missed a delete by a clock that is ahead %s",

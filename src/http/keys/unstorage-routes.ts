@@ -8,8 +8,15 @@ import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import { wallMsOfHlc } from "../../causality/hlc.ts";
 import { kindOf } from "../../quorum/bucket-kind.ts";
-import { FIRST_PAGE, type Sibling, type WriteRequest } from "../../quorum/operation.ts";
+import {
+  FIRST_PAGE,
+  type ListedKey,
+  type ReadResult,
+  type Sibling,
+  type WriteRequest,
+} from "../../quorum/operation.ts";
 import { wholePage } from "../../quorum/whole-page.ts";
+import { liveOf } from "../../redis/values/stored-entry.ts";
 import { beginByMsOf } from "../exchange/admitted-request.ts";
 import { bytesAnswer, emptyAnswer, jsonAnswer, baseHeaders } from "../exchange/answers.ts";
 import type { Exchange } from "../exchange/exchange.ts";
@@ -30,6 +37,8 @@ const PREFIX = "/unstorage/";
 const ALL_BELOW = ":";
 /** The most keys in one response; a cache with more is listed by `/v1/kv`. */
 export const KEYS_MAX = 100_000;
+/** The reads of one listing, each of which holds all siblings of its key. */
+const READS_AT_ONCE = 8;
 
 const ITEM = { path: `${PREFIX}{bucket}/{key}` } as const;
 const WRITTEN = {
@@ -74,14 +83,18 @@ async function getItem(exchange: Exchange): Promise<Response> {
   const key = textKeyOf(exchange);
   const base = baseOf(key);
   if (base !== undefined) return jsonAnswer(exchange, await keysBelow(exchange, base));
-  const { kv } = exchange.services;
-  const state = await kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
-  addCost(exchange, costOfState(state));
-  const newest = state.siblings.find(({ isDeleted }) => !isDeleted);
+  const state = await exchange.services.kv.keys.read(bucket, key, readRequestOf(exchange, bucket));
+  const newest = visibleIn(exchange, state);
   if (newest === undefined) throw new HutchError("key-not-found", "The key is not there");
   const headers = itemHeaders(exchange, newest);
   if (newest.large !== undefined) return largeAnswer(exchange, newest.large, headers);
   return bytesAnswer(exchange, 200, newest.value, headers);
+}
+
+/** The sibling that Redis clients see too. It counts the cost of the read. */
+function visibleIn(exchange: Exchange, state: ReadResult): Sibling | undefined {
+  addCost(exchange, costOfState(state));
+  return liveOf(state.siblings, exchange.services.kv.buckets.properties(exchange.bucket))[0];
 }
 
 function itemHeaders(exchange: Exchange, sibling: Sibling): Record<string, string> {
@@ -126,14 +139,12 @@ async function deleteBelow(exchange: Exchange, base: string, request: WriteReque
   const { kv, limits } = exchange.services;
   exchange.allowSilence(0);
   try {
-    for await (const names of pagesBelow(exchange, base))
-      while (names.length > 0) {
+    for await (const page of pagesBelow(exchange, base))
+      while (page.length > 0) {
         exchange.requireCaller();
         exchange.requireAllowed();
-        const some = names.splice(0, limits.concurrentWritesMax);
-        const deletes = some.map(async (name) =>
-          kv.keys.write(exchange.bucket, utf8(name), request),
-        );
+        const some = page.splice(0, limits.concurrentWritesMax);
+        const deletes = some.map(async ({ key }) => kv.keys.write(exchange.bucket, key, request));
         await Promise.allSettled(deletes);
         await Promise.all(deletes);
       }
@@ -151,7 +162,7 @@ function baseOf(key: Uint8Array): string | undefined {
 async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
   const names: string[] = [];
   for await (const page of pagesBelow(exchange, base))
-    if (names.push(...page) > KEYS_MAX)
+    if (names.push(...(await visibleNames(exchange, page))) > KEYS_MAX)
       throw new HutchError(
         "value-too-large",
         `Cannot list more than ${KEYS_MAX} keys at once; use GET /v1/kv/${exchange.bucket}`,
@@ -159,7 +170,21 @@ async function keysBelow(exchange: Exchange, base: string): Promise<string[]> {
   return names;
 }
 
-async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<string[]> {
+/** A listing does not say which sibling is the newest, so a key with several is read. */
+async function visibleNames(exchange: Exchange, page: readonly ListedKey[]): Promise<string[]> {
+  const { bucket, services } = exchange;
+  const doubted = page.filter(({ siblingCount }) => siblingCount > 1);
+  const hidden = new Set<ListedKey>();
+  const check = async (listed: ListedKey): Promise<void> => {
+    const state = await services.kv.keys.read(bucket, listed.key, readRequestOf(exchange, bucket));
+    if (visibleIn(exchange, state) === undefined) hidden.add(listed);
+  };
+  while (doubted.length > 0) await Promise.all(doubted.splice(0, READS_AT_ONCE).map(check));
+  return page.filter((listed) => !hidden.has(listed)).map(({ key }) => utf8Text(key)!); // see `pagesBelow`
+}
+
+/** Includes the keys whose values are hidden. */
+async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<ListedKey[]> {
   const { bucket, grant, services } = exchange;
   const prefix = utf8(base);
   grant?.requirePrefix(bucket, prefix);
@@ -174,7 +199,7 @@ async function* pagesBelow(exchange: Exchange, base: string): AsyncGenerator<str
       onScanned: (...work) => addCost(exchange, costOfPage(...work)),
     });
     // A key that is not text cannot have come from here.
-    yield page.keys.flatMap(({ key }) => utf8Text(key) ?? []);
+    yield page.keys.filter(({ key }) => utf8Text(key) !== undefined);
     cursor = page.cursor;
   } while (cursor !== "");
 }

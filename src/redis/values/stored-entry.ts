@@ -23,8 +23,8 @@ export interface StoredEntry extends StoredValue {
 }
 
 /**
- * The values that commands see, the newest first. A delete hides the older ones, but an expiry does not. Neither does a
- * delete in a linked bucket, where the other cluster has acknowledged its own sibling.
+ * The values that commands see, the newest first. A delete hides the older ones, and so does the newest sibling once it
+ * has expired. Nothing is hidden in a linked bucket, where the other cluster has acknowledged its own sibling.
  */
 export function liveOf(
   siblings: readonly Sibling[],
@@ -34,7 +34,7 @@ export function liveOf(
   const live: Sibling[] = [];
   for (const sibling of siblings) {
     if (!sibling.isDeleted) live.push(sibling);
-    else if (sibling.expiresAtMs === 0 && links.length === 0) break;
+    else if (links.length === 0 && (sibling.expiresAtMs === 0 || live.length === 0)) break;
   }
   return live;
 }

@@ -158,7 +158,7 @@ export const DIFFERENCES: readonly Difference[] = [
     interfaces: [...REDIS, "unstorage", "hutch/unstorage", "hutch/workers"],
     outcome: "the newest",
     reason:
-      "These protocols have one value for each key. The other siblings stay. If the newest is a delete, Redis finds no key, except in a linked bucket.",
+      "These protocols have one value for each key. The other siblings stay. If the newest is a delete or has expired, Redis and `/unstorage` find no key, except in a linked bucket.",
   },
   {
     operations: ["COPY", "RENAME"],
