@@ -2,7 +2,7 @@
  * Limits the bytes that a node's clients rewrite at once (docs/decisions/load.md#small-commands-on-large-values).
  * A rewrite waits here before its timeout begins, and holds nothing in the cluster meanwhile.
  *
- * Each waiter is a command or a request that admission control has let in, which bounds their number.
+ * A caller that has to wait gives back its slots of admission control, so that it keeps no other request out.
  */
 import {
   type Claim,
@@ -16,7 +16,14 @@ import {
 export const REWRITING_BYTES_MAX = 1024 * 1024;
 /** Up to so many buckets, one with nothing in flight does not wait for the others, whose replicas may hang. */
 const RUNNING_BUCKETS_MAX = 4;
+/** With more waiters, callers keep their slots, so that admission control holds back further ones. */
+export const SLOTLESS_REWRITES_MAX = 16_384;
 const OF_CLOCK = new WeakMap<Clock, RewriteBudget>();
+
+/** The slots of admission control that a request or a connection holds. */
+export interface Slots {
+  giveBack(): void;
+}
 
 export interface Rewrite extends Patience {
   readonly bucket: string;
@@ -24,6 +31,7 @@ export interface Rewrite extends Patience {
   /** Tokens get equal shares, and so do the lanes of a token. */
   readonly token: string;
   readonly lane: string;
+  readonly slots?: Slots | undefined;
 }
 
 interface RewriteClaim extends Claim {
@@ -54,13 +62,24 @@ export class RewriteBudget implements Permits<RewriteClaim> {
   ): Promise<Result> {
     return new Promise((resolve) => {
       const { deadlineMs, signal, token, lane } = rewrite;
-      const begin = (waitedMs: number): void =>
+      const begin = (waitedMs: number): void => {
+        // Further commands on its key may have queued behind it.
+        if (waitedMs > 0) this.#freeSlotsOf(rewrite);
         resolve(Promise.try(work, waitedMs).finally(() => this.#end(rewrite)));
+      };
       const refuse = (): void => resolve(Promise.try(giveUp));
       const claim = { rewrite, bytes: 0, deadlineMs, signal, begin, refuse };
       const isNext = this.#semaphore.waitingCount === 0 && this.hasRoomFor();
-      if (isNext || this.mayOvertake(claim)) this.grant(claim, 0);
-      else this.#semaphore.wait(token, lane, claim);
+      if (isNext || this.mayOvertake(claim)) return this.grant(claim, 0);
+      this.#semaphore.wait(token, lane, claim);
+      this.#freeSlotsOf(rewrite);
+    });
+  }
+
+  /** It waits for the caller's synchronous part, because a request takes its slots when its handler has returned. */
+  #freeSlotsOf({ slots }: Rewrite): void {
+    void Promise.resolve().then(() => {
+      if (this.#semaphore.waitingCount <= SLOTLESS_REWRITES_MAX) slots?.giveBack();
     });
   }
 

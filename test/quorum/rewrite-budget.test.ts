@@ -1,16 +1,20 @@
 /** The node's budget for rewrites of large values. `simulator/load/large-rewrites.test.ts` has it in a cluster. */
 import { expect, test } from "bun:test";
-import { REWRITING_BYTES_MAX, RewriteBudget } from "../../src/quorum/rewrite-budget.ts";
+import {
+  REWRITING_BYTES_MAX,
+  RewriteBudget,
+  SLOTLESS_REWRITES_MAX,
+} from "../../src/quorum/rewrite-budget.ts";
 import { StillClock } from "../harness/fakes/still-clock.ts";
 
 function budgetWithLog() {
   const budget = RewriteBudget.of(new StillClock());
   const begun: string[] = [];
-  const rewrite = (name: string, bucket: string, valueBytes: number) => {
+  const rewrite = (name: string, bucket: string, valueBytes: number, slots?) => {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const work = () => (begun.push(name), promise);
     const patience = { deadlineMs: Infinity, signal: undefined };
-    const claim = { bucket, valueBytes, token: "", lane: bucket, ...patience };
+    const claim = { bucket, valueBytes, token: "", lane: bucket, slots, ...patience };
     return { ended: budget.run(claim, work, () => Promise.reject("gave up")), resolve, reject };
   };
   return { begun, rewrite };
@@ -42,4 +46,14 @@ test("many buckets do not multiply the budget", () => {
   const { begun, rewrite } = budgetWithLog();
   for (const bucket of "abcdef") rewrite(bucket, bucket, REWRITING_BYTES_MAX);
   expect(begun).toEqual([..."abcd"]);
+});
+
+test("only a bounded number of waiters give back their slots", async () => {
+  const { rewrite } = budgetWithLog();
+  let givenBack = 0;
+  for (let at = 0; at < SLOTLESS_REWRITES_MAX + 10; at++) {
+    rewrite("", "a", REWRITING_BYTES_MAX, { giveBack: () => givenBack++ });
+    await Promise.resolve();
+  }
+  expect(givenBack).toBe(SLOTLESS_REWRITES_MAX);
 });

@@ -13,7 +13,7 @@ import { FILE_BYTES_MAX } from "../../../src/cli/keys/import-folder.ts";
 import { CORES_MAX } from "../../../src/cli/serve/core-folders.ts";
 import { DECODED_BYTES_MAX } from "../../../src/client/values/content-encoding.ts";
 import { SMALL_REWRITE_BYTES_MAX } from "../../../src/quorum/large-rewrite.ts";
-import { REWRITING_BYTES_MAX } from "../../../src/quorum/rewrite-budget.ts";
+import { REWRITING_BYTES_MAX, SLOTLESS_REWRITES_MAX } from "../../../src/quorum/rewrite-budget.ts";
 import * as lease from "../../../src/client/operations/lease.ts";
 import { JOBS_MAX } from "../../../src/cluster/interface/admin/admin-jobs.ts";
 import { SURVEYED_PER_SECOND_MAX } from "../../../src/cluster/interface/admin/paced-survey.ts";
@@ -223,7 +223,7 @@ const WAITS = [
   ["CPU time, if the call is [expensive](decisions/load.md#heavy-calls)", `${BUDGET_MS.min} to ${BUDGET_MS.max} ms of work`, `${count(HEAVY_WAITING_MAX.calls)} calls or ${size(HEAVY_WAITING_MAX.bytes)}`, duration(HEAVY_PATIENCE_MS), "`hutch_heavy_calls_waiting`"],
   ["a slot of [admission control](decisions/load.md#admission-control)", "adapts to the node's speed", `${count(admission.WAITING_MAX)} requests or ${size(admission.WAITING_BYTES_MAX)}; fewer if they would wait too long`, "three quarters of its timeout", "`hutch_admission_waiting`, which includes the row above"],
   ["memory for a page of a listing", `an eighth of the memory limit, at most ${size(SCAN_BYTES_MAX)}`, "the admitted listings", `${duration(HEAVY_PATIENCE_MS)} for the first page under \`/v1/kv\`; otherwise no limit`, "`hutch_scans_waiting`"],
-  [`its turn to [rewrite a value](decisions/load.md#small-commands-on-large-values) above ${size(SMALL_REWRITE_BYTES_MAX)}: a Redis command, a PATCH or a touch`, `${size(REWRITING_BYTES_MAX)} of values`, "the admitted commands and requests", `${duration(HEAVY_PATIENCE_MS)}; a Redis command waits until its client leaves`, ""],
+  [`its turn to [rewrite a value](decisions/load.md#small-commands-on-large-values) above ${size(SMALL_REWRITE_BYTES_MAX)}: a Redis command, a PATCH or a touch`, `${size(REWRITING_BYTES_MAX)} of values`, `${count(SLOTLESS_REWRITES_MAX)}; further ones keep their slots of admission control`, `${duration(HEAVY_PATIENCE_MS)}; a Redis command waits until its client leaves`, ""],
   ["its own refusal, during a flood", "", `${count(held.HELD_MAX.refusals)} refusals or ${size(held.HELD_MAX.bytes)}; further ones are sent at once`, `${duration(held.HELD_MS.min)} to ${duration(held.HELD_MS.max)}`, "`hutch_admission_refusals_held`"],
 ];
 

@@ -92,14 +92,13 @@ export async function asOperations<Result>(
   count: number,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const { load } = exchange.services.admission;
   const slots = exchange.hold === undefined ? count : 1;
-  const generation = load.begin(slots);
+  const generation = exchange.slots.begin(slots);
   addCost(exchange, count * OPERATION_COST_MS);
   try {
     return await work();
   } finally {
-    load.end(slots, generation);
+    exchange.slots.end(slots, generation);
   }
 }
 

@@ -12,6 +12,7 @@ import { type HttpServer, RequestContext, Waits } from "../request/request-conte
 import { Query } from "../text/query.ts";
 import type { HttpServices } from "./services.ts";
 import type { CallKind } from "../gate/call-times.ts";
+import { HeldSlots } from "../gate/held-slots.ts";
 
 /** A token is not revalidated within this time. */
 const ALLOWED_MS = 250;
@@ -55,12 +56,17 @@ export class Exchange extends RequestContext implements WaitObserver {
   /** The result of `answerWhen`, which needs no further handling. */
   lateAnswer: Promise<Response> | undefined = undefined;
   #query: Query | undefined = undefined;
+  #slots: HeldSlots | undefined = undefined;
   /** When the token was last revalidated. */
   #allowedMs = -Infinity;
 
   constructor(services: HttpServices, request: Request, server: Partial<HttpServer> | undefined) {
     super(services.requestIds.next(), request, server);
     this.services = services;
+  }
+
+  get slots(): HeldSlots {
+    return (this.#slots ??= new HeldSlots(this.services.admission.load));
   }
 
   get query(): Query {

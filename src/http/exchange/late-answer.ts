@@ -11,10 +11,10 @@ export function answerWhen<Result>(
   operation: Promise<Result>,
   answer: (result: Result) => Response | Promise<Response>,
 ): Promise<Response> {
-  const { load } = exchange.services.admission;
-  const generation = load.begin(1);
+  const { slots } = exchange;
+  const generation = slots.begin(1);
   const failed = (thrown: unknown): Response | Promise<Response> => {
-    load.end(1, generation);
+    slots.end(1, generation);
     return problemOf(exchange, thrown);
   };
   const succeeded = (result: Result): Response | Promise<Response> => {
@@ -26,10 +26,10 @@ export function answerWhen<Result>(
     }
     if (response instanceof Promise)
       return response.then((late) => {
-        load.end(1, generation);
+        slots.end(1, generation);
         return late;
       }, failed);
-    load.end(1, generation);
+    slots.end(1, generation);
     return response;
   };
   return (exchange.lateAnswer = operation.then(succeeded, failed));

@@ -18,6 +18,7 @@ import type { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import type { Requester } from "./audit.ts";
 import { HeavyCommands } from "./heavy-commands.ts";
+import { HeldSlots } from "./held-slots.ts";
 
 /** The part of `HttpServices` that it uses. */
 interface Guards {
@@ -35,6 +36,7 @@ export class CommandGate implements ClientGate, Requester {
   readonly clientAddress: string;
   /** The last one that the client had, for the audit log. */
   grant: Grant | undefined = undefined;
+  readonly slots: HeldSlots;
   readonly #guards: Guards;
   readonly #heavy: HeavyCommands;
   #authorization = "";
@@ -45,6 +47,7 @@ export class CommandGate implements ClientGate, Requester {
 
   constructor(guards: Guards, clientAddress: string) {
     this.#guards = guards;
+    this.slots = new HeldSlots(guards.admission.load);
     this.#heavy = new HeavyCommands(guards.admission.heavy);
     this.id = guards.requestIds.next();
     this.clientAddress = clientAddress;
@@ -84,11 +87,10 @@ export class CommandGate implements ClientGate, Requester {
   }
 
   begin(): () => void {
-    const { load } = this.#guards.admission;
-    const generation = load.begin(1);
+    const generation = this.slots.begin(1);
     this.#heavy.begun();
     return () => {
-      load.end(1, generation);
+      this.slots.end(1, generation);
       this.#heavy.ended();
     };
   }

@@ -34,10 +34,10 @@ export function pacedRewrite<Request extends ReadRequest, Result>(
   const isAlone = mayBegin === undefined;
   const beginByMs = isAlone ? beginByMsOf(exchange) : Infinity;
   const deadlineMs = Math.min(clock.monoMs() + HEAVY_PATIENCE_MS, beginByMs);
-  const { signal, grant } = exchange;
+  const { signal, grant, slots } = exchange;
   const begin = (waitedMs: number): Promise<Result> => {
     exchange.waited("admission", waitedMs, "");
-    // Waiting rewrites hold slots, so the default timeout also gets back its wait for one of those.
+    // A burst of rewrites may fill the slots, so the default timeout also gets back its wait for one of those.
     const usedMs = !isAlone ? 0 : hasOwnTimeout(exchange) ? waitedMs : -exchange.queuedMs;
     return rewrite({ ...request, timeoutMs: Math.max(1, Math.floor(request.timeoutMs - usedMs)) });
   };
@@ -49,5 +49,5 @@ export function pacedRewrite<Request extends ReadRequest, Result>(
     );
   };
   const share = { bucket, valueBytes: copies * storedBytes, token: grant?.id ?? "", lane: bucket };
-  return RewriteBudget.of(clock).run({ ...share, deadlineMs, signal }, begin, giveUp);
+  return RewriteBudget.of(clock).run({ ...share, deadlineMs, signal, slots }, begin, giveUp);
 }

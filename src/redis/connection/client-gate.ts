@@ -5,6 +5,7 @@
  * The Redis port shares them with HTTP, so installed alerts and dashboards cover it. Every alert and panel would have
  * to add up separate metrics.
  */
+import type { Slots } from "../../quorum/rewrite-budget.ts";
 import type { CommandCaller } from "../bucket-commands.ts";
 import { isReading, isWriting } from "../commands/command-table.ts";
 
@@ -31,6 +32,8 @@ export interface ClientGate {
   mayBegin(bucket: string, name: string, onTurn: () => void, signal: AbortSignal): boolean;
   /** A command is in flight until the result is called. */
   begin(): () => void;
+  /** Those of the commands in flight. */
+  readonly slots: Slots;
   /** It follows the token, also where that is replaced or revoked while a command runs. */
   callerOf(bucket: string): CommandCaller;
   /** @throws HutchError `forbidden` where the token may touch no key of the bucket */

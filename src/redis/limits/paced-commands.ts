@@ -11,11 +11,12 @@ import {
   rewrittenBytesOf,
 } from "../../quorum/large-rewrite.ts";
 import type { WriteResult } from "../../quorum/operation.ts";
-import { RewriteBudget } from "../../quorum/rewrite-budget.ts";
+import { RewriteBudget, type Slots } from "../../quorum/rewrite-budget.ts";
 
 export interface LeavingClient {
   /** Aborts when the client has left. The signal of an HTTP request is made on demand. */
   readonly signal: AbortSignal;
+  readonly slots?: Slots;
 }
 
 type Write = (contentType: string) => Promise<WriteResult>;
@@ -47,7 +48,8 @@ export class PacedCommands {
 
   #runLarge(valueBytes: number, write: Write): Promise<WriteResult> {
     const lane = (this.#lane ??= String(++laneCount));
-    const patience = { deadlineMs: Infinity, signal: this.#client?.signal };
+    const { signal, slots } = this.#client ?? {};
+    const patience = { deadlineMs: Infinity, signal, slots };
     const rewrite = { bucket: this.#bucket, valueBytes, token: "", lane, ...patience };
     const begin = (): Promise<WriteResult> => write("");
     return RewriteBudget.of(this.#clock).run(rewrite, begin, begin);
