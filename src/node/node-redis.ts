@@ -43,6 +43,7 @@ export function respNodeOf(config: Config, services: HttpServices, cursors: Scan
     openRuns: new OpenRuns(),
     turnEnd: new TurnEnd(clock),
     buckets,
+    memory: services.memory,
     keyspace: new Keyspace(world, buckets),
     commandBytesMax: wholeBytesMax({ valueBytesMax }) + WORDS_BYTES_MAX,
     wantsToken: access !== undefined,

@@ -4,6 +4,8 @@ export interface MemoryPressure {
   readonly isOver: boolean;
   /** The memory limit of the process; absent if it is unknown. */
   readonly limitBytes?: number;
+  /** The memory of the process without mapped files, at the last check; absent if it is unknown. */
+  readonly heldBytes?: number;
   /** Set while the memory has been too short for writes for several seconds. */
   readonly shortage?: MemoryShortage | undefined;
   /** Registers a cache for the life of the node. `release` drops its contents when the memory is short. */

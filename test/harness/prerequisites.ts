@@ -78,6 +78,7 @@ export const FOR_TESTS = {
   npm: { sources: [] },
   nsenter: { sources: [debian("util-linux")] },
   openssl: { sources: [debian("openssl")] },
+  phpredis: { sources: [debian("php-cli", "php-redis")], files: ["php"], trial: ["--ri", "redis"] },
   prlimit: { sources: [debian("util-linux")] },
   // Since Debian 13 and Ubuntu 24.04 it has a package of its own.
   promtool: { sources: [unpacked("prometheus"), unpacked("promtool")], trial: ["--version"] },

@@ -60,6 +60,7 @@ import { RELAY_BUGS } from "./relay-bugs.ts";
 import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
 import { CROSSING_BUGS } from "./crossing-bugs.ts";
 import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
+import { HIDDEN_RESULT_BUGS } from "./hidden-result-bugs.ts";
 import { MOVING_READ_BUGS } from "./moving-read-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { QUORUM_BUGS } from "./quorum-bugs.ts";
@@ -774,6 +775,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...IDLE_FAULT_BUGS,
   ...HANDOVER_GAP_BUGS,
   ...MOVING_READ_BUGS,
+  ...HIDDEN_RESULT_BUGS,
   ...QUORUM_BUGS,
   ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,

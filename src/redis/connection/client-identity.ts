@@ -13,9 +13,20 @@ export class ClientIdentity {
   readonly id = ++ClientIdentity.#lastId;
   /** Empty for none. */
   name = "";
+  /** It has sent `HELLO` or `CLIENT SETINFO`. */
+  hasHandshake = false;
+
+  /**
+   * phpredis 5 cannot read a failed `EXEC`: it hangs, or in a pipeline reports success. It sends no handshake, and
+   * writes commands in capitals. Older versions of ioredis send none either, but write them in lower case.
+   */
+  mayBePhpredis(commandName: string): boolean {
+    return !this.hasHandshake && commandName === commandName.toUpperCase();
+  }
 
   run(words: Words): Reply {
     const subcommand = words.upper(0);
+    this.hasHandshake ||= subcommand === "SETINFO";
     if (WITHOUT_EFFECT.includes(subcommand)) return OK;
     if (!Object.hasOwn(WORD_COUNTS, subcommand))
       throw new CommandError(

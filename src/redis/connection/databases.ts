@@ -1,5 +1,6 @@
 /** The databases of one connection: each is a bucket with a queue of its own, and one of them is selected. */
 import { HutchError } from "../../base/errors.ts";
+import type { MemoryPressure } from "../../ports/memory.ts";
 import { BucketCommands, type CommandCaller, type CommandWorld } from "../bucket-commands.ts";
 import type { LeavingClient } from "../limits/paced-commands.ts";
 import type { ChannelScope } from "../pubsub/channel-commands.ts";
@@ -24,6 +25,7 @@ export interface DatabaseNode {
   /** Databases 0, 1, 2 and so on. */
   readonly buckets: readonly string[];
   readonly keyspace: Keyspace;
+  readonly memory?: MemoryPressure | undefined;
 }
 
 /** Some clients ignore a refused `SELECT`, and would go on to write and flush in the database that they had before. */
@@ -81,6 +83,11 @@ export class Databases {
 
   get count(): number {
     return this.#node.buckets.length;
+  }
+
+  /** For `INFO`: the memory of the node, which all databases share; 0 where it is not measured. */
+  get memoryBytes(): number {
+    return this.#node.memory?.heldBytes ?? 0;
   }
 
   /** For `INFO`: a line for each database that has keys, if the client may read all of them. */

@@ -7,7 +7,7 @@
  */
 import { type ErrorCode, HutchError, messageOf } from "../../base/errors.ts";
 import { byteTextOf } from "../byte-text.ts";
-import { Failure } from "../reply.ts";
+import { CommandError, Failure } from "../reply.ts";
 
 /** A retry does not help, but the command is not at fault either. */
 const LASTING_REFUSALS: readonly ErrorCode[] = ["data-corrupt", "quota-exceeded"];
@@ -15,6 +15,13 @@ const FAULTS: readonly ErrorCode[] = ["write-indeterminate", "internal", "io-err
 
 export function nodeFailure(thrown: unknown): Failure {
   return new Failure(byteTextOf(`${codeOf(thrown)} ${messageOf(thrown)}`));
+}
+
+/** The failure that stands for several: one that may still take effect, or else the first. */
+export function gravestOf(failures: readonly unknown[]): unknown {
+  const isIndeterminate = (thrown: unknown): boolean =>
+    !(thrown instanceof CommandError) && codeOf(thrown) === "INDETERMINATE";
+  return failures.find(isIndeterminate) ?? failures[0];
 }
 
 function codeOf(thrown: unknown): string {

@@ -1,6 +1,7 @@
 /** The keys that a connection has watched, and the commands that it has queued between `MULTI` and `EXEC`. */
 import type { CommandQueue } from "./command-queue.ts";
 import type { GatheredReplies } from "./gathered-replies.ts";
+import { gravestOf } from "./node-failure.ts";
 import { CommandError, Failure, OK, type Reply, Status } from "../reply.ts";
 import { WORD_BYTES } from "./resp.ts";
 import { NO_LIST, type RespReply, shaped } from "./resp-shapes.ts";
@@ -17,6 +18,8 @@ export type Queued = readonly string[];
 /** The interface that `EXEC` needs from its connection. */
 export interface TransactionHost {
   readonly gathered: GatheredReplies;
+  /** The client may be unable to read an error in place of the list of replies. */
+  readonly needsList: boolean;
   /** The queue of the currently selected database. */
   queue(): CommandQueue;
   /** @throws CommandError, HutchError unless the client may empty the databases that it can select */
@@ -33,6 +36,10 @@ export class OpenTransaction {
   #bytes = 0;
   /** One of the commands can never run, so none will. */
   #isSpoilt = false;
+  /** The last key of the last `WATCH`. */
+  #lastWatched: Watched | undefined;
+  /** The key of a transaction that was asked to repeat, until it has. */
+  #repeating: Watched | undefined;
 
   get isOpen(): boolean {
     return this.#queued !== undefined;
@@ -60,13 +67,17 @@ export class OpenTransaction {
     if (this.isOpen) throw new CommandError("ERR WATCH inside MULTI is not allowed");
     if (keys.length === 0)
       throw new CommandError("ERR wrong number of arguments for 'watch' command");
-    const isNew = (key: string): boolean =>
-      !this.#watched.some((known) => known.queue === queue && known.key === key);
-    const added = [...new Set(keys)].filter(isNew);
+    const find = (key: string): Watched | undefined =>
+      this.#watched.find((known) => known.queue === queue && known.key === key);
+    const added = [...new Set(keys)].filter((key) => find(key) === undefined);
     if (this.#watched.length + added.length > WATCHED_MAX)
       throw new CommandError(`ERR Cannot watch more than ${WATCHED_MAX} keys`);
     const watched = added.map((key) => ({ queue, key, version: queue.versionOf(key) }));
     this.#watched.push(...watched);
+    this.#lastWatched = find(keys.at(-1)!);
+    // This repeat has dropped the other keys, and may end without `EXEC`.
+    const isRepeat = this.#repeating?.queue === queue && this.#repeating.key === keys[0];
+    if (isRepeat && this.#watched.length === 1) this.#repeating = undefined;
     await Promise.all(watched.map(({ version }) => version));
     return OK;
   }
@@ -111,8 +122,13 @@ export class OpenTransaction {
       throw new CommandError(
         "EXECABORT Transaction discarded: send SELECT before WATCH, not after MULTI",
       );
-    const outcomes = await transactionOf(queued, host).run(watched);
+    const transaction = transactionOf(queued, host);
+    if (watched.length > 0 && this.#asksForRepeat(transaction, watched)) return NO_LIST;
+    const outcomes = await transaction.run(watched);
     if (outcomes === undefined) return NO_LIST;
+    // Many libraries overlook errors in the list.
+    const unserved = host.needsList ? [] : transaction.unserved;
+    if (unserved.length > 0) throw gravestOf(unserved);
     return outcomes.map((outcome, at) => {
       const words = queued[at]!;
       try {
@@ -122,6 +138,18 @@ export class OpenTransaction {
         return host.failureOf(thrown);
       }
     });
+  }
+
+  /**
+   * Several watched keys are refused, but all except the last may be left over from work that ended without `UNWATCH`.
+   * A conflict makes the client repeat the transaction without them. A repeat that watches them again gets the refusal.
+   */
+  #asksForRepeat(transaction: Transaction, watched: readonly Watched[]): boolean {
+    const last = this.#lastWatched!; // some key is watched
+    const asks =
+      this.#repeating === undefined && watched.length > 1 && transaction.writesOnly(last);
+    this.#repeating = asks ? last : undefined;
+    return asks;
   }
 }
 

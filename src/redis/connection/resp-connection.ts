@@ -160,7 +160,8 @@ export class RespConnection implements SocketClient {
     this.#reader = new CommandReader(UNAUTHENTICATED_LIMITS);
     this.#setAdmitted(!node.wantsToken);
     this.#gate = node.gateOf(outlet.address ?? "");
-    this.#databases = new Databases(node, this.#gate, this.#waits);
+    const client = { signal: this.#signal, slots: this.#gate.slots };
+    this.#databases = new Databases(node, this.#gate, client);
     this.#subscriber = new Subscriber(this.#databases.channels, {
       get isFull() {
         return outlet.isFull;
@@ -440,6 +441,7 @@ export class RespConnection implements SocketClient {
       case "EXEC":
         return this.#transaction.exec({
           gathered: gathered!, // `#take` makes one for this command
+          needsList: this.#identity.mayBePhpredis(words[0]!),
           queue: () => this.#databases.selected,
           allToFlush: () => this.#databases.allToFlush(),
           runOwn: (queued) => this.#runOwn(queued[0]!.toUpperCase(), queued),
@@ -484,6 +486,7 @@ export class RespConnection implements SocketClient {
     if (!this.#isAdmitted) return NO_AUTH;
     this.#version = version;
     this.#identity.rename(name);
+    this.#identity.hasHandshake = true;
     const facts = {
       server: "redis",
       version: REDIS_VERSION,

@@ -13,6 +13,7 @@ const SECTIONS: Readonly<Record<string, (databases: Databases) => readonly strin
     "redis_mode:standalone",
     `hutch_version:${VERSION}`,
   ],
+  Memory: ({ memoryBytes }) => [`used_memory:${memoryBytes}`],
   Persistence: () => ["loading:0"],
   Replication: () => ["role:master"],
   Keyspace: (databases) => databases.keyspaceLines(),

@@ -139,7 +139,7 @@ export class Transaction {
    * @throws CommandError, before anything has run, for a `WATCH` that cannot be honoured
    */
   run(watched: readonly Watched[] = []): Promise<readonly Outcome[] | undefined> {
-    const units = this.#segments.flatMap(({ steps, others }) => [...steps.values(), ...others]);
+    const units = this.#units;
     const isReadOnly = units.every(({ parts }) => parts.every(({ placed }) => !placed.mayWrite));
     this.#shared.gathered.mayWrite = !isReadOnly;
     const first = isReadOnly ? undefined : this.#watchedStep(watched);
@@ -167,6 +167,26 @@ export class Transaction {
       const now = await Promise.all(watched.map(({ queue, key }) => inner(queue).versionOf(key)));
       return now.every((version, at) => version === versions[at]) ? results() : undefined;
     });
+  }
+
+  get #units(): readonly Unit[] {
+    return this.#segments.flatMap(({ steps, others }) => [...steps.values(), ...others]);
+  }
+
+  /** True if it writes that key, and uses no other. */
+  writesOnly({ queue, key }: Watched): boolean {
+    const step = this.#segments[0]!.steps.get(nameOf(queue, key));
+    if (step?.parts.some(({ placed }) => placed.mayWrite) !== true) return false;
+    return this.#segments.length === 1 && this.#segments[0]!.steps.size === 1;
+  }
+
+  /** After `run`: why hutch could not serve its steps. Empty if it has served all, or has stored one. */
+  get unserved(): readonly unknown[] {
+    const parts = this.#units.flatMap((unit) => unit.parts);
+    const isStored = ({ placed, outcome }: Part): boolean =>
+      placed.mayWrite && (outcome.status === "fulfilled" || outcome === NO_ROOM);
+    if (parts.some(isStored)) return [];
+    return parts.flatMap(({ outcome }) => (isUnstored(outcome) ? [outcome.reason] : []));
   }
 
   #watchedStep(watched: readonly Watched[]): Unit | undefined {
@@ -294,7 +314,7 @@ function within(replies: ReplyRoom, outcome: Outcome): Outcome {
   }
 }
 
-function isUnstored(outcome: Outcome): boolean {
+function isUnstored(outcome: Outcome): outcome is PromiseRejectedResult {
   if (outcome.status === "fulfilled") return false;
   return outcome.reason instanceof Abandoned || !(outcome.reason instanceof CommandError);
 }

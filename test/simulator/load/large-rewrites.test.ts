@@ -3,6 +3,7 @@
  * Slow links stand for busy cores.
  */
 import { expect, test } from "bun:test";
+import { REWRITING_BYTES_MAX, RewriteBudget } from "../../../src/quorum/rewrite-budget.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 
@@ -135,6 +136,57 @@ test.each([
   expect(replies.filter((reply) => reply instanceof Error)).toEqual([]);
   expect(most).toBeWithin(1, 4);
 });
+
+test.each(["the Redis port", "a pipeline over HTTP", "touches"])(
+  "waiting rewrites keep no other request out: %s",
+  (way) => {
+    const cluster = new SimCluster("slots", { nodes: 3 }).form();
+    const keys = times(way === "touches" ? 200 : 400, (at) => `k${at}`);
+    pipeline(
+      cluster,
+      "app",
+      keys.map((key) => ["SET", key, VALUE.slice(0, 10_000), "EX", "500"]),
+    );
+    const redis = new SimRedis(cluster, 0);
+    redis.ask(...times(200, () => "PING"));
+    const { promise, resolve: release } = Promise.withResolvers<void>();
+    const whole = {
+      bucket: "app",
+      valueBytes: REWRITING_BYTES_MAX,
+      token: "",
+      lane: "",
+      deadlineMs: Infinity,
+    };
+    void RewriteBudget.of(cluster.node(0).redis.world.clock).run(whole, () => promise);
+    const commands = keys.flatMap((key) => times(2, () => ["EXPIRE", key, "1000"]));
+    const post = (path, init) => cluster.send(0, path, { method: "POST", ...init });
+    const all = {
+      "the Redis port": () => redis.send(...commands),
+      "a pipeline over HTTP": () => post("/redis/app/pipeline", { body: JSON.stringify(commands) }),
+      touches: () =>
+        Promise.all(
+          keys.map((key) => post(`/v1/touch/app/${key}`, { headers: { "X-TTL": "1000" } })),
+        ),
+    }[way]();
+    const inFlight = () =>
+      /^hutch_admission_in_flight\S* (\S+)/m.exec(cluster.request(0, "/metrics").text)[1];
+    cluster.world.run(300);
+    const read = cluster.request(0, "/v1/kv/other/k", { headers: { "X-Timeout": "100ms" } });
+    expect([read.status, inFlight()]).toEqual([404, "0"]);
+    release();
+    cluster.world.runUntil(all);
+    expect(inFlight()).toBe("0");
+    expect(
+      Math.min(
+        ...pipeline(
+          cluster,
+          "app",
+          keys.map((key) => ["TTL", key]),
+        ),
+      ),
+    ).toBeGreaterThan(900);
+  },
+);
 
 test("simultaneous touches succeed", () => {
   const cluster = withValues();

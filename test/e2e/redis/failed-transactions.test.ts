@@ -1,0 +1,50 @@
+/** Real clients notice a transaction that finds no quorum, and go on afterwards. */
+import { expect } from "bun:test";
+import { Redis } from "ioredis";
+import { createClient } from "redis";
+import { untilAllUp } from "../../harness/cluster-eyes.ts";
+import { freePort } from "../../harness/free-port.ts";
+import { withCluster } from "../../harness/node-process.ts";
+import { lacking, testUnless } from "../../harness/skips.ts";
+
+const PHP = `
+foreach ([false, true] as $isPipeline) {
+  $redis = new Redis();
+  $redis->connect("127.0.0.1", (int) $argv[1], 30, null, 0, 30);
+  try {
+    if ($isPipeline) $redis->pipeline();
+    $redis->multi()->incr("n")->expire("n", 60)->exec();
+    if ($isPipeline) $redis->exec();
+    echo "unnoticed ";
+  } catch (RedisException $error) {
+    echo strtok($error->getMessage(), " "), " ";
+  }
+}`;
+
+testUnless(lacking("phpredis"))("ioredis, node-redis and phpredis throw", () => {
+  const port = freePort();
+  const argsOf = (index: number) => (index === 0 ? ["--redis-port", `${port}`] : []);
+  return withCluster(
+    2,
+    async (cluster) => {
+      await untilAllUp(cluster);
+      await cluster.kill(1, "SIGTERM");
+      const url = `redis://127.0.0.1:${port}`;
+      const clients = [new Redis(url), new Redis(url, { protocol: 2, disableClientInfo: true })];
+      for (const RESP of [2, 3]) clients.push(await createClient({ url, RESP }).connect());
+      for (const client of clients) {
+        const failure = await client
+          .multi()
+          .incr("n")
+          .expire("n", 60)
+          .exec()
+          .catch((error) => error);
+        expect(failure.message).toStartWith("UNAVAILABLE");
+        expect(await client.info("memory")).toMatch(/^used_memory:[1-9]\d{6,}\r$/m);
+        await client.quit();
+      }
+      expect(await Bun.$`php -r ${PHP} ${port}`.text()).toBe("UNAVAILABLE UNAVAILABLE ");
+    },
+    { argsOf },
+  );
+});

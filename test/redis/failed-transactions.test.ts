@@ -1,0 +1,98 @@
+/** A transaction that hutch cannot serve fails in a way that its client's library notices. */
+import { expect, test } from "bun:test";
+import { HutchError } from "../../src/base/errors.ts";
+import { byteText } from "../../src/redis/byte-text.ts";
+import { SimCluster } from "../../src/simulator/cluster.ts";
+import { SimRedis } from "../support/sim-redis.ts";
+
+/** An error becomes its code. */
+const shown = (reply) =>
+  Array.isArray(reply) ? reply.map(shown) : (reply?.message?.split(" ")[0] ?? reply);
+
+function clientOf(cluster: SimCluster) {
+  const redis = new SimRedis(cluster, 0);
+  redis.ask("CLIENT SETINFO LIB-NAME test");
+  const exec = (...commands) => shown(redis.ask("MULTI", ...commands, "EXEC").at(-1));
+  return { cluster, redis, exec };
+}
+
+/** One node, on which the write of a key that is named after an error fails with it. */
+function alone() {
+  const cluster = new SimCluster("failed transactions", { nodes: 1 }).form();
+  const { keys } = cluster.node(0).redis.world.store;
+  const write = keys.write.bind(keys);
+  keys.write = async (bucket, key, request) => {
+    const name = byteText(key);
+    if (name === "unavailable" || name === "write-indeterminate") throw new HutchError(name, name);
+    return write(bucket, key, request);
+  };
+  return clientOf(cluster);
+}
+
+test.each([{}, { strong: true }])("EXEC fails without a quorum: %j", (properties) => {
+  const cluster = new SimCluster("no quorum", { nodes: 3 }).form();
+  cluster.request(0, "/v1/buckets/app", { method: "PUT", body: JSON.stringify(properties) });
+  const { exec } = clientOf(cluster);
+  for (const node of [1, 2]) cluster.crash(node);
+  cluster.world.run(20_000);
+  expect(exec("INCR n", "EXPIRE n 60")).toBe("UNAVAILABLE");
+  expect(exec("PING", "SET a 1", "SADD b 1")).toBe("UNAVAILABLE");
+  expect(exec("GET a")).toBe("UNAVAILABLE");
+});
+
+test("only a client that may be phpredis 5 keeps its list", () => {
+  const { cluster } = alone();
+  const lastOf = (text: string) => shown(new SimRedis(cluster, 0).ask(...text.split(",")).at(-1));
+  expect(lastOf("CLIENT SETNAME a,MULTI,INCR unavailable,EXEC")).toEqual(["UNAVAILABLE"]);
+  expect(lastOf("HELLO 2,MULTI,INCR unavailable,EXEC")).toBe("UNAVAILABLE");
+  expect(lastOf("multi,incr unavailable,exec")).toBe("UNAVAILABLE");
+});
+
+test("EXEC is indeterminate if any step is", () => {
+  const { exec } = alone();
+  expect(exec("SET unavailable 1", "SET write-indeterminate 1")).toBe("INDETERMINATE");
+  expect(exec("MSET unavailable 1 write-indeterminate 1")).toBe("INDETERMINATE");
+});
+
+test("EXEC fails for a step above a limit, and after a read that has succeeded", () => {
+  const { redis, exec } = alone();
+  const half = "x".repeat(600_000);
+  redis.ask(`SADD set a${half}`);
+  expect(exec(`SADD set b${half}`, "EXPIRE set 60")).toBe("ERR");
+  expect(exec("GET a", "INCR unavailable")).toBe("UNAVAILABLE");
+});
+
+test("the list stays if a step was stored, and for the errors of Redis", () => {
+  const { exec } = alone();
+  expect(exec("SET a x", "INCR unavailable", "DEL b")).toEqual(["OK", "UNAVAILABLE", "ERR"]);
+  expect(exec("MSET a x unavailable 1")).toEqual(["UNAVAILABLE"]);
+  expect(exec("SADD a 1")).toEqual(["WRONGTYPE"]);
+  expect(exec("SADD a 1", "INCR a")).toEqual(["WRONGTYPE", "ERR"]);
+});
+
+test("a WATCH that was left open costs one repeat, each time", () => {
+  const { redis, exec } = alone();
+  for (const open of [["groups"], ["flags", "groups"], ["groups"]]) {
+    redis.ask("DEL flags", ...open.map((key) => `WATCH ${key}`), "WATCH flags");
+    expect([exec("HSET flags a off"), ...redis.ask("EXISTS flags")]).toEqual([null, 0]);
+    redis.ask("WATCH flags");
+    expect(exec("HSET flags a off")).toEqual([1]);
+  }
+});
+
+test("a repeat that ends without EXEC does not cost the next transaction its repeat", () => {
+  const { redis, exec } = alone();
+  redis.ask("WATCH groups", "WATCH flags");
+  expect(exec("HSET flags a off")).toBeNull();
+  redis.ask("WATCH flags", "WATCH groups");
+  expect(exec("HSET groups a on")).toBeNull();
+});
+
+test("a repeat with several watched keys is refused, and other uses of them are at once", () => {
+  const { redis, exec } = alone();
+  const watched = (...commands) => (redis.ask("WATCH a", "WATCH b"), exec(...commands));
+  expect([watched("SET b 1"), watched("SET b 1")]).toEqual([null, "EXECABORT"]);
+  for (const commands of [["SET a 1"], ["SET b 1", "GET a"], ["SET b 1", "RENAME b c"]])
+    expect(watched(...commands)).toBe("EXECABORT");
+  expect(watched("GET b")).toEqual([null]);
+});
