@@ -297,7 +297,7 @@ function startSampling(
 ): () => void {
   // A simulated node has no meter, so these timers take no part in the schedule of a seed.
   if (meter !== undefined) {
-    history.start(local);
+    history.start(local, local.store.readingJobs);
     memoryWatch.start(meter);
   }
   return () => {
@@ -330,7 +330,7 @@ function coreAlone(parts: NodeParts): Core {
 }
 
 function appOptionsOf(
-  { config, ports, directory }: NodeParts,
+  { config, ports, directory, store }: NodeParts,
   { trend }: MemoryWatch,
   node: Pick<
     AppOptions,
@@ -347,7 +347,7 @@ function appOptionsOf(
     ...observationOf(config, ports, directory.identity, metrics),
     ...node,
     refusals: node.admin.strain.refusals,
-    self: selfOf(config, ports, node.admin, trend),
+    self: selfOf(config, ports, node.admin, trend, store.readingJobs),
     hosts: hostsOf(config),
     origins: config.allowedOrigins.split(",").filter((origin) => origin !== ""),
     limits: {

@@ -33,6 +33,7 @@ export const FINDING_CODES = [
   "writes-refused",
   "snapshots-keep-space",
   "reclaiming-paused",
+  "background-job-failed",
   "bucket-full",
   "bucket-nearly-full",
   "value-nearly-full",
@@ -184,6 +185,7 @@ export interface SelfFacts {
   readonly pastRemovals?: PastRemoval[];
   readonly snapshotBytes?: number;
   readonly pausedDeadBytes?: number;
+  readonly failedJobs?: string[];
   readonly waitingJoins?: WaitingJoin[];
 }
 

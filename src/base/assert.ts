@@ -1,5 +1,6 @@
 /**
- * Programmer errors: facts that hold unless the code is wrong. A failed one stops the node.
+ * Programmer errors: facts that hold unless the code is wrong. A failed one stops the node, except in a
+ * background job that only reads (`storage/reading-jobs.ts`).
  */
 
 /** A broken invariant of the program itself; never caused by input, peers or disks. */

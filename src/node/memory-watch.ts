@@ -28,14 +28,18 @@ export class MemoryWatch {
 
   start(meter: ProcessMeter): void {
     this.#timer = this.#clock.after(SAMPLE_MS, () => {
-      const filterBytes = bloomBytesFor(this.#store.stats().entryCount);
-      const dataBytes = this.#clients.buckets.cacheCommittedBytes() + filterBytes;
-      this.trend.record(meter.memory().unmappedBytes, dataBytes);
+      void this.#store.readingJobs.run("memory-trend", () => this.#record(meter));
       this.start(meter);
     });
   }
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  #record(meter: ProcessMeter): void {
+    const filterBytes = bloomBytesFor(this.#store.stats().entryCount);
+    const dataBytes = this.#clients.buckets.cacheCommittedBytes() + filterBytes;
+    this.trend.record(meter.memory().unmappedBytes, dataBytes);
   }
 }

@@ -6,6 +6,7 @@ import type { Admin } from "../cluster/interface/admin/admin.ts";
 import { type Config, SETTING_KEYS, settingName, showValue } from "../config.ts";
 import type { SelfApi } from "../http/api/admin-api.ts";
 import type { SelfFacts } from "../administration/findings.ts";
+import type { ReadingJobs } from "../storage/reading-jobs.ts";
 import type { MemoryTrend } from "./memory-trend.ts";
 import type { NodePorts } from "./node-ports.ts";
 
@@ -14,6 +15,7 @@ export function selfOf(
   ports: NodePorts,
   admin: Admin,
   trend: MemoryTrend,
+  jobs: ReadingJobs,
 ): SelfApi {
   const { clock, meter, peers } = ports;
   const startMs = clock.monoMs();
@@ -33,6 +35,7 @@ export function selfOf(
       lastBackupMs: admin.backups.latestMs,
       writeRefusal: admin.writeRefusal,
       ...riseOf(trend),
+      ...(jobs.failed.length > 0 && { failedJobs: jobs.failed }),
       ...admin.backups.facts(),
       ...admin.clockFacts(),
       ...admin.collectionFacts(),

@@ -238,7 +238,9 @@ export class SimNode implements SimMachine {
     const { world, name: node } = this;
     return loggerTo((level, event, fields = {}) => {
       if (!owner.isAlive) return;
-      world.scheduler.noteCall(owner, `log ${level} ${event} ${JSON.stringify(fields)}`);
+      // A stack depends on the build, which the trace of a seed must not.
+      const traced = JSON.stringify({ ...fields, stack: undefined });
+      world.scheduler.noteCall(owner, `log ${level} ${event} ${traced}`);
       world.note({ timeMs: world.scheduler.nowMs(), node, level, event, fields });
     });
   }

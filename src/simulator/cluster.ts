@@ -182,7 +182,9 @@ export class SimCluster {
     const peers = this.peersOf(index);
     const own = { disk, clock, random, workers, logger, peers, compression: zstdCompression };
     const scheduleFlush = seededEndOfTurn(clock, new Prng(`${this.seed}/turns/${index}`));
-    return { ...own, scheduleFlush, ...this.options.ports?.(machine) };
+    const life = this.lives[index];
+    const onJobFailure = (thrown: unknown): void => this.jobFailed(index, life, thrown);
+    return { ...own, scheduleFlush, onJobFailure, ...this.options.ports?.(machine) };
   }
 
   private told(index: number, event: string): void {
@@ -195,6 +197,14 @@ export class SimCluster {
     return peerPortsOf(this.machines[index]!, this.peerAddress(index), options, (...heard) =>
       this.triggers.tellMessage(index, ...heard),
     );
+  }
+
+  /** The node survives the error of a job that only reads, but the run does not. A fault excuses only a disk error. */
+  private jobFailed(index: number, life: Life | undefined, thrown: unknown): void {
+    if (this.lives[index] !== life || !this.machines[index]!.isUp) return;
+    const isFaulty = this.mayEnd.has(index) || this.mayFail.has(index);
+    if (isFaulty && thrown instanceof DiskError) return;
+    this.failures.push(`${this.names[index]}: a background job has failed: ${messageOf(thrown)}`);
   }
 
   /** @param needsFiles the node was opening or closing its files, which may fail on a starved disk */

@@ -39,6 +39,11 @@ export class FailStop {
     }
   }
 
+  /** For the error of a write whose caller may survive it (`reading-jobs.ts`). */
+  failUnlessPassing(error: unknown): void {
+    if (!isPassing(error) && !this.isClosing) this.fail(error);
+  }
+
   refuseStopped(): void {
     const { failure } = this;
     if (failure !== undefined)

@@ -51,7 +51,7 @@ export class Quarantine {
   /**
    * Replaces the SSTable in `file`, or those with a corrupt value in that blob. It is idempotent, and ignores a file
    * that has left the store. The result is false if the store is closing, and after a transient disk error
-   * and a pause.
+   * and a pause. Any other error stops the store.
    */
   replace(file: string): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
@@ -79,6 +79,7 @@ export class Quarantine {
       }
       return next === undefined;
     } catch (error) {
+      this.tables.failStop.failUnlessPassing(error);
       // The SSTable stays. Reads of its corrupt blocks fail individually, and a later one triggers another attempt.
       if (!isPassing(error)) throw error;
       const { logger, clock } = this.tables.ports;

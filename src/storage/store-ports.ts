@@ -14,4 +14,6 @@ export interface StorePorts {
   readonly workers: Workers;
   readonly logger: Logger;
   readonly compression: Compression;
+  /** Receives the errors that the node survives (`reading-jobs.ts`), so that a simulation or a test can fail. */
+  readonly onJobFailure?: (thrown: unknown) => void;
 }

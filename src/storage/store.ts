@@ -34,6 +34,7 @@ import type { StoreOptions } from "./options.ts";
 import { type Damage, Quarantine } from "./quarantine.ts";
 import { Ranges } from "./range/ranges.ts";
 import { ReadPath, type StoreRead } from "./read-path.ts";
+import type { ReadingJobs } from "./reading-jobs.ts";
 import { DeadBytes, sumOfDead } from "./reclaim/dead-bytes.ts";
 import { Reclaimer } from "./reclaim/reclaimer.ts";
 import { recover, removeOrphans } from "./recovery.ts";
@@ -102,6 +103,8 @@ export class Store {
   /** Sorted entries straight into tables. */
   readonly ingestion: Ingestion;
   readonly ranges: Ranges;
+  /** Those of the whole node. */
+  readonly readingJobs: ReadingJobs;
   /** No earlier process has written to it. */
   readonly isNew: boolean;
   private ageTimer: Timer | undefined;
@@ -111,8 +114,9 @@ export class Store {
     this.tables = tables;
     this.views = tables.views;
     this.failStop = tables.failStop;
+    this.readingJobs = tables.readingJobs;
     this.reader = new ReadPath(tables.ports.clock);
-    this.cold = new ColdReads(tables.ports, this.views, this.reader, this.failStop);
+    this.cold = new ColdReads(tables.ports, this.views, this.reader, this.readingJobs);
     this.space = new SpaceGuard(tables.ports, tables.options);
     this.flusher = new Flusher(tables, () => this.afterFlush());
     this.writePath = new WritePath(tables, owner, this.flusher, this.space, lastSequence);

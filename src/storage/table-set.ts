@@ -18,6 +18,7 @@ import { MapBudget } from "./map-budget.ts";
 import { Memtable, memtableCapacity } from "./memory/memtable.ts";
 import { type StoreOptions, blobValueBytesAt } from "./options.ts";
 import { removeTable } from "./remove-unused.ts";
+import { ReadingJobs } from "./reading-jobs.ts";
 import type { StorePorts } from "./store-ports.ts";
 import { ViewOwner } from "./store-view.ts";
 import { BlockCache } from "./table/block-cache.ts";
@@ -37,6 +38,7 @@ export class TableSet {
   readonly options: StoreOptions;
   readonly manifest: Manifest;
   readonly failStop: FailStop;
+  readonly readingJobs: ReadingJobs;
   readonly blobs: BlobUses;
   readonly views: ViewOwner;
   /** Compaction, quarantine and ingestion never change the levels under each other. */
@@ -62,6 +64,7 @@ export class TableSet {
     this.options = options;
     this.manifest = manifest;
     this.failStop = new FailStop(ports.logger);
+    this.readingJobs = new ReadingJobs(ports, this.failStop);
     this.cache = new BlockCache(options.blockCacheBytes);
     this.blobs = new BlobUses(ports, this.cache);
     const { tables, lostRanges } = manifest.state.levels;

@@ -4,6 +4,7 @@ import { RateHistory } from "../../src/http/observe/rate-history.ts";
 import { HttpCounters } from "../../src/http/request/http-counters.ts";
 import { ManualClock } from "../support/fakes/fake-kv.ts";
 import { fakeMeter } from "../support/fakes/fake-meter.ts";
+import { strictJobs } from "../harness/parts/open-store.ts";
 
 function started(downCount: number) {
   const [counters, clock] = [new HttpCounters(), new ManualClock()];
@@ -13,7 +14,7 @@ function started(downCount: number) {
     fakeMeter(() => 5e8),
   );
   const node = { view: { down: Array.from({ length: downCount }, (_, index) => `n${index}`) } };
-  history.start(node);
+  history.start(node, strictJobs(clock));
   return { kv: counters.kv, clock, history, node };
 }
 
@@ -64,7 +65,7 @@ test("RateHistory records the memory, and the longest pause of each kind in each
   const { young, full } = meter.gcPauses;
   full.record(500);
   const history = new RateHistory(new HttpCounters(), clock, meter);
-  history.start({ view: { down: [] } });
+  history.start({ view: { down: [] } }, strictJobs(clock));
   for (const ms of [1, 8, 2]) young.record(ms);
   clock.advance(1000);
   young.record(4);

@@ -31,6 +31,7 @@ import { LEVELS } from "./level-bugs.ts";
 import { LINKS } from "./link-bugs.ts";
 import { PAGE_BUGS } from "./page-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
+import { READING_JOB_BUGS } from "./reading-job-bugs.ts";
 import { RECOVERY } from "./recovery-bugs.ts";
 import { REMOVALS } from "./removal-bugs.ts";
 import { POINT_BUGS } from "./point-bugs.ts";
@@ -780,6 +781,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...CROSSING_BUGS,
   ...FULL_DISK_BUGS,
   ...HINT_ACCOUNT_BUGS,
+  ...READING_JOB_BUGS,
   ...DAMAGED_REPLICA_BUGS,
   ...SHIPPING,
   ...FIT,

@@ -19,6 +19,7 @@ import { peerPortsOf } from "../../src/simulator/cluster.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
 import { NODES } from "./cluster.ts";
 import type { Send } from "./reads.ts";
+import { rethrow } from "../harness/parts/open-store.ts";
 
 const LOOK_EVERY_MS = 100;
 const WAIT_MS_MAX = 60_000;
@@ -61,7 +62,15 @@ export class OpenedCluster {
     if (!image.visible.has("SNAPSHOT")) machine.disk.fileIdentity = () => home;
     const config = configOf(this.#release, name);
     const { disk, clock, random, workers, logger } = machine;
-    const ports = { disk, clock, random, workers, logger, compression: zstdCompression };
+    const ports = {
+      onJobFailure: rethrow,
+      disk,
+      clock,
+      random,
+      workers,
+      logger,
+      compression: zstdCompression,
+    };
     const peers = name === undefined ? {} : { peers: this.#peersOf(machine, config) };
     void startNode(config, () => ({ ...ports, ...peers, outbound: this.#outbound })).then((node) =>
       this.#nodes.set(folder, node),

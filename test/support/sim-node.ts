@@ -9,6 +9,7 @@ import { SimWorld } from "../../src/simulated-world/world.ts";
 import type { SimNode } from "../../src/simulated-world/world.ts";
 import type { Compression } from "../../src/storage/table/compression.ts";
 import { createNodeJobs } from "../../src/node/node-jobs.ts";
+import { rethrow } from "../harness/parts/open-store.ts";
 
 export class NodeOnSim {
   readonly world: SimWorld;
@@ -41,6 +42,7 @@ export class NodeOnSim {
     const { machine } = this;
     this.node = this.world.runUntil(
       startNode(this.config, () => ({
+        onJobFailure: rethrow,
         disk: machine.disk,
         clock: machine.clock,
         random: machine.random,

@@ -62,6 +62,7 @@ export function findingsOf(
     ...joinFindings(checked),
     ...snapshotFindings(checked),
     ...pauseFindings(checked),
+    ...jobFindings(checked),
     ...further,
     ...valueSizeFindings(checked),
     ...fenceFindings(checked),
@@ -217,6 +218,21 @@ function pauseFindings(nodes: readonly CheckedNode[]): Finding[] {
     (names, { name, pausedDeadBytes = 0 }) =>
       `Dead bytes stay on ${names}, because the disk has too little room beside the node snapshots ` +
       `(on ${name}: ${Math.round(pausedDeadBytes / 2 ** 20)} MiB).`,
+  );
+}
+
+function jobFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const jobs = listed(nodes.flatMap(({ failedJobs = [] }) => failedJobs));
+  return about(
+    nodes.filter(({ failedJobs = [] }) => failedJobs.length > 0),
+    {
+      code: "background-job-failed",
+      severity: "warning",
+      remedy:
+        "Read the log event `background_job_failed`, and report a bug unless it names a fault of the disk. " +
+        "The node keeps serving, and retries the job.",
+    },
+    (names) => `A background job has failed in the last hour on ${names} (${jobs}).`,
   );
 }
 

@@ -79,6 +79,10 @@ export const NODE_FACTS = z.object({
     .number()
     .optional()
     .describe("the dead bytes, if they are many and node snapshots pause their reclaiming"),
+  failedJobs: z
+    .array(z.string())
+    .optional()
+    .describe("the background jobs that have met an unexpected error in the last hour"),
   pastRemovals: z
     .array(z.object({ name: z.string(), atMs: z.number() }))
     .optional()

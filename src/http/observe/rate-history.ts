@@ -18,6 +18,11 @@ interface Observer {
   readonly view: { readonly down: readonly unknown[] };
 }
 
+/** See `storage/reading-jobs.ts`. */
+interface ReadingJobs {
+  run(job: "rate-history", work: () => void): Promise<void>;
+}
+
 export class RateHistory {
   readonly #clock: Clock;
   readonly #meter: RateMeter;
@@ -34,10 +39,10 @@ export class RateHistory {
     return this.#samples;
   }
 
-  start(node: Observer): void {
+  start(node: Observer, jobs: ReadingJobs): void {
     this.#timer = this.#clock.after(SAMPLE_MS, () => {
-      this.#record(node.view.down.length);
-      this.start(node);
+      void jobs.run("rate-history", () => this.#record(node.view.down.length));
+      this.start(node, jobs);
     });
   }
 

@@ -11,7 +11,7 @@
  * after a reboot even a small one is cold.
  */
 import type { StorePorts } from "../store-ports.ts";
-import type { FailStop } from "../failure.ts";
+import type { ReadingJobs } from "../reading-jobs.ts";
 import type { ReadPath } from "../read-path.ts";
 import type { ViewOwner } from "../store-view.ts";
 import { dataBytesOf } from "../table/table-metadata.ts";
@@ -47,11 +47,11 @@ export class ColdReads {
   #skipped = 0;
   #warmQuestions = 0;
 
-  constructor(ports: StorePorts, views: ViewOwner, reader: ReadPath, failStop: FailStop) {
+  constructor(ports: StorePorts, views: ViewOwner, reader: ReadPath, jobs: ReadingJobs) {
     this.#reader = reader;
     this.#ports = ports;
     this.#views = views;
-    this.#queue = new FetchQueue(ports.clock, failStop);
+    this.#queue = new FetchQueue(ports.clock, jobs);
     this.#probe.isOn = true;
     this.#probe.indexBudgetBytes = (ports.disk.cacheBytes ?? 0) * INDEX_SHARE;
   }

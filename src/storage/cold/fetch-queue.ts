@@ -5,7 +5,7 @@
  * A wait never fails. When it gives up, the reader goes on with a blocking read, which also reports a bad sector.
  */
 import type { Clock } from "../../ports/clock.ts";
-import type { FailStop } from "../failure.ts";
+import type { ReadingJobs } from "../reading-jobs.ts";
 import { type ColdRange, FETCH_BYTES_MAX } from "./cache-probe.ts";
 
 /** Beyond this number, a reader does not wait. */
@@ -28,18 +28,19 @@ interface Wait {
 export class FetchQueue {
   isStopped = false;
   readonly #clock: Clock;
-  readonly #failStop: FailStop;
+  readonly #jobs: ReadingJobs;
   /** In the order in which they are polled. */
   readonly #waits: Wait[] = [];
   #isPolling = false;
 
-  constructor(clock: Clock, failStop: FailStop) {
+  constructor(clock: Clock, jobs: ReadingJobs) {
     this.#clock = clock;
-    this.#failStop = failStop;
+    this.#jobs = jobs;
   }
 
+  /** A paused queue has no room either. */
   get isFull(): boolean {
-    return this.#waits.length >= WAITS_MAX;
+    return this.#waits.length >= WAITS_MAX || this.#jobs.isPaused("cold-reads");
   }
 
   /**
@@ -49,7 +50,7 @@ export class FetchQueue {
   whenFetched(ranges: ColdRange[], deadlineMs: number): Promise<void> {
     const { promise, resolve: end } = Promise.withResolvers<void>();
     this.#waits.push({ ranges, deadlineMs, end, prefetchedMs: this.#clock.monoMs() });
-    if (!this.#isPolling) void this.#failStop.supervise(this.#pollUntilEmpty());
+    if (!this.#isPolling) this.#pollUntilEmpty().catch((thrown: unknown) => this.#giveUp(thrown));
     return promise;
   }
 
@@ -65,6 +66,12 @@ export class FetchQueue {
       vainPolls = this.#poll() ? 0 : vainPolls + 1;
     }
     this.#isPolling = false;
+  }
+
+  #giveUp(thrown: unknown): void {
+    this.#isPolling = false;
+    for (const { end } of this.#waits.splice(0)) end();
+    this.#jobs.report("cold-reads", thrown);
   }
 
   /** Returns true if a wait has ended. */

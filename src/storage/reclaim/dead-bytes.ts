@@ -17,6 +17,7 @@ import type { TableSet } from "../table-set.ts";
 import { type Hidden, TableSample } from "./table-sample.ts";
 
 const RENEW_MS = 5000;
+const NOTHING_HIDDEN: Readonly<Hidden> = { deletedBytes: 0, otherBytes: 0, unflushedBytes: 0 };
 
 export interface DeadEstimate extends Readonly<Hidden> {
   /** Values in blobs that no table refers to. */
@@ -28,7 +29,7 @@ export function sumOfDead({ deletedBytes, otherBytes, garbageBytes }: DeadEstima
 }
 
 export class DeadBytes {
-  estimate: DeadEstimate = { deletedBytes: 0, otherBytes: 0, unflushedBytes: 0, garbageBytes: 0 };
+  estimate: DeadEstimate = { ...NOTHING_HIDDEN, garbageBytes: 0 };
   readonly #tables: TableSet;
   readonly #sample: TableSample;
   readonly #turns = new OneByOne();
@@ -50,19 +51,31 @@ export class DeadBytes {
     this.#timer?.cancel();
   }
 
-  /** Resolves with the new estimate, or with the last one if there is no descriptor to read the tables. */
+  /**
+   * Resolves with the new estimate, or with the last one if there is no descriptor to read the tables. While the
+   * sample fails, only the garbage in blobs counts.
+   */
   renew(): Promise<DeadEstimate> {
     return this.#turns.run(async () => {
-      this.#tables.failStop.refuseStopped();
-      try {
-        await this.#sample.update();
-        this.estimate = this.#addUp();
-      } catch (error) {
-        if (!isPassing(error)) throw error;
-        this.#tables.ports.logger.warn("sample_postponed", { reason: messageOf(error) });
-      }
+      const { failStop, readingJobs, blobs } = this.#tables;
+      failStop.refuseStopped();
+      const estimate = await readingJobs.run("dead-bytes", () => this.#measure());
+      if (estimate === undefined) failStop.refuseStopped();
+      // The last estimate would ask for the same merge again and again.
+      this.estimate = estimate ?? { ...NOTHING_HIDDEN, garbageBytes: blobs.garbageBytes };
       return this.estimate;
     });
+  }
+
+  async #measure(): Promise<DeadEstimate> {
+    try {
+      await this.#sample.update();
+      return this.#addUp();
+    } catch (error) {
+      if (!isPassing(error)) throw error;
+      this.#tables.ports.logger.warn("sample_postponed", { reason: messageOf(error) });
+      return this.estimate;
+    }
   }
 
   #addUp(): DeadEstimate {

@@ -113,8 +113,13 @@ export class Scrubber {
   private lookAtUnmappedSoon(): void {
     if (this.isStopped || this.unmapped.size === 0) return;
     const { ports, failStop } = this.tables;
-    const look = (): void => void failStop.supervise(this.mapUsed());
+    const look = (): void => void failStop.supervise(this.lookAtUnmapped());
     this.unmappedTimer = ports.clock.after(UNMAPPED_LOOK_MS, look);
+  }
+
+  private async lookAtUnmapped(): Promise<void> {
+    await this.tables.readingJobs.run("scrub", () => this.mapUsed());
+    this.lookAtUnmappedSoon();
   }
 
   private async mapUsed(): Promise<void> {
@@ -125,7 +130,6 @@ export class Scrubber {
       if (isUsed && !this.isStopped)
         await this.verify(table, this.tables.options.compactionBytesPerSecond);
     }
-    this.lookAtUnmappedSoon();
   }
 
   get progress(): ScrubProgress {
@@ -229,13 +233,18 @@ export class Scrubber {
   }
 
   private async look(): Promise<void> {
-    if (this.requested === undefined) await this.tables.failStop.supervise(this.takeTurns());
+    if (this.requested === undefined) await this.tables.failStop.supervise(this.work());
     if (!this.isStopped) this.start();
+  }
+
+  /** A pause of the scrub does not delay the quarantine. */
+  private async work(): Promise<void> {
+    for (const { id } of this.tables.closed) await this.quarantine.replace(fileName("table", id));
+    await this.tables.readingJobs.run("scrub", () => this.takeTurns());
   }
 
   /** Verifies all that is due. Tables and values alternate, so that neither waits for a backlog of the other. */
   private async takeTurns(): Promise<void> {
-    for (const { id } of this.tables.closed) await this.quarantine.replace(fileName("table", id));
     while (!this.isStopped && this.requested === undefined) {
       const hasReadTable = await this.takeTurn();
       if (!(await this.blobs.takeTurn()) && !hasReadTable) return;
@@ -312,7 +321,12 @@ export class Scrubber {
     // After an unclean stop tables are read, not mapped, until each has been verified.
     if (options.readMode === "map") table.switchToMap();
     this.unmapped.delete(id);
-    await manifest.append({ verified: [{ id, atMs: this.nowMs }] });
+    try {
+      await manifest.append({ verified: [{ id, atMs: this.nowMs }] });
+    } catch (error) {
+      this.tables.failStop.failUnlessPassing(error);
+      throw error;
+    }
     return "sound";
   }
 }

@@ -6,7 +6,7 @@
  * A process that ends by itself is started again. Where a fault of its disk explains that, it is as it should be (fail-stop on
  * fsync errors); where none does, it is a violation.
  */
-import { closeSync, mkdirSync, openSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Violation } from "../../../src/checkers/history.ts";
 import { hutchProgram } from "../program.ts";
@@ -204,6 +204,14 @@ export class Machine {
     setTimeout(() => {
       if (this.isWanted && !this.isUp) this.start("its own end");
     }, AGAIN_MS);
+  }
+
+  /** The node survives a bug in a job that only reads, so only its log shows one. */
+  failedJobs(): Violation[] {
+    return readFileSync(this.options.logPath, "utf8")
+      .split("\n")
+      .filter((line) => line.includes("background_job_failed") && !line.includes("DiskError"))
+      .map((line) => ({ invariant: "a job failed", message: `${this.name}: ${line}`, key: "" }));
   }
 
   private blame(end: number | string | null): void {

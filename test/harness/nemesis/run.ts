@@ -146,6 +146,7 @@ class Run {
     const violations = [
       ...judge(evidence),
       ...stopped,
+      ...machines.flatMap((machine) => machine.failedJobs()),
       ...(await this.judgeStrong(strong, unanswered)),
     ];
     return { nemesis, violations };

@@ -12,6 +12,7 @@ import { NO_PEERS, viewOfOne } from "../../../src/cluster/local/view/alone.ts";
 import { ViewHolder } from "../../../src/cluster/local/view/view-holder.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import { ManualClock } from "../fakes/manual-clock.ts";
+import { strictJobs } from "./open-store.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -87,6 +88,7 @@ function emptyStore(): Store {
   };
   const store = {
     refusal: "",
+    readingJobs: strictJobs(new ManualClock()),
     onRollback: () => undefined,
     commitAfter: () => undefined,
     allowBlobsWhen: () => undefined,

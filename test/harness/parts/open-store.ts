@@ -8,6 +8,7 @@ import type { Logger } from "../../../src/ports/logger.ts";
 import { silentLogger } from "../../../src/ports/logger.ts";
 import type { Random } from "../../../src/ports/random.ts";
 import type { Workers } from "../../../src/ports/workers.ts";
+import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { DataDirectory } from "../../../src/storage/data-directory.ts";
 import type { Compression } from "../../../src/storage/table/compression.ts";
 import { createStorageJobs, keepEverything } from "../../../src/storage/jobs.ts";
@@ -17,6 +18,8 @@ import { Store } from "../../../src/storage/store.ts";
 import { repairStore } from "../../../src/storage/repair.ts";
 import type { RepairReport } from "../../../src/storage/repair.ts";
 import { InlineWorkers } from "../../../src/bun/workers/inline-workers.ts";
+import { FailStop } from "../../../src/storage/failure.ts";
+import { ReadingJobs } from "../../../src/storage/reading-jobs.ts";
 
 export interface World {
   readonly disk: Disk;
@@ -28,6 +31,8 @@ export interface World {
   readonly retention?: Retention;
   /** Of the store itself; its jobs have their own. */
   readonly compression?: Compression;
+  /** The default is `rethrow`. */
+  readonly onJobFailure?: (thrown: unknown) => void;
 }
 
 export interface OpenStore {
@@ -56,6 +61,17 @@ export const SMALL_OPTIONS: StoreOptions = {
   compactionBytesPerSecond: 0,
 };
 
+/** As `onJobFailure`, it keeps a test from surviving an error that a node would only log. */
+export function rethrow(thrown: unknown): void {
+  if (!(thrown instanceof SimCrash)) throw thrown;
+}
+
+/** For a test that has no store. */
+export function strictJobs(clock: Clock): ReadingJobs {
+  const logger = silentLogger;
+  return new ReadingJobs({ clock, logger, onJobFailure: rethrow }, new FailStop(logger));
+}
+
 export async function openStore(
   world: World,
   options: StoreOptions = SMALL_OPTIONS,
@@ -74,6 +90,7 @@ export async function openStore(
         workers,
         logger: world.logger ?? silentLogger,
         compression: world.compression ?? zstdCompression,
+        onJobFailure: world.onJobFailure ?? rethrow,
       },
       { ...(world.retention && { retain: world.retention }), ...options },
       {

@@ -68,6 +68,7 @@ const FAULTS: [string, Partial<CheckedNode>][] = [
   ["removed-automatically", { pastRemovals: [{ name: "b", atMs: NOW - HOUR }] }],
   ["snapshots-keep-space", { snapshotBytes: 3e7 }],
   ["reclaiming-paused", { pausedDeadBytes: 3e7 }],
+  ["background-job-failed", { failedJobs: ["scrub"] }],
   ["values-quarantined", { quarantinedKeys: 3 }],
   ["clocks-apart", { distantClock: { name: "n9", offsetMs: 9000 } }],
   ["clock-stepped", { clockStepMs: HOUR }],

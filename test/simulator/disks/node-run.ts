@@ -17,6 +17,7 @@ import type { Node } from "../../../src/node.ts";
 import { SimWorld } from "../../../src/simulated-world/world.ts";
 import type { SimNode } from "../../../src/simulated-world/world.ts";
 import { createNodeJobs } from "../../../src/node/node-jobs.ts";
+import { rethrow } from "../../harness/parts/open-store.ts";
 
 export interface NodeRunOptions {
   readonly seed: number | string;
@@ -116,6 +117,7 @@ class NodeRun {
     machine.disk.faults.syncDelayMs = { min: 0.1, max: 2 };
     return this.world.runUntil(
       startNode(CONFIG, () => ({
+        onJobFailure: rethrow,
         disk: machine.disk,
         clock: machine.clock,
         random: machine.random,

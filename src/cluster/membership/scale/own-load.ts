@@ -77,8 +77,9 @@ export class OwnLoad implements Mechanism {
   /** Returns `undefined` if the load is not measured. */
   answer({ spanSeconds, spanCount }: LoadQuestion): LoadAnswer | undefined {
     const { load, disk, memory } = this.ports;
-    if (load === undefined) return undefined;
     const { store, clock } = this.node;
+    // A history with gaps must not scale the cluster.
+    if (load === undefined || store.readingJobs.failed.includes("load")) return undefined;
     const { hints } = this.node.data;
     const { tableBytes, walBytes } = store.stats();
     const bytes = tableBytes + walBytes;
@@ -96,7 +97,7 @@ export class OwnLoad implements Mechanism {
 
   private measureLater(load: LoadMeter): void {
     this.timer = this.node.clock.after(SLOT_MS, () => {
-      this.measure(load);
+      void this.node.store.readingJobs.run("load", () => this.measure(load));
       this.measureLater(load);
     });
   }

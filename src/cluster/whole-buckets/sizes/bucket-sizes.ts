@@ -118,7 +118,12 @@ export class BucketSizes implements Mechanism {
   }
 
   #renew(estimates: ReadonlyMap<string, Estimate>): void {
-    const renewal = this.#survey(estimates);
+    const { readingJobs } = this.#node.store;
+    if (readingJobs.isPaused("size-survey")) return;
+    const renewal = this.#survey(estimates).catch((thrown: unknown) => {
+      for (const estimate of estimates.values()) estimate.renewal = undefined;
+      readingJobs.report("size-survey", thrown);
+    });
     for (const estimate of estimates.values()) estimate.renewal = renewal;
   }
 

@@ -34,6 +34,8 @@ interface Count {
   readonly endMs: number;
   /** The time between these, without the sleeps. */
   readonly tookMs: number;
+  /** After an unexpected error. Only this bucket pauses, because the quotas of the others need their counts. */
+  readonly pauseMs: number;
 }
 
 /** The bytes of a bucket in the whole cluster, as of the last survey. */
@@ -154,8 +156,8 @@ export class LocalSizes {
     const countedAt = (name: string): number => this.#counts.get(name)?.endMs ?? -1;
     const oldestFirst = names.toSorted((a, b) => countedAt(a) - countedAt(b));
     for (const name of this.#isStopped ? [] : oldestFirst) {
-      const { endMs = -Infinity, tookMs = 0 } = this.#counts.get(name) ?? {};
-      if (nowMs - endMs < Math.max(SIZE_AGE_MS, tookMs * REST * names.length)) continue;
+      const { endMs = -Infinity, tookMs = 0, pauseMs = 0 } = this.#counts.get(name) ?? {};
+      if (nowMs - endMs < Math.max(SIZE_AGE_MS, pauseMs, tookMs * REST * names.length)) continue;
       if (queue.size < queueMax || queue.has(name))
         waits.push(queue.getOrInsertComputed(name, () => Promise.withResolvers()).promise);
     }
@@ -181,18 +183,21 @@ export class LocalSizes {
     const startMs = clock.monoMs();
     [this.#turnStartMs, this.#sleptMs] = [startMs, 0];
     let share: Share | undefined;
+    let pauseMs = 0;
     try {
       await this.#pause();
       share = await this.#measure(buckets.get(name));
     } catch (thrown) {
-      if (!(thrown instanceof HutchError || thrown instanceof DecodeError)) throw thrown;
+      if (!(thrown instanceof HutchError || thrown instanceof DecodeError))
+        pauseMs = store.readingJobs.report("bucket-sizes", thrown);
       if (this.#isStopped) return;
       store.reportDamage(thrown);
       logger.debug("bucket_not_counted", { bucket: name, reason: messageOf(thrown) });
     }
     const endMs = clock.monoMs();
     if (this.#counts.size >= SIZED_BUCKETS_MAX) this.#counts.clear();
-    this.#counts.set(name, { share, startMs, endMs, tookMs: endMs - startMs - this.#sleptMs });
+    const tookMs = endMs - startMs - this.#sleptMs;
+    this.#counts.set(name, { share, startMs, endMs, tookMs, pauseMs });
   }
 
   async #measure(bucket: Bucket): Promise<Share> {
