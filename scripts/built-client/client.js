@@ -498,7 +498,7 @@ function bucketNameMistake(name) {
 }
 
 // src/base/text/key-in-path.ts
-var REWRITTEN_SEGMENT = /(?:^|\/)\.{0,2}(?:\/|$)/;
+var REWRITTEN_SEGMENT = /(?:^|\/)(?:\/|\.\.?(?:\/|$))/;
 function isRewrittenInPath(key) {
   return REWRITTEN_SEGMENT.test(key);
 }

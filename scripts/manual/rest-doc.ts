@@ -54,7 +54,7 @@ hutch: a cluster of 3 nodes is running
 const TAIL = `## Unusual keys and requests
 
 - A URL cannot carry the segments \`.\` and \`..\`, or bytes that are not UTF-8: \`%FF\` is HTTP 400, and the raw byte arrives as U+FFFD. Send such a key in base64url, with \`/v1/kv64\` or \`/v1/touch64\` in place of \`/v1/kv\` or \`/v1/touch\`.
-- Some [proxies](behind-a-proxy.md#traefik) merge the slashes of \`//\`. Send a key with an empty segment in base64url too, as hutch's own clients do.
+- Some [proxies](behind-a-proxy.md#traefik) merge the slashes of \`//\`. Send a key with \`//\` or a leading \`/\` in base64url too, as hutch's own clients do.
 - Write a backslash as \`%5C\`, or it arrives as a slash.
 - A write of a value with \`Content-Range\` is HTTP 400.
 - If the HTTP server itself refuses a request, as it does oversized headers, the error is not a problem document.

@@ -112,9 +112,14 @@ describe("keyPath()", () => {
   });
 
   test("goes around empty segments, which proxies merge", () => {
-    for (const key of ["https://example.com/7", "/a", "a/", "/"])
+    for (const key of ["https://example.com/7", "/a", "a//", "/", "a/./", "a/.."])
       expect(keyPath("demo", key)).toBe(`/v1/kv64/demo/${Buffer.from(key).toString("base64url")}`);
     expect(keyPath("demo", ".../a./.b/%2F")).toBe("/v1/kv/demo/.../a./.b/%252F");
+  });
+
+  test("keeps a key that ends in one slash, which no proxy changes", () => {
+    for (const key of ["blog/", "a/b/", ".../"])
+      expect(keyPath("demo", key)).toBe(`/v1/kv/demo/${key}`);
   });
 });
 

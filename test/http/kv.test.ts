@@ -442,7 +442,7 @@ describe("server-made keys", () => {
     await problemOf(await send("POST /v1/kv/demo", "y", headers), 422, "idempotency-mismatch");
   });
 
-  test.each(["jobs/7", "jobs//7", "jobs/../7", "jobs/.", ".."])(
+  test.each(["jobs/7", "jobs/", "jobs//7", "jobs/../7", "jobs/.", ".."])(
     "the Location of key %s leads to it, as URLs go",
     async (key) => {
       const { send } = fixture();
@@ -450,7 +450,7 @@ describe("server-made keys", () => {
       const location = written.headers.get("location");
       expect(new URL(location, "http://a").pathname.replaceAll("//", "/")).toBe(location);
       expect(await (await send(`GET ${location}`)).text()).toBe("x");
-      if (key === "jobs/7") expect(location).toBe("/v1/kv/demo/idem-0-jobs/7");
+      if (key === "jobs/7" || key === "jobs/") expect(location).toBe(`/v1/kv/demo/idem-0-${key}`);
     },
   );
 

@@ -1,7 +1,7 @@
 /** The spelling of a key in a path below `/v1/kv`, for nodes and clients. */
 
-/** URLs resolve dot segments, and proxies such as Traefik merge the slashes around an empty one. */
-const REWRITTEN_SEGMENT = /(?:^|\/)\.{0,2}(?:\/|$)/;
+/** URLs resolve dot segments. Proxies merge adjacent slashes, also that after the bucket, but keep a last one. */
+const REWRITTEN_SEGMENT = /(?:^|\/)(?:\/|\.\.?(?:\/|$))/;
 
 /** Whether the key might arrive as another one, and so needs `/v1/kv64`. */
 export function isRewrittenInPath(key: string): boolean {
