@@ -465,8 +465,10 @@ var SHORT_BODY_BYTES = 8 * 1024;
 var listeners = new WeakMap;
 function watchBody(response, onProgress) {
   const isShort = Number(response.headers.get("Content-Length") ?? Infinity) <= SHORT_BODY_BYTES;
-  if (!isShort && response.body?.getReader)
-    listeners.set(response, onProgress);
+  if (isShort || !response.body?.getReader)
+    return false;
+  listeners.set(response, onProgress);
+  return true;
 }
 async function readPieces(response, onPiece, shortBytes = SHORT_BODY_BYTES) {
   const reader = response.body.getReader();
@@ -4234,11 +4236,44 @@ class Outbox {
   }
 }
 
+// src/client/transport/race.ts
+class Race {
+  all = [];
+  #leader;
+  #wasLed = false;
+  get leader() {
+    return this.#leader;
+  }
+  lead(sent) {
+    if (this.#wasLed || sent.isCancelled)
+      return;
+    this.#wasLed = true;
+    this.#leader = sent;
+    this.cancel(undefined, sent);
+  }
+  endLead() {
+    const leader = this.#leader;
+    this.#leader = undefined;
+    if (leader === undefined || leader.isCancelled)
+      return [];
+    return this.all.splice(0, Infinity, leader).filter((sent) => sent !== leader);
+  }
+  cancel(reason, winner) {
+    for (const sent of this.all) {
+      if (sent === winner || sent.isCancelled)
+        continue;
+      sent.isCancelled = true;
+      sent.onCancel?.(reason);
+    }
+  }
+}
+
 // src/client/transport/attempts.ts
 var SLOW_FACTOR = 4;
 var SLOW_MS_MIN = 250;
 var LATENCY_WEIGHT = 1 / 16;
 var HEDGES_MAX = 2;
+var BODY_SILENT_MS_MAX = 1000;
 var FEW = 4;
 var MOVE_MS_MIN = 1000;
 var NODE_TIMEOUT_MS = 2000;
@@ -4267,26 +4302,27 @@ class Attempts {
   }
   run(running, first, read, onProgress) {
     const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    const all = [];
+    const race = new Race;
     const beginMs = clock.spentMs;
-    const idleMs = idleTimeOf(running, first, all);
+    const idleMs = idleTimeOf(running, first, race.all);
     const waitedMs = running.isTotal ? () => clock.spentMs - beginMs : idleMs;
-    const cancel = (reason, winner) => {
-      for (const sent of all) {
-        if (sent === winner || sent.isCancelled)
-          continue;
-        sent.isCancelled = true;
-        sent.onCancel?.(reason);
-      }
-    };
+    const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
     this.#hedges.pay();
     return clock.wait((resolve, reject) => {
-      const send = (node) => {
+      const send = (node, isHedge) => {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
         const startMs = this.#options.platform.nowMs();
         const cohort = node.progress.join(startMs);
-        const sent = { node, cohort, isCancelled: false, sinceMs, startMs, silentMs };
+        const sent = {
+          node,
+          isHedge,
+          cohort,
+          isCancelled: false,
+          sinceMs,
+          startMs,
+          silentMs
+        };
         const end = (settle, value) => {
           if (sent.isCancelled)
             return;
@@ -4294,18 +4330,28 @@ class Attempts {
           if (lane)
             lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
           settle(value);
-          cancel(undefined, sent);
+          race.cancel(undefined, sent);
         };
-        const isHedge = all.push(sent) > 1;
-        this.#exchange(running, sent, budgetMs - waitedMs(), isHedge, read).then((answer) => end(resolve, answer), (thrown) => isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown));
+        race.all.push(sent);
+        this.#exchange(running, sent, budgetMs - waitedMs(), race, read).then((answer) => end(resolve, answer), (thrown) => {
+          if (!isHedge)
+            return end(reject, thrown);
+          this.#hedgeFailed(sent, thrown);
+          if (race.leader === sent)
+            resend();
+        });
       };
+      const resend = () => race.endLead().forEach((sent) => send(sent.node, sent.isHedge));
       const check = () => {
         const ms = waitedMs();
         if (ms >= budgetMs)
           throw timeoutError(running, budgetMs);
-        const hedge = clock.spentMs > beginMs ? this.#checkSlowness(running, all) : undefined;
+        if (race.leader && idleMs() >= stallMs)
+          resend();
+        const isOpen = clock.spentMs > beginMs && !race.leader;
+        const hedge = isOpen ? this.#checkSlowness(running, race.all) : undefined;
         if (hedge)
-          send(hedge);
+          send(hedge, true);
         if (outgoing)
           call.turn?.moved(this.#options.platform.nowMs() - ms);
         else if (idleMs() < clock.spentMs - beginMs)
@@ -4314,8 +4360,8 @@ class Attempts {
           return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
-      send(first);
-      return { check, cancel };
+      send(first, false);
+      return { check, cancel: (reason) => race.cancel(reason) };
     });
   }
   #mayRepeat({ call }) {
@@ -4357,11 +4403,11 @@ class Attempts {
     if (!isCancelled && !(thrown instanceof HutchError))
       node.health.failed(this.#options.platform.nowMs());
   }
-  async #exchange(running, sent, budgetMs, isHedge, read) {
+  async #exchange(running, sent, budgetMs, race, read) {
     const { platform, pool } = this.#options;
     const { call } = running;
     const { node, startMs } = sent;
-    const response = await this.#send(running, sent, budgetMs, isHedge);
+    const response = await this.#send(running, sent, budgetMs);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
     pool.answered(node, response.headers.get("X-Node"), nowMs);
@@ -4376,14 +4422,15 @@ class Attempts {
     }
     if (response.status < 500)
       sent.cohort.moved(nowMs);
-    if (response.status === 200 || response.status === 300)
-      watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
+    const isLong = (response.status === 200 || response.status === 300) && watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
+    if (isLong)
+      race.lead(sent);
     return read(response);
   }
-  async #send(running, sent, budgetMs, isHedge) {
+  async #send(running, sent, budgetMs) {
     const { platform, pool, isCoalescing } = this.#options;
     const { request, call, outgoing, failedCount } = running;
-    const { node } = sent;
+    const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
     const isBusy = isPlain && node.queues[call.isWrite ? "write" : "read"].runningCount > FEW;

@@ -7,7 +7,7 @@
  *   that silence goes on                   any other read is hedged, and a write that may move is retried
  *
  * ("The Tail at Scale", Dean and Barroso, 2013.) The first success wins, and the other requests are aborted. A failed
- * hedge does not end the attempt.
+ * hedge does not end the attempt. A long response aborts them with its head (`race.ts`).
  */
 
 import { BATCH_HEADER, BATCH_VERSION } from "../../base/encoding/batch-groups.ts";
@@ -18,7 +18,8 @@ import { RetryBudget } from "./retry-budget.ts";
 import { STALL_MS_MIN } from "./node-path.ts";
 import type { PoolNode } from "./node-pool.ts";
 import { inRoom } from "./fetch-room.ts";
-import { type Cancellable, Outbox } from "./outbox.ts";
+import { Outbox } from "./outbox.ts";
+import { Race, type Sent } from "./race.ts";
 import { type Running, timeoutError, type TransportOptions } from "./running-call.ts";
 import { watchBody } from "../wire/long-body.ts";
 import { type HeaderFields, addressOf, checkedAnswer, requestInit } from "../wire/wire.ts";
@@ -29,6 +30,8 @@ export const SLOW_MS_MIN: number = 250;
 /** The weight of one response in the usual latency. */
 const LATENCY_WEIGHT = 1 / 16;
 const HEDGES_MAX = 2;
+/** A body has stalled after this silence, which outlasts a lost packet, or after a quarter of its attempt's time. */
+const BODY_SILENT_MS_MAX = 1000;
 /** So many reads, or writes, are in flight to a node without any delay. Further ones are coalesced. */
 const FEW = 4;
 /** A node notices a pause of this length, and then looks for retries (docs/decisions/writes.md#first-attempts). */
@@ -44,18 +47,6 @@ export const BODY_BYTES_MAX: number = 2 * 1024 * 1024;
 const PRESUMED_BYTES_PER_MS = BODY_BYTES_MAX / 5000;
 
 export type Reader<Answer> = (response: Response) => Answer | Promise<Answer>;
-
-/** One request of an attempt. */
-interface Sent extends Cancellable {
-  readonly node: PoolNode;
-  /** By the call's clock. */
-  readonly sinceMs: number;
-  /** By the platform's clock. */
-  readonly startMs: number;
-  /** The time for which the node has responded to no request. */
-  readonly silentMs: () => number;
-  response?: Response;
-}
 
 export class Attempts {
   readonly #options: TransportOptions;
@@ -89,50 +80,59 @@ export class Attempts {
     onProgress: (idleMs: number) => void,
   ): Promise<Answer> {
     const { clock, call, outgoing, attemptMs: budgetMs } = running;
-    const all: Sent[] = [];
+    const race = new Race();
     const beginMs = clock.spentMs;
-    const idleMs = idleTimeOf(running, first, all);
+    const idleMs = idleTimeOf(running, first, race.all);
     const waitedMs = running.isTotal ? (): number => clock.spentMs - beginMs : idleMs;
-    const cancel = (reason?: unknown, winner?: Sent): void => {
-      for (const sent of all) {
-        if (sent === winner || sent.isCancelled) continue;
-        sent.isCancelled = true;
-        sent.onCancel?.(reason);
-      }
-    };
+    const stallMs = Math.min(BODY_SILENT_MS_MAX, budgetMs / 4);
     this.#hedges.pay();
     return clock.wait((resolve, reject) => {
-      const send = (node: PoolNode): void => {
+      const send = (node: PoolNode, isHedge: boolean): void => {
         const silentMs = clock.idleTime(() => node.health.heardMs);
         const sinceMs = clock.spentMs;
         const startMs = this.#options.platform.nowMs();
         const cohort = node.progress.join(startMs);
-        const sent: Sent = { node, cohort, isCancelled: false, sinceMs, startMs, silentMs };
+        const sent: Sent = {
+          node,
+          isHedge,
+          cohort,
+          isCancelled: false,
+          sinceMs,
+          startMs,
+          silentMs,
+        };
         const end = <Value>(settle: (value: Value) => void, value: Value): void => {
           if (sent.isCancelled) return;
           const { lane } = call;
           if (lane) lane.token = sent.response?.headers.get("X-Session") ?? lane.token;
           settle(value);
-          cancel(undefined, sent);
+          race.cancel(undefined, sent);
         };
-        const isHedge = all.push(sent) > 1;
-        this.#exchange(running, sent, budgetMs - waitedMs(), isHedge, read).then(
+        race.all.push(sent);
+        this.#exchange(running, sent, budgetMs - waitedMs(), race, read).then(
           (answer) => end(resolve, answer),
-          (thrown) => (isHedge ? this.#hedgeFailed(sent, thrown) : end(reject, thrown)),
+          (thrown) => {
+            if (!isHedge) return end(reject, thrown);
+            this.#hedgeFailed(sent, thrown);
+            if (race.leader === sent) resend();
+          },
         );
       };
+      const resend = (): void => race.endLead().forEach((sent) => send(sent.node, sent.isHedge));
       const check = (): number => {
         const ms = waitedMs();
         if (ms >= budgetMs) throw timeoutError(running, budgetMs);
-        const hedge = clock.spentMs > beginMs ? this.#checkSlowness(running, all) : undefined;
-        if (hedge) send(hedge);
+        if (race.leader && idleMs() >= stallMs) resend();
+        const isOpen = clock.spentMs > beginMs && !race.leader;
+        const hedge = isOpen ? this.#checkSlowness(running, race.all) : undefined;
+        if (hedge) send(hedge, true);
         if (outgoing) call.turn?.moved(this.#options.platform.nowMs() - ms);
         else if (idleMs() < clock.spentMs - beginMs) onProgress(idleMs());
         if (budgetMs === Infinity && !this.#mayRepeat(running)) return Infinity;
         return Math.min(budgetMs - ms, Math.max(SLOW_MS_MIN, ms / 4));
       };
-      send(first);
-      return { check, cancel };
+      send(first, false);
+      return { check, cancel: (reason) => race.cancel(reason) };
     });
   }
 
@@ -182,13 +182,13 @@ export class Attempts {
     running: Running,
     sent: Sent,
     budgetMs: number,
-    isHedge: boolean,
+    race: Race,
     read: Reader<Answer>,
   ): Promise<Answer> {
     const { platform, pool } = this.#options;
     const { call } = running;
     const { node, startMs } = sent;
-    const response = await this.#send(running, sent, budgetMs, isHedge);
+    const response = await this.#send(running, sent, budgetMs);
     sent.response = checkedAnswer(response, node.url);
     const nowMs = platform.nowMs();
     pool.answered(node, response.headers.get("X-Node"), nowMs);
@@ -202,16 +202,18 @@ export class Attempts {
       this.#usualMs[+call.isWrite]! += LATENCY_WEIGHT * (latencyMs - this.#usualMs[+call.isWrite]!);
     }
     if (response.status < 500) sent.cohort.moved(nowMs);
-    if (response.status === 200 || response.status === 300)
+    const isLong =
+      (response.status === 200 || response.status === 300) &&
       watchBody(response, () => pool.received(node, sent.cohort, platform.nowMs()));
+    if (isLong) race.lead(sent);
     return read(response);
   }
 
   /** Only the first request of a plain call may go in a batch, and only while its node is busy. */
-  async #send(running: Running, sent: Sent, budgetMs: number, isHedge: boolean): Promise<Response> {
+  async #send(running: Running, sent: Sent, budgetMs: number): Promise<Response> {
     const { platform, pool, isCoalescing } = this.#options;
     const { request, call, outgoing, failedCount } = running;
-    const { node } = sent;
+    const { node, isHedge } = sent;
     const init = requestInit(request, this.#headers(running, budgetMs));
     const isPlain = call.isSmall && !call.lane && !call.kind && !isHedge && failedCount === 0;
     // A plain call is in this queue.

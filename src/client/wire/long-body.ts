@@ -7,11 +7,13 @@ export const SHORT_BODY_BYTES: number = 8 * 1024;
 
 const listeners = new WeakMap<Response, () => void>();
 
-/** Calls `onProgress` while the functions below read the response, if it is long. */
-export function watchBody(response: Response, onProgress: () => void): void {
+/** Calls `onProgress` while the functions below read the response, if it is long. Returns whether it will. */
+export function watchBody(response: Response, onProgress: () => void): boolean {
   const isShort = Number(response.headers.get("Content-Length") ?? Infinity) <= SHORT_BODY_BYTES;
   // The response of an application's `fetch` may have no stream.
-  if (!isShort && response.body?.getReader) listeners.set(response, onProgress);
+  if (isShort || !response.body?.getReader) return false;
+  listeners.set(response, onProgress);
+  return true;
 }
 
 /** @param shortBytes so many bytes are no progress */
