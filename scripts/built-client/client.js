@@ -70,6 +70,17 @@ function messageOf(thrown) {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
+// src/base/text/repeat-advice.ts
+var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
+function withoutAdvice(thrown) {
+  if (thrown instanceof Error && thrown.message.includes(REPEAT_ADVICE))
+    thrown.message = thrown.message.replace(REPEAT_ADVICE, "");
+  return thrown;
+}
+function throwWithoutAdvice(thrown) {
+  throw withoutAdvice(thrown);
+}
+
 // src/client/values/errors.ts
 class RequestError extends HutchError {
   name = "RequestError";
@@ -81,10 +92,24 @@ class RequestError extends HutchError {
     this.retryAfterMs = options.retryAfterMs ?? 0;
     this.context = options.context ?? "";
     this.etag = options.etag ?? "";
+    this.idempotencyKey = options.idempotencyKey ?? "";
   }
   get detail() {
     return this.message;
   }
+}
+function withKey(error, idempotencyKey) {
+  const { code, retry, message, cause } = error;
+  if (retry === "no" && code !== "write-indeterminate" && code !== "internal")
+    return error;
+  const advice = retry === "safe-with-idempotency-key" ? REPEAT_ADVICE : "";
+  return new RequestError(code, message + advice, { ...error, cause, idempotencyKey });
+}
+function throwWithKey(idempotencyKey, signal) {
+  return (thrown) => {
+    const isOwn = thrown instanceof RequestError && thrown !== signal?.reason;
+    throw isOwn && idempotencyKey !== "" ? withKey(thrown, idempotencyKey) : thrown;
+  };
 }
 function isRefused(thrown) {
   return thrown instanceof RequestError && thrown.code === "precondition-failed";
@@ -870,6 +895,12 @@ async function readWritten(response, key) {
     fencingToken: Number(headers.get("X-Fencing-Token") ?? 0)
   };
 }
+async function readAdded(response) {
+  const location = response.headers.get("Location") ?? "";
+  const [, base64, sent = ""] = /\/v1\/kv(64)?\/[^/]+\/(.*)/.exec(location) ?? [];
+  const key = base64 ? utf8Text(bytesOfBase64url(sent)) : decodeURIComponent(sent);
+  return readWritten(response, key ?? sent);
+}
 async function readJson(response) {
   if (!response.ok)
     throw await problemOf(response);
@@ -925,17 +956,17 @@ async function batchBodies(bucket, operations, codec) {
     return `{"ops":[${texts.join()}]}`;
   };
 }
-function batchResults(answer, operations, codecOf) {
+function batchResults(answer, operations, codecOf, idempotencyKey) {
   const results = listIn(answer, "results");
   if (results.length !== operations.length)
     throw unreadable(`${results.length} results of ${operations.length} operations`);
-  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key))));
+  return Promise.all(operations.map((operation, index) => resultOf(results[index], operation, codecOf(operation.key), idempotencyKey)));
 }
-async function resultOf(result, { op, key }, codec) {
+async function resultOf(result, { op, key }, codec, idempotencyKey) {
   const { problem, context = "", etag = "", status } = result;
   if (problem !== undefined && problem !== null) {
     const error = problemIn(problem, status);
-    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error };
+    return error.code === "key-not-found" ? absentEntry(key, error.context) : { kind: "failed", key, error: op === "get" ? error : withKey(error, idempotencyKey) };
   }
   const isShown = op === "get" || op === "patch" && status === 200;
   if (!isShown)
@@ -1806,6 +1837,28 @@ function finalError({ isUncertain, request }, error) {
   });
 }
 
+// src/client/operations/added-key.ts
+var DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
+var TICKS_PER_MS = 32 ** 2;
+var RANDOM_DIGITS = 14;
+var lastTicks = new WeakMap;
+function addedKey(platform) {
+  const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
+  const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
+  lastTicks.set(platform, tick);
+  const random = (platform.randomBytes ?? webPlatform.randomBytes)(RANDOM_DIGITS);
+  return digitsOf(tick, 12) + Array.from(random, (byte) => DIGITS[byte % 32]).join("");
+}
+function idempotencyKeyOfAdd(key) {
+  return `hutch-add-${key}`;
+}
+function addedKeyIn(idempotencyKey) {
+  return /^hutch-add-([\da-z]{26})$/.exec(idempotencyKey)?.[1];
+}
+function digitsOf(number, length) {
+  return number.toString(32).padStart(length, "0").replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]);
+}
+
 // src/base/encoding/batch-groups.ts
 var BATCH_TYPE = "application/vnd.hutch.batch";
 var BATCH_HEADER = "X-Batch";
@@ -1948,14 +2001,41 @@ class KeyWrites {
     this.#contexts = contexts;
     this.#contentType = contentType;
   }
-  async send(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
+  send(key, options, value, turn, chain = turn && this.#contexts.join(key)) {
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    const sending = this.#send(key, options, idempotencyKey, value, turn, chain);
+    return sending.catch(throwWithKey(idempotencyKey, options.signal));
+  }
+  writeBack(key, options, value) {
+    return this.#send(key, options, this.#calls.idempotencyKey(), value);
+  }
+  async add(options, value) {
+    const { prefix = "", idempotencyKey: given, ifMatch, ifNoneMatch, signal } = options;
+    const key = given ? addedKeyIn(given) : addedKey(this.#calls.platform);
+    const idempotencyKey = key === undefined ? this.#calls.idempotencyKey(given) : idempotencyKeyOfAdd(key);
+    const fail = throwWithKey(idempotencyKey, signal);
+    if (key !== undefined && !ifMatch && !ifNoneMatch)
+      return this.#send(prefix + key, { ...options, context: "" }, idempotencyKey, value).catch(fail);
+    const body = await value;
+    if (prefix)
+      throw new RequestError("bad-request", "Cannot add below a prefix with an idempotencyKey or a condition: use put");
+    const headers = this.#headersOf(options, idempotencyKey, "", true);
+    const request = {
+      method: "POST",
+      path: bucketPath("kv", this.#bucket),
+      headers,
+      body
+    };
+    return this.#calls.any(request, true, options, readAdded).catch(fail);
+  }
+  async #send(key, options, idempotencyKey, value, turn, chain) {
     const [calls, contexts] = [this.#calls, this.#contexts];
     const [remembered, since] = [contexts.get(key), contexts.writeCount];
     const body = await value;
     const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
     let context = options.context ?? remembered;
-    const request = this.#requestOf(key, options, context, body);
+    const request = this.#requestOf(key, options, idempotencyKey, context, body);
     const mayChain = turn?.isBehind && chain && isPlain && !options.signal && !options.timeoutMs;
     const waiting = mayChain ? this.#offer(turn, request, chain, isOwn && contexts.isContinuing(remembered, chain)) : undefined;
     try {
@@ -2011,15 +2091,14 @@ class KeyWrites {
       return { "X-Causal-Context": "", "If-None-Match": "*" };
     throw new RequestError(refusal.code, `Cannot write "${key}": it has changed since this handle read it; read it again, or pass context: "" to ` + "write it regardless", { ...refusal, cause: refusal });
   }
-  #requestOf(key, options, context, body) {
+  #requestOf(key, options, idempotencyKey, context, body) {
     const path = keyPath(this.#bucket, key);
-    const headers = this.headersOf(options, context, body !== undefined);
+    const headers = this.#headersOf(options, idempotencyKey, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
   }
-  headersOf(options, context, hasValue = true) {
+  #headersOf(options, idempotencyKey, context, hasValue) {
     const { consistency, ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     if (!hasValue)
       return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
     return writeHeaders({ ...options, context, contentType, idempotencyKey });
@@ -2533,22 +2612,6 @@ async function changedOf(line, codecOf) {
   return { key, keyBytes, entry, ...expired && { expired } };
 }
 
-// src/client/operations/added-key.ts
-var DIGITS = "0123456789abcdefghjkmnpqrstvwxyz";
-var TICKS_PER_MS = 32 ** 2;
-var RANDOM_DIGITS = 14;
-var lastTicks = new WeakMap;
-function addedKey(platform) {
-  const now = Math.floor((platform.wallMs ?? webPlatform.wallMs)()) * TICKS_PER_MS;
-  const tick = Math.max(now, (lastTicks.get(platform) ?? 0) + 1);
-  lastTicks.set(platform, tick);
-  const random = (platform.randomBytes ?? webPlatform.randomBytes)(RANDOM_DIGITS);
-  return digitsOf(tick, 12) + Array.from(random, (byte) => DIGITS[byte % 32]).join("");
-}
-function digitsOf(number, length) {
-  return number.toString(32).padStart(length, "0").replace(/./g, (digit) => DIGITS[parseInt(digit, 32)]);
-}
-
 // src/client/bucket.ts
 var UPDATE_ATTEMPTS_MAX = 10;
 var UPDATE_PAUSE_MS_MIN = 10;
@@ -2711,7 +2774,8 @@ class Bucket {
       this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, chain, since);
       return raw;
     };
-    const raw = await this.#inTurn(key, send, commutes(change, options));
+    const fail = throwWithKey(idempotencyKey, options.signal);
+    const raw = await this.#inTurn(key, send, commutes(change, options)).catch(fail);
     const entry = await entryOf(raw, key, this.#codecOf(key));
     if (entry.kind === "siblings")
       throw new SiblingsError(key, entry.siblings, entry.context);
@@ -2720,19 +2784,7 @@ class Bucket {
   async add(value, options = {}) {
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
-    const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
-    if (!(idempotencyKey || ifMatch || ifNoneMatch))
-      return this.#writes.send(prefix + addedKey(this.#calls.platform), { ...write, context: "" }, content);
-    const body = await content;
-    if (prefix)
-      throw new RequestError("bad-request", "Cannot add below a prefix with an idempotencyKey or a condition: use put");
-    const headers = this.#writes.headersOf(write, "");
-    const path = bucketPath("kv", this.name);
-    const request = { method: "POST", path, headers, body };
-    return this.#calls.any(request, true, options, (response) => {
-      const location = response.headers.get("Location") ?? "";
-      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
-    });
+    return this.#writes.add(write, content);
   }
   update(key, change, options = {}) {
     return this.#inTurn(key, (turn) => this.#update(key, change, this.#writeOptions(options, "update"), turn));
@@ -2766,8 +2818,8 @@ class Bucket {
   lease(key, options = {}) {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target = {
-      put: (_, value, write) => write.ifMatch ? texts.#writes.send(key, write, value) : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
-      delete: (_, write) => texts.delete(key, write)
+      put: (_, value, write) => (write.ifMatch ? texts.#writes.send(key, write, value) : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn))).catch(throwWithoutAdvice),
+      delete: (_, write) => texts.delete(key, write).catch(throwWithoutAdvice)
     };
     return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
   }
@@ -2817,12 +2869,10 @@ class Bucket {
     const writes = operations.filter(({ op }) => op !== "get");
     const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
     const isWrite = writes.length > 0;
-    const headers = {
-      "Content-Type": "application/json",
-      "Idempotency-Key": isWrite ? calls.idempotencyKey(options.idempotencyKey) : ""
-    };
+    const idempotencyKey = isWrite ? calls.idempotencyKey(options.idempotencyKey) : "";
+    const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
     const allCommute = writes.every((write) => write.op === "patch" && commutes(write.patch, write));
-    return calls.order.run(places, allCommute, async (turn) => {
+    const running = calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
       const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
@@ -2840,12 +2890,13 @@ class Bucket {
         for (const place of places)
           calls.written(place);
       });
-      const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
+      const results = await batchResults(answer, operations, (key) => this.#codecOf(key), idempotencyKey);
       for (const [index, result] of results.entries())
         if (operations[index].op !== "get" && result.kind !== "failed")
           this.#contexts.written(result.key, result.context, this.#contexts.get(result.key) !== "", chains[index], since);
       return results;
     });
+    return running.catch(throwWithKey(idempotencyKey, options.signal));
   }
   async #resolve({ key, siblings, context, etag }, resolve, options, turn) {
     const { codec } = this.#options;
@@ -2864,14 +2915,14 @@ class Bucket {
     const resolving = () => resolve(siblings, key);
     const input = await (turn === undefined ? resolving() : turn.calling(resolving));
     if (input === undefined) {
-      const deleted = await writeBack(() => this.#writes.send(key, { ...options, context }, undefined));
+      const deleted = await writeBack(() => this.#writes.writeBack(key, { ...options, context }, undefined));
       return absentEntry(key, deleted.context);
     }
     const { expiresAt } = siblings.find(({ isDeleted }) => !isDeleted) ?? {};
     const end = "ttl" in options || "expiresAt" in options ? {} : { expiresAt };
     const write = keeping(keptOf(siblings), { ...options, ...end, context });
     const encoded = await encodedBy(codec, input);
-    const written = await writeBack(() => this.#writes.send(key, write, encodeContent(encoded, write.contentEncoding)));
+    const written = await writeBack(() => this.#writes.writeBack(key, write, encodeContent(encoded, write.contentEncoding)));
     return {
       kind: "value",
       key,

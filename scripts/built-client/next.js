@@ -56,6 +56,14 @@ import {
   HutchError
 } from "./client.js";
 
+// src/base/text/repeat-advice.ts
+var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
+function withoutAdvice(thrown) {
+  if (thrown instanceof Error && thrown.message.includes(REPEAT_ADVICE))
+    thrown.message = thrown.message.replace(REPEAT_ADVICE, "");
+  return thrown;
+}
+
 // src/adapters/newest.ts
 import { bytes } from "./client.js";
 function newest(siblings) {
@@ -118,7 +126,7 @@ class SharedStore {
       const isUnavailable = thrown instanceof HutchError && thrown.retry !== "no";
       if (isUnavailable)
         this.#awayUntilMs = this.world.nowMs() + PAUSE_MS;
-      this.#complain(messageOf(thrown));
+      this.#complain(messageOf(withoutAdvice(thrown)));
       return otherwise;
     }
   }

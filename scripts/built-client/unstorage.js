@@ -1,6 +1,17 @@
 // src/adapters/unstorage.ts
 import { HutchClient } from "./client.js";
 
+// src/base/text/repeat-advice.ts
+var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
+function withoutAdvice(thrown) {
+  if (thrown instanceof Error && thrown.message.includes(REPEAT_ADVICE))
+    thrown.message = thrown.message.replace(REPEAT_ADVICE, "");
+  return thrown;
+}
+function throwWithoutAdvice(thrown) {
+  throw withoutAdvice(thrown);
+}
+
 // src/base/bytes.ts
 var utf8Encoder = new TextEncoder;
 var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -31,7 +42,7 @@ function hutchDriver(options) {
   const pathOf = (key) => key.replaceAll(":", separator);
   const put = async (key, value, item = {}) => {
     const ttl = item.ttl ?? options.ttl;
-    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl });
+    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl }).catch(throwWithoutAdvice);
   };
   return {
     name: "hutch",
@@ -49,7 +60,7 @@ function hutchDriver(options) {
       await put(key, reading.then((buffer) => new Uint8Array(buffer)), { ttl: item?.ttl });
     },
     async removeItem(key) {
-      await bucket.delete(pathOf(key), { context: "" });
+      await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
     },
     async getKeys(base = "") {
       const keys = [];
@@ -72,10 +83,10 @@ function hutchDriver(options) {
 async function deleteAll(bucket, keys) {
   if (keys.length === 0)
     return;
-  const results = await bucket.batch(keys.map((key) => ({ op: "delete", key })));
+  const results = await bucket.batch(keys.map((key) => ({ op: "delete", key }))).catch(throwWithoutAdvice);
   for (const result of results)
     if (result.kind === "failed")
-      throw result.error;
+      throw withoutAdvice(result.error);
 }
 var unstorage_default = hutchDriver;
 export {

@@ -1,6 +1,14 @@
 // src/adapters/workers/kv-namespace.ts
 import { RequestError } from "./client.js";
 
+// src/base/text/repeat-advice.ts
+var REPEAT_ADVICE = "; repeat the same call with { idempotencyKey: error.idempotencyKey }, " + "at most nine minutes after the first call";
+function withoutAdvice(thrown) {
+  if (thrown instanceof Error && thrown.message.includes(REPEAT_ADVICE))
+    thrown.message = thrown.message.replace(REPEAT_ADVICE, "");
+  return thrown;
+}
+
 // src/base/bytes.ts
 var utf8Encoder = new TextEncoder;
 var utf8DecoderStrict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -174,7 +182,8 @@ async function asKv(method, work) {
   } catch (thrown) {
     if (!(thrown instanceof RequestError))
       throw thrown;
-    throw refusal(method, thrown.code, thrown.status || UNAVAILABLE, thrown.message, thrown);
+    const { code, status, message } = withoutAdvice(thrown);
+    throw refusal(method, code, status || UNAVAILABLE, message, thrown);
   }
 }
 function checkKey(method, key) {

@@ -7,6 +7,7 @@
  */
 
 import { HutchClient, type HutchClientOptions } from "../client/index.ts";
+import { throwWithoutAdvice, withoutAdvice } from "../base/text/repeat-advice.ts";
 import { utf8 } from "../base/bytes.ts";
 import { KEEP_SIBLINGS, plainBucket, type PlainBucket } from "./newest.ts";
 
@@ -57,7 +58,9 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
     item: ItemOptions = {},
   ): Promise<void> => {
     const ttl = item.ttl ?? options.ttl;
-    await bucket.put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl });
+    await bucket
+      .put(pathOf(key), value, { context: "", ttl: ttl === 0 ? undefined : ttl })
+      .catch(throwWithoutAdvice);
   };
   return {
     name: "hutch",
@@ -80,7 +83,7 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
       );
     },
     async removeItem(key) {
-      await bucket.delete(pathOf(key), { context: "" });
+      await bucket.delete(pathOf(key), { context: "" }).catch(throwWithoutAdvice);
     },
     async getKeys(base = "") {
       const keys: string[] = [];
@@ -102,8 +105,10 @@ export function hutchDriver(options: DriverOptions): HutchDriver {
 
 async function deleteAll(bucket: PlainBucket, keys: readonly string[]): Promise<void> {
   if (keys.length === 0) return;
-  const results = await bucket.batch(keys.map((key) => ({ op: "delete", key })));
-  for (const result of results) if (result.kind === "failed") throw result.error;
+  const results = await bucket
+    .batch(keys.map((key) => ({ op: "delete", key })))
+    .catch(throwWithoutAdvice);
+  for (const result of results) if (result.kind === "failed") throw withoutAdvice(result.error);
 }
 
 // Nitro imports a driver as the default export.

@@ -25,7 +25,7 @@ import { type CachedKey, GetOrSet } from "./operations/get-or-set.ts";
 import { sentKey, takeBytes, takeOptions, takeBody } from "./values/arguments.ts";
 import { type Method, warnOfUnknownOptions } from "./values/known-options.ts";
 import { KeyWrites, commutes } from "./operations/key-writes.ts";
-import { RequestError, SiblingsError, isRefused } from "./values/errors.ts";
+import { RequestError, SiblingsError, isRefused, throwWithKey } from "./values/errors.ts";
 import { Lease, type LeaseOptions, type LeaseTarget } from "./operations/lease.ts";
 import {
   type RawEntry,
@@ -38,7 +38,6 @@ import {
   valueBytesOf,
   readJson,
   readRawEntry,
-  readWritten,
 } from "./wire/readings.ts";
 import { UPLOAD_SILENT_MS, Upload, type UploadSource } from "./operations/upload.ts";
 import { type PageJson, listedPage, pagesOf, listQuery, readPage } from "./wire/listing.ts";
@@ -83,7 +82,7 @@ import {
 import { changedOf } from "./operations/watched-change.ts";
 import { bucketPath, keyPath, writeHeaders } from "./wire/wire.ts";
 import type { Turn } from "./transport/write-order.ts";
-import { addedKey } from "./operations/added-key.ts";
+import { throwWithoutAdvice } from "../base/text/repeat-advice.ts";
 
 export const UPDATE_ATTEMPTS_MAX = 10;
 const UPDATE_PAUSE_MS_MIN = 10;
@@ -407,7 +406,8 @@ export class Bucket<Value, Input = Value> {
       this.#contexts.written(key, raw.headers.get("X-Causal-Context") ?? "", true, chain, since);
       return raw;
     };
-    const raw = await this.#inTurn(key, send, commutes(change, options));
+    const fail = throwWithKey(idempotencyKey, options.signal);
+    const raw = await this.#inTurn(key, send, commutes(change, options)).catch(fail);
     const entry = await entryOf(raw, key, this.#codecOf(key));
     if (entry.kind === "siblings") throw new SiblingsError(key, entry.siblings, entry.context);
     return entry.value;
@@ -418,26 +418,7 @@ export class Bucket<Value, Input = Value> {
     // `values.map(bucket.add, bucket)` passes an index as the options.
     options = arguments.length > 2 ? takeOptions(options) : this.#writeOptions(options, "add");
     const [content, write] = this.#contentOf(value, options);
-    const { prefix = "", idempotencyKey, ifMatch, ifNoneMatch } = options;
-    if (!(idempotencyKey || ifMatch || ifNoneMatch))
-      return this.#writes.send(
-        prefix + addedKey(this.#calls.platform),
-        { ...write, context: "" },
-        content,
-      );
-    const body = await content;
-    if (prefix)
-      throw new RequestError(
-        "bad-request",
-        "Cannot add below a prefix with an idempotencyKey or a condition: use put",
-      );
-    const headers = this.#writes.headersOf(write, "");
-    const path = bucketPath("kv", this.name);
-    const request = { method: "POST", path, headers, body } as const;
-    return this.#calls.any(request, true, options, (response) => {
-      const location = response.headers.get("Location") ?? "";
-      return readWritten(response, decodeURIComponent(location.slice(`${path}/`.length)));
-    });
+    return this.#writes.add(write, content);
   }
 
   /**
@@ -502,10 +483,11 @@ export class Bucket<Value, Input = Value> {
     const texts = new Bucket(this.name, this.#calls.with({ kind: "lease" }), { codec: text() });
     const target: LeaseTarget = {
       put: (_, value, write) =>
-        write.ifMatch
+        (write.ifMatch
           ? texts.#writes.send(key, write, value)
-          : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn)),
-      delete: (_, write) => texts.delete(key, write),
+          : texts.#inTurn(key, (turn) => texts.#writes.send(key, write, value, turn))
+        ).catch(throwWithoutAdvice),
+      delete: (_, write) => texts.delete(key, write).catch(throwWithoutAdvice),
     };
     return Lease.take(target, this.#calls.platform, key, this.#writeOptions(options, "lease"));
   }
@@ -584,14 +566,12 @@ export class Bucket<Value, Input = Value> {
     const writes = operations.filter(({ op }) => op !== "get");
     const places = new Set(writes.map(({ key }) => `${this.name}/${key}`));
     const isWrite = writes.length > 0;
-    const headers = {
-      "Content-Type": "application/json",
-      "Idempotency-Key": isWrite ? calls.idempotencyKey(options.idempotencyKey) : "",
-    };
+    const idempotencyKey = isWrite ? calls.idempotencyKey(options.idempotencyKey) : "";
+    const headers = { "Content-Type": "application/json", "Idempotency-Key": idempotencyKey };
     const allCommute = writes.every(
       (write) => write.op === "patch" && commutes(write.patch, write),
     );
-    return calls.order.run(places, allCommute, async (turn) => {
+    const running = calls.order.run(places, allCommute, async (turn) => {
       const chains = operations.map(({ key }) => this.#contexts.chainOf(key));
       const bodyOf = await batchBodies(this.name, operations, this.#options.codec);
       await calls.reached(turn, options);
@@ -613,7 +593,12 @@ export class Bucket<Value, Input = Value> {
         .finally(() => {
           for (const place of places) calls.written(place);
         });
-      const results = await batchResults(answer, operations, (key) => this.#codecOf(key));
+      const results = await batchResults(
+        answer,
+        operations,
+        (key) => this.#codecOf(key),
+        idempotencyKey,
+      );
       for (const [index, result] of results.entries())
         if (operations[index]!.op !== "get" && result.kind !== "failed")
           this.#contexts.written(
@@ -625,6 +610,7 @@ export class Bucket<Value, Input = Value> {
           );
       return results;
     });
+    return running.catch(throwWithKey(idempotencyKey, options.signal));
   }
 
   /**
@@ -658,7 +644,7 @@ export class Bucket<Value, Input = Value> {
     const input = await (turn === undefined ? resolving() : turn.calling(resolving));
     if (input === undefined) {
       const deleted = await writeBack(() =>
-        this.#writes.send(key, { ...options, context }, undefined),
+        this.#writes.writeBack(key, { ...options, context }, undefined),
       );
       return absentEntry(key, deleted.context);
     }
@@ -668,7 +654,7 @@ export class Bucket<Value, Input = Value> {
     const write = keeping(keptOf(siblings), { ...options, ...end, context });
     const encoded = await encodedBy(codec, input);
     const written = await writeBack(() =>
-      this.#writes.send(key, write, encodeContent(encoded, write.contentEncoding)),
+      this.#writes.writeBack(key, write, encodeContent(encoded, write.contentEncoding)),
     );
     return {
       kind: "value",

@@ -17,6 +17,7 @@ import {
   type HutchClientOptions,
   HutchError,
 } from "../../client/index.ts";
+import { withoutAdvice } from "../../base/text/repeat-advice.ts";
 import { plainBucket, type PlainBucket } from "../newest.ts";
 import { unpack, type Unpacked } from "./packed.ts";
 import type { World } from "./world.ts";
@@ -104,7 +105,7 @@ export class SharedStore {
       // An entry that cannot be read says nothing about the nodes.
       const isUnavailable = thrown instanceof HutchError && thrown.retry !== "no";
       if (isUnavailable) this.#awayUntilMs = this.world.nowMs() + PAUSE_MS;
-      this.#complain(messageOf(thrown));
+      this.#complain(messageOf(withoutAdvice(thrown)));
       return otherwise;
     }
   }

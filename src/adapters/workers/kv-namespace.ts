@@ -8,6 +8,7 @@
  */
 
 import { type HutchClient, type Metadata, RequestError } from "../../client/index.ts";
+import { withoutAdvice } from "../../base/text/repeat-advice.ts";
 import { utf8 } from "../../base/bytes.ts";
 import { parseInstant, rfc3339 } from "../../base/text/dates.ts";
 import { KEEP_SIBLINGS, newest, plainBucket, type PlainBucket } from "../newest.ts";
@@ -254,7 +255,8 @@ async function asKv<Result>(method: Method, work: () => Promise<Result>): Promis
     return await work();
   } catch (thrown) {
     if (!(thrown instanceof RequestError)) throw thrown;
-    throw refusal(method, thrown.code, thrown.status || UNAVAILABLE, thrown.message, thrown);
+    const { code, status, message } = withoutAdvice(thrown);
+    throw refusal(method, code, status || UNAVAILABLE, message, thrown);
   }
 }
 

@@ -21,6 +21,16 @@ export function addedKey(platform: Platform): string {
   return digitsOf(tick, 12) + Array.from(random, (byte) => DIGITS[byte % 32]).join("");
 }
 
+/** The idempotency key of an `add` contains its key, so that a repeated call writes the same one. */
+export function idempotencyKeyOfAdd(key: string): string {
+  return `hutch-add-${key}`;
+}
+
+/** Returns `undefined` for an idempotency key of the application. */
+export function addedKeyIn(idempotencyKey: string): string | undefined {
+  return /^hutch-add-([\da-z]{26})$/.exec(idempotencyKey)?.[1];
+}
+
 function digitsOf(number: number, length: number): string {
   return number
     .toString(32)

@@ -1,22 +1,26 @@
-/** The PUTs and DELETEs of one handle, with the causal contexts that it remembers (`context-memory.ts`). */
+/** The PUTs, POSTs and DELETEs of one handle, with the causal contexts that it remembers (`context-memory.ts`). */
 
 import { attempt } from "../../base/errors.ts";
 import { finalError } from "../transport/running-call.ts";
 import type { Turn } from "../transport/write-order.ts";
-import { RequestError, isRefused } from "../values/errors.ts";
-import type { Patch, PatchOptions, WriteOptions, Written } from "../values/types.ts";
-import { readWritten } from "../wire/readings.ts";
+import { RequestError, isRefused, throwWithKey } from "../values/errors.ts";
+import type { AddOptions, Patch, PatchOptions, WriteOptions, Written } from "../values/types.ts";
+import { readAdded, readWritten } from "../wire/readings.ts";
 import {
   type HeaderFields,
   type WireRequest,
+  bucketPath,
   isOutgoing,
   keyPath,
   requestInit,
   writeHeaders,
 } from "../wire/wire.ts";
+import { addedKey, addedKeyIn, idempotencyKeyOfAdd } from "./added-key.ts";
 import type { Calls } from "./calls.ts";
 import type { Chain, ContextMemory } from "./context-memory.ts";
 import { type WaitingWrite, sendChain, waitingWrites } from "./write-chain.ts";
+
+type Body = WireRequest["body"] | Promise<WireRequest["body"]>;
 
 export class KeyWrites {
   /** A read has shown a fencing token. */
@@ -33,13 +37,58 @@ export class KeyWrites {
     this.#contentType = contentType;
   }
 
-  /** Sends a PUT, or a DELETE if there is no value. A write-back has no turn, and is part of its read. */
-  async send(
+  /** Sends a PUT, or a DELETE if there is no value. */
+  send(
     key: string,
     options: WriteOptions,
-    value: WireRequest["body"] | Promise<WireRequest["body"]>,
+    value: Body,
     turn?: Turn,
     chain: Chain | undefined = turn && this.#contexts.join(key),
+  ): Promise<Written> {
+    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
+    const sending = this.#send(key, options, idempotencyKey, value, turn, chain);
+    return sending.catch(throwWithKey(idempotencyKey, options.signal));
+  }
+
+  /** A write-back has no turn, and is part of its read. It must not use up the idempotency key of an `update`. */
+  writeBack(key: string, options: WriteOptions, value: Body): Promise<Written> {
+    return this.#send(key, options, this.#calls.idempotencyKey(), value);
+  }
+
+  /** The client chooses the key, unless the application has an idempotency key of its own. */
+  async add(options: AddOptions, value: Body): Promise<Written> {
+    const { prefix = "", idempotencyKey: given, ifMatch, ifNoneMatch, signal } = options;
+    const key = given ? addedKeyIn(given) : addedKey(this.#calls.platform);
+    const idempotencyKey =
+      key === undefined ? this.#calls.idempotencyKey(given) : idempotencyKeyOfAdd(key);
+    const fail = throwWithKey(idempotencyKey, signal);
+    if (key !== undefined && !ifMatch && !ifNoneMatch)
+      return this.#send(prefix + key, { ...options, context: "" }, idempotencyKey, value).catch(
+        fail,
+      );
+    const body = await value;
+    if (prefix)
+      throw new RequestError(
+        "bad-request",
+        "Cannot add below a prefix with an idempotencyKey or a condition: use put",
+      );
+    const headers = this.#headersOf(options, idempotencyKey, "", true);
+    const request = {
+      method: "POST",
+      path: bucketPath("kv", this.#bucket),
+      headers,
+      body,
+    } as const;
+    return this.#calls.any(request, true, options, readAdded).catch(fail);
+  }
+
+  async #send(
+    key: string,
+    options: WriteOptions,
+    idempotencyKey: string,
+    value: Body,
+    turn?: Turn,
+    chain?: Chain,
   ): Promise<Written> {
     const [calls, contexts] = [this.#calls, this.#contexts];
     const [remembered, since] = [contexts.get(key), contexts.writeCount];
@@ -47,7 +96,7 @@ export class KeyWrites {
     const isPlain = !options.ifMatch && !options.ifNoneMatch;
     const isOwn = options.context === undefined && chain !== undefined;
     let context = options.context ?? remembered;
-    const request = this.#requestOf(key, options, context, body);
+    const request = this.#requestOf(key, options, idempotencyKey, context, body);
     // A write that its caller may end while it waits must not have been sent by then.
     const mayChain = turn?.isBehind && chain && isPlain && !options.signal && !options.timeoutMs;
     const waiting = mayChain
@@ -128,18 +177,23 @@ export class KeyWrites {
   #requestOf(
     key: string,
     options: WriteOptions,
+    idempotencyKey: string,
     context: string,
     body: WireRequest["body"],
   ): WireRequest {
     const path = keyPath(this.#bucket, key);
-    const headers = this.headersOf(options, context, body !== undefined);
+    const headers = this.#headersOf(options, idempotencyKey, context, body !== undefined);
     const hasNewKey = !options.idempotencyKey;
     return { method: body === undefined ? "DELETE" : "PUT", path, headers, hasNewKey, body };
   }
 
-  headersOf(options: WriteOptions, context: string, hasValue: boolean = true): HeaderFields {
+  #headersOf(
+    options: WriteOptions,
+    idempotencyKey: string,
+    context: string,
+    hasValue: boolean,
+  ): HeaderFields {
     const { consistency, ifMatch, ifNoneMatch, contentType = this.#contentType } = options;
-    const idempotencyKey = this.#calls.idempotencyKey(options.idempotencyKey);
     if (!hasValue)
       return writeHeaders({ consistency, context, ifMatch, ifNoneMatch, idempotencyKey });
     return writeHeaders({ ...options, context, contentType, idempotencyKey });

@@ -9,6 +9,7 @@
 
 import type { ErrorCode, Retry } from "../../base/errors.ts";
 import { HutchError } from "../../base/errors.ts";
+import { REPEAT_ADVICE } from "../../base/text/repeat-advice.ts";
 import type { Sibling } from "./types.ts";
 
 export interface RequestErrorOptions {
@@ -18,6 +19,7 @@ export interface RequestErrorOptions {
   readonly retryAfterMs?: number;
   readonly context?: string;
   readonly etag?: string;
+  readonly idempotencyKey?: string;
   readonly data?: Readonly<Record<string, unknown>>;
   readonly cause?: unknown;
 }
@@ -33,6 +35,8 @@ export class RequestError extends HutchError {
   /** The causal context of the stored version, if the node sends it (404, 409, 412); else "". */
   declare readonly context: string;
   declare readonly etag: string;
+  /** The option with which to repeat a write that may have been applied, or has failed temporarily; else "". */
+  declare readonly idempotencyKey: string;
 
   constructor(code: ErrorCode, detail: string, options: RequestErrorOptions = {}) {
     const { status = 0, retry = "no", data = {}, cause } = options;
@@ -42,11 +46,34 @@ export class RequestError extends HutchError {
     this.retryAfterMs = options.retryAfterMs ?? 0;
     this.context = options.context ?? "";
     this.etag = options.etag ?? "";
+    this.idempotencyKey = options.idempotencyKey ?? "";
   }
 
   get detail(): string {
     return this.message;
   }
+}
+
+/**
+ * Returns the error of a write with its key, as a copy, because coalesced calls may share one error. A temporary
+ * refusal has the key too: the refused call may itself repeat an uncertain one.
+ */
+export function withKey(error: RequestError, idempotencyKey: string): RequestError {
+  const { code, retry, message, cause } = error;
+  if (retry === "no" && code !== "write-indeterminate" && code !== "internal") return error;
+  const advice = retry === "safe-with-idempotency-key" ? REPEAT_ADVICE : "";
+  return new RequestError(code, message + advice, { ...error, cause, idempotencyKey });
+}
+
+/** Rethrows the failure of a write. The reason of a signal may end many calls, so it gets the key of none. */
+export function throwWithKey(
+  idempotencyKey: string,
+  signal: AbortSignal | undefined,
+): (thrown: unknown) => never {
+  return (thrown) => {
+    const isOwn = thrown instanceof RequestError && thrown !== signal?.reason;
+    throw isOwn && idempotencyKey !== "" ? withKey(thrown, idempotencyKey) : thrown;
+  };
 }
 
 /** Whether the write was refused because another client has written since. */

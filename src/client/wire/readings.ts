@@ -1,6 +1,6 @@
 /** Responses for one key, still in bytes, and how they become entries with values. */
 
-import { utf8 } from "../../base/bytes.ts";
+import { utf8, utf8Text } from "../../base/bytes.ts";
 import { HutchError, attempt, messageOf } from "../../base/errors.ts";
 import type { SiblingJson } from "../../base/encoding/sibling-json.ts";
 import { fromBase64url } from "../values/base64.ts";
@@ -252,6 +252,14 @@ export async function readWritten(response: Response, key: string): Promise<Writ
     siblingCount: Number(headers.get("X-Siblings") ?? 1),
     fencingToken: Number(headers.get("X-Fencing-Token") ?? 0),
   };
+}
+
+/** The node has chosen the key, and names it in `Location`. */
+export async function readAdded(response: Response): Promise<Written> {
+  const location = response.headers.get("Location") ?? "";
+  const [, base64, sent = ""] = /\/v1\/kv(64)?\/[^/]+\/(.*)/.exec(location) ?? [];
+  const key = base64 ? utf8Text(bytesOfBase64url(sent)) : decodeURIComponent(sent);
+  return readWritten(response, key ?? sent);
 }
 
 export async function readJson(response: Response): Promise<unknown> {

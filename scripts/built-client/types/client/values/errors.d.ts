@@ -16,6 +16,7 @@ export interface RequestErrorOptions {
 	readonly retryAfterMs?: number;
 	readonly context?: string;
 	readonly etag?: string;
+	readonly idempotencyKey?: string;
 	readonly data?: Readonly<Record<string, unknown>>;
 	readonly cause?: unknown;
 }
@@ -30,9 +31,18 @@ export declare class RequestError extends HutchError {
 	/** The causal context of the stored version, if the node sends it (404, 409, 412); else "". */
 	readonly context: string;
 	readonly etag: string;
+	/** The option with which to repeat a write that may have been applied, or has failed temporarily; else "". */
+	readonly idempotencyKey: string;
 	constructor(code: ErrorCode, detail: string, options?: RequestErrorOptions);
 	get detail(): string;
 }
+/**
+* Returns the error of a write with its key, as a copy, because coalesced calls may share one error. A temporary
+* refusal has the key too: the refused call may itself repeat an uncertain one.
+*/
+export declare function withKey(error: RequestError, idempotencyKey: string): RequestError;
+/** Rethrows the failure of a write. The reason of a signal may end many calls, so it gets the key of none. */
+export declare function throwWithKey(idempotencyKey: string, signal: AbortSignal | undefined): (thrown: unknown) => never;
 /** Whether the write was refused because another client has written since. */
 export declare function isRefused(thrown: unknown): boolean;
 export declare class SiblingsError<Value = unknown> extends HutchError {

@@ -57,6 +57,8 @@ export declare function isList(json: unknown): boolean;
 export declare function unreadable(why: string, status?: number, cause?: unknown): RequestError;
 /** Throws the error of a problem document. */
 export declare function readWritten(response: Response, key: string): Promise<Written>;
+/** The node has chosen the key, and names it in `Location`. */
+export declare function readAdded(response: Response): Promise<Written>;
 export declare function readJson(response: Response): Promise<unknown>;
 /** The body as it comes. */
 export declare function readStream(response: Response): Promise<ReadableStream<Uint8Array>>;
