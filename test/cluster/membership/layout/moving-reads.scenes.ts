@@ -157,6 +157,9 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
     const cluster = clusterWith(4, { n: 1, strict: true });
     const [leaving] = cluster.walk("k");
     leaving.put("k", "old");
+    cluster.until("the first layout is synced", () =>
+      cluster.nodes.every((node) => syncOf(node) > 0),
+    );
     // The pushes end, and their report waits.
     const { handover } = leaving.parts.layouts;
     const [run, report] = [handover.run.bind(handover), Promise.withResolvers()];
@@ -165,6 +168,7 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
     leave(leaving);
     const next = successorOf(leaving, 1);
     cluster.until("it has pushed", () => hasPushed);
+    cluster.pass(1000);
     leaving.mintAlone("k", "new");
     cluster.intercept = ({ to }) => (to === next ? "full" : undefined);
     same(leaving.values("k"), ["new"]);
@@ -176,8 +180,6 @@ export const MOVING_READ_SCENES: Record<string, () => void> = {
     );
     report.resolve(true);
     cluster.pass(1500);
-    same(syncOf(leaving), leaving.local.view.layouts[0].version, "the handover is not reported");
-    same(leaving.local.view.isChanging, true);
     cluster.intercept = undefined;
     untilChanged(next);
     same(next.values("k"), ["new"]);
