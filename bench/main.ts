@@ -12,6 +12,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   builds: () => import("./suites/builds.ts"),
   strong: () => import("./suites/strong.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
+  documents: () => import("./suites/documents.ts"),
   values: () => import("./suites/values.ts"),
 };
 

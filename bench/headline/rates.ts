@@ -20,9 +20,9 @@ const FAILED_SHARE_MAX = 0.01;
 const REFUSAL = /overloaded|\b503\b|gRPC status 8\b/;
 const WRONG_RESPONSE = /wrong|not found|404|partial/;
 
-type Slice = (seconds: number) => Promise<Tally>;
+export type Slice = (seconds: number) => Promise<Tally>;
 /** Writes the row's data. */
-type Prepare = (cluster: SecureCluster) => Promise<Slice>;
+export type Prepare = (cluster: SecureCluster) => Promise<Slice>;
 
 interface RateRow {
   readonly name: string;
@@ -56,8 +56,9 @@ async function strongKeys(cluster: SecureCluster): Promise<Slice> {
     runLoad(loadOf(IN_FLIGHT.closed, writes), { seconds, warmupSeconds: LEAD_SECONDS });
 }
 
-function shape(name: string): Prepare {
+export function shape(name: string): Prepare {
   const row = SHAPES.find((each) => each.name === name)!;
+  const call = row.call ?? (row.hutchCall as NonNullable<typeof row.call>); // only hutch gets such a row
   return async (cluster) => {
     const data = await cluster.load(row.data);
     // The connections last as long as the cluster, so that no round has handshakes.
@@ -67,7 +68,7 @@ function shape(name: string): Prepare {
       const loops = callers.map(async (caller) => {
         while (performance.now() < tally.startedMs + 1000 * seconds) {
           const startMs = performance.now();
-          await row.call!(caller, data).then(
+          await call(caller, data).then(
             () => tally.latencies.read.record(performance.now() - startMs),
             (thrown) => tally.problem(messageOf(thrown)),
           );

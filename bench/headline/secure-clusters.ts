@@ -38,8 +38,12 @@ export class SecureCluster extends Contestant {
   readonly #started: Started;
 
   /** @param scale multiplies the keys of large data sets */
-  static async ofHutch(executable: string, scale: number): Promise<SecureCluster> {
-    return new SecureCluster("hutch", await startHutch(executable), scale);
+  static async ofHutch(
+    executable: string,
+    scale: number,
+    nodeCount: number = MACHINES.length,
+  ): Promise<SecureCluster> {
+    return new SecureCluster("hutch", await startHutch(executable, nodeCount), scale);
   }
 
   static async ofEtcd(scale: number): Promise<SecureCluster> {
@@ -72,6 +76,21 @@ export class SecureCluster extends Contestant {
     await Promise.all(nodes.map((index) => flushNode({ ...targets[index]!, token })));
   }
 
+  /** The sum over all nodes of hutch of the metrics whose names match. */
+  async total(names: RegExp): Promise<number> {
+    const { targets, operatorToken } = this.#started;
+    const headers = { Authorization: `Bearer ${operatorToken}` };
+    const pages = await Promise.all(
+      targets.map(async (target) => (await asksAt(target, "/metrics", { headers }))?.text()),
+    );
+    const lines = pages
+      .join("\n")
+      .split("\n")
+      .filter((line) => names.test(line));
+    if (lines.length < targets.length) throw new Error(`Cannot read ${names} from every node`);
+    return lines.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+  }
+
   untilQuiet(): Promise<void> {
     return untilIdle(this.pids, QUIET_WAIT_MS_MAX);
   }
@@ -102,10 +121,10 @@ export class SecureCluster extends Contestant {
   }
 }
 
-async function newMachines() {
+async function newMachines(count: number = MACHINES.length) {
   const directory = temporaryDirectory("headline");
-  await initMachines(directory, MACHINES);
-  const ports = freePorts(MACHINES.length);
+  await initMachines(directory, MACHINES.slice(0, count));
+  const ports = freePorts(count);
   const targets = ports.map(({ client }) => ({
     hostname: HOST,
     port: client,
@@ -120,8 +139,8 @@ async function newMachines() {
   return { directory, targets, machines };
 }
 
-async function startHutch(executable: string): Promise<Started> {
-  const { directory, targets, machines } = await newMachines();
+async function startHutch(executable: string, nodeCount: number): Promise<Started> {
+  const { directory, targets, machines } = await newMachines(nodeCount);
   const seeds = machines.map(({ peer }) => peer).join();
   const commands = machines.map(({ own, client, peer }) => [
     ...[...asHutch(executable), "serve"],

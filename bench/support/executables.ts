@@ -9,10 +9,10 @@ export type BuildName = keyof typeof FLAGS;
 
 export const isBuildName = (name: string): name is BuildName => Object.hasOwn(FLAGS, name);
 
-/** Builds this checkout in another process, so that the compiler's heap does not slow the load generator. */
-export async function executableOf(name: BuildName): Promise<string> {
+/** Builds a checkout in another process, so that the compiler's heap does not slow the load generator. */
+export async function executableOf(name: BuildName, checkout: string = CHECKOUT): Promise<string> {
   const file = join(temporaryDirectory(name), "hutch");
-  const script = join(CHECKOUT, "scripts", "builds", "build-executable.ts");
+  const script = join(checkout, "scripts", "builds", "build-executable.ts");
   await runProgram([process.execPath, script, "--outfile", file, ...FLAGS[name]]);
   return file;
 }
