@@ -9,6 +9,7 @@
  * Mocks that are down keep their ports, so that the node never reaches another program. They ignore datagrams and
  * refuse links.
  */
+import { zstdCompression } from "../../src/bun/compression.ts";
 import { HutchError } from "../../src/base/errors.ts";
 import { Stages } from "../../src/base/concurrency/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
@@ -84,6 +85,7 @@ export class MockMembers {
     const [id, name] = [index.toString(16).padStart(16, "0"), `mock${index}`];
     const zone = { dc: "dc1", rack: `rack${index % RACKS}`, host: name };
     const server = new PeerServer({
+      compression: zstdCompression,
       transport: ports.transport,
       clock: this.#clock,
       logger,

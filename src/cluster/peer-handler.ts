@@ -83,7 +83,7 @@ export class NodePeerHandler {
         return this.coordinate(request, sender, budgetMs, waiter);
       case "strong":
         this.forwardedMs = this.node.clock.monoMs();
-        return this.clients.strong.answer(request.body, sender.node, budgetMs, waiter);
+        return this.clients.strong.answer(request, sender.node, budgetMs, waiter);
       default:
         return settle(waiter, this.handleRare(request, sender.node, budgetMs));
     }

@@ -85,6 +85,7 @@ export class ClusterBootstrap implements PeerHandler {
       clock,
       logger,
       handler: this,
+      compression: ports.compression,
       hello,
       nameOf,
       isDuplicate: (node, incarnation) =>

@@ -5,6 +5,7 @@
  */
 import { DecodeError } from "../base/encoding/byte-reader.ts";
 import { attempt } from "../base/errors.ts";
+import { zstdCompression } from "../bun/compression.ts";
 import { type Record, decodeRecord } from "../causality/record.ts";
 import type { PeerReply, PeerRequest } from "../cluster/peers/peer-messages.ts";
 import { FrameReader, VERSIONS } from "../cluster/peers/peer-protocol.ts";
@@ -56,10 +57,10 @@ function heard(events: LinkEvents, tap: Tap, onMessage: OnBody): LinkEvents {
 function tell(message: Uint8Array, tap: Tap, onMessage: OnBody): void {
   const frames = new FrameReader(message, VERSIONS.max);
   while (frames.next()) {
-    const body = frames.isReply ? frames.readReply() : frames.readRequest();
+    const body = frames.isReply ? frames.readReply() : frames.readRequest(zstdCompression);
     if (body === undefined) continue;
     onMessage(body, frames.isReply);
-    if (!("record" in body) || body.record.length === 0) continue;
+    if (body.kind === "strong" || !("record" in body) || body.record.length === 0) continue;
     // Such a reply has an empty value in place of the one that its request has carried.
     if (body.kind === "coordinated" && body.isValueOmitted === true) continue;
     const decode = (): Record => decodeRecord(body.record);

@@ -51,6 +51,8 @@ import type { Table } from "./table/table.ts";
 
 export { WriteBatch } from "./write-batch.ts";
 export { VALUE_BYTES_MAX } from "./options.ts";
+export { decompressValue, storedContentOf } from "./blobs/compressed-values.ts";
+export type { Compression } from "./table/compression.ts";
 export { Snapshot } from "./snapshot.ts";
 export type { FsyncMode, RetentionParameters, StoreOptions } from "./options.ts";
 export type { EntryIterator } from "./iterators/entry-iterator.ts";

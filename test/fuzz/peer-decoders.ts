@@ -27,6 +27,10 @@ import {
   arbitraryReply,
   arbitraryRequest,
 } from "../support/models/arbitrary-peer-message.ts";
+import { zstdCompression } from "../../src/bun/compression.ts";
+import { PLAIN_BYTES_MAX } from "../../src/cluster/peers/compressed-records.ts";
+import { compressContent } from "../../src/storage/table/compression.ts";
+import { mergeOf } from "../support/peer-pair.ts";
 import * as some from "./arbitrary-cluster.ts";
 import { type Decoder, decoder, encoded, readAll, REFUSED } from "./decoder.ts";
 
@@ -69,12 +73,26 @@ function batchOf(frames: readonly Framed[]): Uint8Array {
   return protocol.sealBatch(batch, 12_345).slice();
 }
 
+function compressedBatchOf(texts: readonly string[]): Uint8Array {
+  const batch = protocol.beginBatch(0, protocol.VERSIONS.max);
+  for (const [id, text] of texts.entries()) {
+    const bare = id === 1 ? ({ kind: "strong", body: utf8(text) } as const) : mergeOf(0);
+    protocol.writeRequestFrame(
+      batch,
+      id,
+      bare,
+      compressContent(zstdCompression, utf8(text.repeat(200))),
+    );
+  }
+  return protocol.sealBatch(batch).slice();
+}
+
 function framesIn(input: Uint8Array): unknown[] {
   const frames = new protocol.FrameReader(input, protocol.VERSIONS.max);
   const found: unknown[] = [frames.sentAtMs];
   while (frames.next()) {
     const { id, isReply, budgetMs } = frames;
-    const content = isReply ? frames.readReply() : frames.readRequest();
+    const content = isReply ? frames.readReply() : frames.readRequest(zstdCompression);
     found.push({ id, isReply, budgetMs, content });
   }
   return found;
@@ -145,6 +163,18 @@ const link: readonly Decoder[] = [
     refusals: ["decode"],
     sealed: "whole",
     reseal: (damaged) => withU32(damaged, 1, crc32(damaged.subarray(5))),
+  }),
+  decoder({
+    name: "batch of compressed records",
+    covers: ["cluster/peers/peer-protocol.ts FrameReader"],
+    valid: fc
+      .array(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 3 })
+      .map(compressedBatchOf),
+    decode: framesIn,
+    refusals: ["decode"],
+    sealed: "whole",
+    reseal: (damaged) => withU32(damaged, 1, crc32(damaged.subarray(5))),
+    allocationBytes: PLAIN_BYTES_MAX,
   }),
 ];
 

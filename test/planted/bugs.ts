@@ -62,6 +62,7 @@ import { SECOND_TROUBLE_BUGS } from "./second-trouble-bugs.ts";
 import { CROSSING_BUGS } from "./crossing-bugs.ts";
 import { HANDOVER_GAP_BUGS } from "./handover-gap-bugs.ts";
 import { HIDDEN_RESULT_BUGS } from "./hidden-result-bugs.ts";
+import { COMPRESSED_RECORD_BUGS } from "./compressed-record-bugs.ts";
 import { MOVING_READ_BUGS } from "./moving-read-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { QUORUM_BUGS } from "./quorum-bugs.ts";
@@ -776,6 +777,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...IDLE_FAULT_BUGS,
   ...HANDOVER_GAP_BUGS,
   ...MOVING_READ_BUGS,
+  ...COMPRESSED_RECORD_BUGS,
   ...HIDDEN_RESULT_BUGS,
   ...QUORUM_BUGS,
   ...CROSSING_BUGS,

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { FOOTER_BYTES } from "../../src/storage/table/footer.ts";
-import { ClusterProcess, withDirectory } from "../harness/node-process.ts";
+import { ClusterProcess, hutch, withDirectory } from "../harness/node-process.ts";
 import { untilAllUp } from "../harness/cluster-eyes.ts";
 import { ROOT } from "../harness/pages.ts";
 import { checkOut, lackingHistory } from "./program.ts";
@@ -39,8 +39,8 @@ class Keys {
   async write(index) {
     const round = this.#round++;
     for (let at = round * 5; at < round * 5 + KEYS; at++) {
-      // Every tenth value is long enough for a blob.
-      const bytes = at % 10 === 3 ? 20_000 : 1000;
+      // Two values in a row are long enough for a blob, so that the second travels compressed.
+      const bytes = [3, 4].includes(at % 10) ? 20_000 : 1000;
       const body = at % KEYS === round ? undefined : `${round}-${at}-`.padEnd(bytes, "v");
       const method = body === undefined ? "DELETE" : "PUT";
       const response = await this.#ask(index, at, { method, body });
@@ -72,7 +72,24 @@ async function compact(cluster, index) {
   expect(await stateOf()).toBe("done");
 }
 
-export function testRollingUpgrade(release: string): void {
+/** The flags of each node for the peer certificates and the cluster key of `hutch init`. */
+async function securityIn(directory: string) {
+  const machines = "n1=127.0.0.1,n2=127.0.0.2,n3=127.0.0.3";
+  expect((await hutch(["init", directory, "--machines", machines])).exitCode).toBe(0);
+  const files = {
+    "peer-cert": "cert.pem",
+    "peer-key": "key.pem",
+    "peer-ca": "ca.pem",
+    "cluster-key-file": "cluster.keys",
+  };
+  return (index: number) =>
+    Object.entries(files).flatMap(([flag, file]) => [
+      `--${flag}`,
+      join(directory, `n${index + 1}`, file),
+    ]);
+}
+
+export function testRollingUpgrade(release: string, { hasTls = false } = {}): void {
   testUnless(lackingHistory(release))(
     `a cluster of ${release} is upgraded node by node, and compaction upgrades its tables`,
     () =>
@@ -80,7 +97,8 @@ export function testRollingUpgrade(release: string): void {
         const released = await checkOut(release, join(directory, "released"));
         const isEarly = BEFORE_FORMAT_5.includes(release);
         const programs = [released, released, released];
-        const options = { args: ARGS, checkoutOf: (index) => programs[index] };
+        const argsOf = hasTls ? await securityIn(join(directory, "machines")) : undefined;
+        const options = { args: ARGS, argsOf, checkoutOf: (index) => programs[index] };
         const cluster = await ClusterProcess.start(3, directory, options);
         const keys = new Keys(cluster);
         const runAs = async (index, program, args = []) => {

@@ -1,4 +1,5 @@
 /** A client at node a and a server at node b, in one process, on a clock that the test moves. */
+import { zstdCompression } from "../../src/bun/compression.ts";
 import { utf8 } from "../../src/base/bytes.ts";
 import { Stages } from "../../src/base/concurrency/stages.ts";
 import { settle as tell } from "../../src/base/concurrency/waiter.ts";
@@ -87,6 +88,7 @@ export class PeerPair {
   /** Listens at b, again after `stop`. */
   serve(): PeerServer {
     return new PeerServer({
+      compression: zstdCompression,
       transport: this.network.transportAt(B_ADDRESS),
       clock: this.clock,
       logger: this.logger(),

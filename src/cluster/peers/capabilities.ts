@@ -69,6 +69,8 @@ export const CAPABILITIES = {
   claims: { version: 14 },
   /** A node sends the next page of a `SCAN` with its position. */
   scanPages: { version: 14 },
+  /** A link carries large records compressed. */
+  compressedRecords: { version: 15 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

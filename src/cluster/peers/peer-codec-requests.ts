@@ -39,7 +39,7 @@ import {
   type SideEntry,
 } from "./peer-messages.ts";
 
-/** Frozen: the codes are on the wire. 0 is never used, and codes from 128 on are replies. */
+/** Frozen: the codes are on the wire. 0 is never used, 127 wraps another request, and codes from 128 on are replies. */
 export const REQUEST_CODES = {
   read: 1,
   merge: 2,

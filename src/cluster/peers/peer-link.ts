@@ -18,6 +18,8 @@ import type { Stage } from "../../base/concurrency/stages.ts";
 import { type Waiter, rejectLater } from "../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../gossip/member.ts";
 import { CallTable } from "./call-table.ts";
+import { has } from "./capabilities.ts";
+import { type Compressed, PLAIN_BYTES_MAX, compressedOf } from "./compressed-records.ts";
 import { LinkDelay } from "./health/link-delay.ts";
 import { Breaker } from "./health/peer-breaker.ts";
 import { type ConnectionEvents, type ConnectionPorts, PeerConnection } from "./peer-connection.ts";
@@ -120,6 +122,8 @@ interface Call {
   readonly isMeasured: boolean;
   readonly times: Histogram;
   readonly waiter: Waiter<PeerReply>;
+  /** The size of its record if that is sent compressed, and otherwise 0. */
+  plainBytes: number;
   isSent: boolean;
   isSettled: boolean;
   reply: PeerReply | undefined;
@@ -154,6 +158,8 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private largeCall: Call | undefined;
   /** This link's part of `counters.waitingBytes`. */
   private accountedBytes = 0;
+  /** The sum over `calls`. */
+  private plainBytes = 0;
 
   constructor(node: NodeId, context: LinkContext) {
     this.node = node;
@@ -199,6 +205,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
       isMeasured: priority === "replica" && isOnKey(request),
       times: this.context.times[request.kind],
       waiter,
+      plainBytes: 0,
       isSent: false,
       isSettled: false,
       reply: undefined,
@@ -227,21 +234,36 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private enqueue(call: Call, request: PeerRequest, queue: FrameQueue<Call>): void {
     const { writer } = queue;
     const start = writer.length;
+    const compressed = this.compressed(request);
     try {
-      writeRequestFrame(writer, call.id, request);
+      writeRequestFrame(writer, call.id, compressed?.bare ?? request, compressed?.content);
       if (!this.fits(writer.length - start)) throw this.refusal("overloaded");
     } catch (error) {
       writer.length = start;
       throw error;
     }
     this.calls.add(call);
-    if (writer.length - start > BYTES_PER_TIMEOUT && this.largeCall?.isSettled !== false)
+    call.plainBytes = compressed?.plainBytes ?? 0;
+    this.plainBytes += call.plainBytes;
+    if (
+      Math.max(writer.length - start, call.plainBytes) > BYTES_PER_TIMEOUT &&
+      this.largeCall?.isSettled !== false
+    )
       this.largeCall = call;
     queue.push(call, start);
     this.breaker.begin();
     this.account(this.accountedBytes + writer.length - start);
     this.context.counters.requests++;
     this.context.turn.add(this);
+  }
+
+  /** Only an open link knows the version of its peer, which may have been downgraded since the last one. */
+  private compressed(request: PeerRequest): Compressed | undefined {
+    const compressed = compressedOf(request);
+    if (compressed === undefined || this.plainBytes + compressed.plainBytes > PLAIN_BYTES_MAX)
+      return undefined;
+    const { isOpen, version } = this.connection;
+    return isOpen && has(version, "compressedRecords") ? compressed : undefined;
   }
 
   /** A message that exceeds the bound is accepted if nothing else waits. */
@@ -342,6 +364,7 @@ export class PeerLink implements ConnectionEvents, Flushable {
   private remove(call: Call): void {
     call.isSettled = true;
     this.calls.delete(call);
+    this.plainBytes -= call.plainBytes;
     if (call.isSent) this.inFlightCount--;
   }
 

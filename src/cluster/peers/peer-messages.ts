@@ -38,6 +38,22 @@ interface Traced {
   trace?: TraceContext | undefined;
 }
 
+/** A request with a record that a link may send compressed (`compressed-records.ts`). */
+interface Compressible {
+  /** The record as the sender's blob has it. The receiver's handler sees only the plain one. */
+  readonly content?: Uint8Array | undefined;
+}
+
+/** A request about a strong key. Its body is opaque to the link, so a compressed record travels beside it. */
+export interface StrongMessage extends Compressible {
+  readonly kind: "strong";
+  readonly body: Uint8Array;
+  /** At the sender, with `content`: the body with an empty record. */
+  readonly bareBody?: Uint8Array;
+  /** At the receiver: the record that belongs into such a body. */
+  readonly record?: Uint8Array;
+}
+
 /** Reads the key's state at the receiving replica. */
 export interface ReadMessage extends Traced {
   readonly kind: "read";
@@ -55,7 +71,7 @@ export interface ClaimMessage extends Traced {
 }
 
 /** A state to merge into the replica's own. It creates no version (idempotent replication). */
-export interface MergeMessage extends Traced {
+export interface MergeMessage extends Traced, Compressible {
   readonly kind: "merge";
   readonly internalKey: Uint8Array;
   readonly record: Uint8Array;
@@ -69,7 +85,7 @@ export interface MergeMessage extends Traced {
 }
 
 /** A hint: a state to store durably for `target`, which is down. */
-export interface HintMessage extends Traced {
+export interface HintMessage extends Traced, Compressible {
   readonly kind: "hint";
   readonly target: NodeId;
   /**
@@ -260,7 +276,10 @@ export const RARE_REQUESTS = {
 
 export type FrequentRequest =
   ReadMessage | ClaimMessage | MergeMessage | HintMessage | CoordinateMessage;
-export type PeerRequest = FrequentRequest | KindsOf<typeof RARE_REQUESTS>;
+export type PeerRequest =
+  | FrequentRequest
+  | StrongMessage
+  | Exclude<KindsOf<typeof RARE_REQUESTS>, { readonly kind: "strong" }>;
 type RequestOf<Kind> = Extract<PeerRequest, { readonly kind: Kind }>;
 export type HintsHeldMessage = RequestOf<"hints-held">;
 export type ScanMessage = RequestOf<"scan" | "list" | "resume" | "range">;

@@ -7,8 +7,9 @@
  *   batch   version u8 | crc u32 | sentAt u32 | frame ...              the crc covers everything after it; sentAt:
  *                                                                      `link-age.ts`
  *
- *   request 1..127    kind u8 | bytes u32 | budgetMs u32 | id varint | body        bytes: the length after this field
+ *   request 1..126    kind u8 | bytes u32 | budgetMs u32 | id varint | body        bytes: the length after this field
  *                     body | trace (`peer-trace.ts`)                               only for a traced request
+ *   request 127       as above, with the body: content bytes | kind u8 | body      `compressed-records.ts`
  *   reply   128..255  kind u8 | bytes u32 | id varint | body
  *
  * Up to the purpose, the hello is the same in all future versions, and a later version appends its fields at the end.
@@ -36,6 +37,8 @@ import {
 import { crc32 } from "../../kernels/kernels.ts";
 import { SEAL_TAG_BYTES } from "../../ports/cipher.ts";
 import { HELLO_BYTES_MAX, MESSAGE_BYTES_MAX } from "../../ports/transport.ts";
+import { type Compression, decompressValue } from "../../storage/store.ts";
+import { PLAIN_BYTES_MAX, withRecord } from "./compressed-records.ts";
 import { decodeReply, encodeReply, REPLY_CODES } from "./peer-codec-replies.ts";
 import { decodeRequest, encodeRequest, REQUEST_CODES } from "./peer-codec-requests.ts";
 import type { PeerReply, PeerRequest } from "./peer-messages.ts";
@@ -46,7 +49,7 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const VERSIONS: VersionRange = { min: 1, max: 14 };
+export const VERSIONS: VersionRange = { min: 1, max: 15 };
 
 export const CLUSTER_ID_BYTES = 16;
 const CLUSTER_NAME_BYTES_MAX = 256;
@@ -100,13 +103,29 @@ const CRC_OFFSET = 1;
 const CRC_END = 5;
 /** kind u8, bytes u32 */
 const FRAME_HEAD_BYTES = 5;
+/** Frozen: the kind of a frame whose request has its record compressed. Since version 15. */
+const COMPRESSED_CODE = 127;
 const BUDGET_MS_MAX = 0xffffffff;
 
-/** Appends a request frame without its budget, which `setBudget` fills in. */
-export function writeRequestFrame(writer: ByteWriter, id: number, request: PeerRequest): void {
-  const start = beginFrame(writer, REQUEST_CODES[request.kind]);
+/**
+ * Appends a request frame without its budget, which `setBudget` fills in.
+ *
+ * @param content the compressed record, which `request` then lacks
+ */
+export function writeRequestFrame(
+  writer: ByteWriter,
+  id: number,
+  request: PeerRequest,
+  content?: Uint8Array,
+): void {
+  const code = REQUEST_CODES[request.kind];
+  const start = beginFrame(writer, content === undefined ? code : COMPRESSED_CODE);
   writer.u32(0);
   writer.varint(id);
+  if (content !== undefined) {
+    writer.bytes(content);
+    writer.u8(code);
+  }
   encodeRequest(writer, request);
   const trace = traceOf(request);
   if (trace !== undefined) writeTrace(writer, trace);
@@ -170,6 +189,7 @@ export class FrameReader {
   /** The remaining budget of a request, in ms. */
   budgetMs = 0;
   private code = 0;
+  private plainBytesLeft = PLAIN_BYTES_MAX;
   private bodyEnd: number;
   private readonly reader: ByteReader;
 
@@ -203,9 +223,19 @@ export class FrameReader {
     return true;
   }
 
-  /** `undefined` for a kind that this version does not know. */
-  readRequest(): PeerRequest | undefined {
-    const request = decodeRequest(this.code, this.reader);
+  /** `undefined` for a kind that this version does not know, and for a compressed request without `compression`. */
+  readRequest(compression?: Compression): PeerRequest | undefined {
+    if (this.code !== COMPRESSED_CODE || compression === undefined) return this.readBody(this.code);
+    const content = this.reader.view();
+    const bare = this.readBody(this.reader.u8());
+    if (bare === undefined) return undefined;
+    const record = decompressValue(compression, content, this.plainBytesLeft);
+    this.plainBytesLeft -= record.length;
+    return withRecord(bare, record);
+  }
+
+  private readBody(code: number): PeerRequest | undefined {
+    const request = decodeRequest(code, this.reader);
     if (request === undefined) return undefined;
     if (this.bodyEnd - this.reader.offset >= TRACE_BYTES_MIN && isTraceable(request))
       request.trace = readTrace(this.reader);

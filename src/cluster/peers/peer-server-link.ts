@@ -15,6 +15,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Link, LinkEvents } from "../../ports/transport.ts";
+import type { Compression } from "../../storage/store.ts";
 import { LinkAge } from "./link-age.ts";
 import { failedReply, failedReplyOf } from "./peer-failure.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
@@ -75,6 +76,7 @@ export interface ServerLinkContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly handler: PeerHandler;
+  readonly compression: Compression;
   readonly counters: ServerCounters;
   /** The time from a request to its reply. */
   readonly times: PeerTimes;
@@ -183,11 +185,12 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
   private take(frames: FrameReader, sentMs: number): void {
     if (frames.isReply) throw new DecodeError("Cannot take message: nothing was asked");
     const { id, budgetMs } = frames;
-    const request = frames.readRequest();
-    const { counters, clock } = this.context;
-    counters.requests++;
+    const { counters, clock, compression } = this.context;
     const deadlineMs = sentMs + budgetMs;
     const nowMs = clock.monoMs();
+    // After a pause, a full socket may hold gigabytes in expired requests, which are not decompressed.
+    const request = frames.readRequest(nowMs < deadlineMs ? compression : undefined);
+    counters.requests++;
     if (nowMs >= deadlineMs) counters.expired++;
     else if (request === undefined) this.reply(id, deadlineMs, NOT_IMPLEMENTED);
     else if (this.mayOnlyKnock && request.kind !== "knock") this.reply(id, deadlineMs, ONLY_KNOCKS);

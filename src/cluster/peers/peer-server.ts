@@ -37,7 +37,7 @@ export const LINKS_MAX = 4096;
 
 export interface PeerServerOptions extends Pick<
   ServerLinkContext,
-  "clock" | "logger" | "handler" | "onInbound"
+  "clock" | "logger" | "handler" | "compression" | "onInbound"
 > {
   readonly transport: Transport;
   /** This node's current hello. */

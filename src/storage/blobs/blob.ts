@@ -82,7 +82,11 @@ export class BlobWriter extends FileWriter {
 
   /** Writes a value of at least `HEAD_BYTES`; returns its reference, whose head is a view of the value. */
   add(value: Uint8Array): BlobReference {
-    const { section, reference } = this.sections.encode(value, this.bytes);
+    const { section, reference } = this.sections.encode(
+      value,
+      this.sections.compress(value),
+      this.bytes,
+    );
     this.append(section);
     return reference;
   }
@@ -102,16 +106,19 @@ export class BlobSections {
     this.compression = compression;
   }
 
-  /** The section that belongs at `offset`, as a view that is valid until the next call. */
-  encode(value: Uint8Array, offset: number): { section: Uint8Array; reference: BlobReference } {
+  /**
+   * The section that belongs at `offset`, as a view that is valid until the next call.
+   *
+   * @param packed the result of `compress`
+   */
+  encode(
+    value: Uint8Array,
+    packed: Uint8Array | undefined,
+    offset: number,
+  ): { section: Uint8Array; reference: BlobReference } {
     const { section } = this;
     section.reset();
-    section.raw(value); // also out of shared memory, which a codec may not take
-    const packed = this.compress(section.view());
-    if (packed !== undefined) {
-      section.reset();
-      section.raw(packed);
-    }
+    section.raw(packed ?? value);
     endSection(section, 0, packed === undefined ? UNCOMPRESSED : ZSTD, this.salt, offset);
     const reference = {
       blobId: this.id,
@@ -125,16 +132,24 @@ export class BlobSections {
   }
 
   /** After an incompressible value, such as a chunk of a video, the next is tried only if a sample of it shrinks. */
-  private compress(value: Uint8Array): Uint8Array | undefined {
+  compress(value: Uint8Array): Uint8Array | undefined {
     const { compression } = this;
     if (compression === undefined) return undefined;
     if (this.wasIncompressible && value.length > 2 * SAMPLE_BYTES) {
       const middle = value.length >>> 1;
       const sample = value.subarray(middle, middle + SAMPLE_BYTES);
-      if (compressContent(compression, sample) === undefined) return undefined;
+      if (compressContent(compression, this.unshared(sample)) === undefined) return undefined;
     }
-    const packed = compressContent(compression, value);
+    const packed = compressContent(compression, this.unshared(value));
     this.wasIncompressible = packed === undefined;
     return packed;
+  }
+
+  /** A codec may not take shared memory, such as that of a memtable. */
+  private unshared(bytes: Uint8Array): Uint8Array {
+    if (bytes.buffer instanceof ArrayBuffer) return bytes;
+    this.section.reset();
+    this.section.raw(bytes);
+    return this.section.view();
   }
 }

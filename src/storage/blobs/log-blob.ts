@@ -17,9 +17,7 @@ import type { StorePorts } from "../store-ports.ts";
 import { encodedBatchBytes, WriteBatch } from "../write-batch.ts";
 import type { BlobReader } from "./blob-reader.ts";
 import { type BlobReference, BlobSections, encodeReference, REFERENCE_BYTES_MAX } from "./blob.ts";
-
-/** A larger value goes through the log, so that a worker compresses it and not the event loop. */
-export const LOG_BLOB_VALUE_BYTES_MAX = 2 * 1024 * 1024;
+import { LOG_BLOB_VALUE_BYTES_MAX, contentFor } from "./compressed-values.ts";
 
 export class LogBlob {
   readonly id: number;
@@ -104,7 +102,8 @@ export class LogBlob {
 
   /** Returns the encoded reference. */
   private add(key: Uint8Array, value: Uint8Array): Uint8Array {
-    const { section, reference } = this.sections.encode(value, this.bytes);
+    const content = contentFor(value, (plain) => this.sections.compress(plain));
+    const { section, reference } = this.sections.encode(value, content, this.bytes);
     this.file.write(section, this.bytes);
     this.bytes += section.length;
     const dueMs = this.options.dueOf?.(key, 0, key.length, value, 0, value.length);

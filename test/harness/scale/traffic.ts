@@ -1,4 +1,5 @@
 /** Counts what simulated nodes send to each other: datagrams, and the requests and responses on their links. */
+import { zstdCompression } from "../../../src/bun/compression.ts";
 import type { PeerRequest } from "../../../src/cluster/peers/peer-messages.ts";
 import { FrameReader, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
 import type { Link, LinkEvents, PeerPorts } from "../../../src/ports/transport.ts";
@@ -82,7 +83,7 @@ export class Traffic {
     const frames = new FrameReader(batch, VERSIONS.max);
     while (frames.next()) {
       this.sent.messages++;
-      if (!frames.isReply) this.noteRequest(kindOf(frames.readRequest()));
+      if (!frames.isReply) this.noteRequest(kindOf(frames.readRequest(zstdCompression)));
     }
   }
 

@@ -78,7 +78,7 @@ function acceptInOneTurn(
     const { internalKey } = placeOf(local, key, "s");
     const body = STRONG_QUESTION.encode({ kind: "accept", internalKey, record });
     return promised<PeerReply>((waiter) =>
-      strong.answer(body, cluster.local(LEADER).id, 1000, waiter),
+      strong.answer({ kind: "strong", body }, cluster.local(LEADER).id, 1000, waiter),
     ).then(
       (reply) => REPLICA_REPLY.decode(bodyOf(reply, "strong")).isYes,
       (thrown: HutchError) => thrown.code,

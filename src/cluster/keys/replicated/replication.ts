@@ -13,6 +13,7 @@ import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { dependsOnStored } from "../../../quorum/operation.ts";
+import { storedContentOf } from "../../../storage/store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { encodeState } from "../../local/replica/join-states.ts";
 import type { ActingReplica } from "../../local/view/replica-set.ts";
@@ -233,18 +234,30 @@ export class Replication implements Expiring {
     const { kind, side } = this.#version;
     const { record } = this;
     const { trace } = request;
+    // Other versions include the chunks of an upload, which reuse their arrays.
+    const content = kind === "minted" ? storedContentOf(record) : undefined;
     if (role === "primary")
       return (this.#merging ??= {
         kind: "merge",
         internalKey,
         record,
+        content,
         purpose: kind === "linked" ? "link" : "write",
         isConditional: kind !== "replayed" && dependsOnStored(request),
         side,
         trace,
       });
     const targetIncarnation = this.#plan.set.view.incarnationOf(owner);
-    return { kind: "hint", target: owner, targetIncarnation, internalKey, record, side, trace };
+    return {
+      kind: "hint",
+      target: owner,
+      targetIncarnation,
+      internalKey,
+      record,
+      content,
+      side,
+      trace,
+    };
   }
 
   answered(replica: ActingReplica, reply: PeerReply): void {

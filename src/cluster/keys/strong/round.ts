@@ -5,13 +5,15 @@
  *   - The tally is told once, and its responses do not change afterwards.
  *   - A round that has ended holds nothing of its operation, however long the last replica takes.
  */
+import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import { attempt } from "../../../base/errors.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
 import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { NodeId } from "../../../gossip/member.ts";
+import { storedContentOf } from "../../../storage/store.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
-import type { PeerReply } from "../../peers/peer-messages.ts";
+import type { PeerReply, StrongMessage } from "../../peers/peer-messages.ts";
 import { timeoutForBytes, timeoutForReading } from "../../peers/transfer-time.ts";
 import {
   type DurableReply,
@@ -74,7 +76,7 @@ export class Round implements Expiring {
     if (!isOwnAsked) own?.durable?.catch(() => undefined);
     if (timeoutMs <= 0) return this.#end();
     if (question.kind === "accept") this.#writtenKey = question.internalKey;
-    const request = { kind: "strong", body: STRONG_QUESTION.encode(question) } as const;
+    const request = requestOf(question);
     // Accepts that a majority can spare keep measuring a broken link. Promises tell its other end of a new leader.
     const way = owners.length > 2 && question.kind === "accept" ? peers : cluster.relay;
     // No reply arrives before `send` has returned.
@@ -125,6 +127,18 @@ export class Round implements Expiring {
     deadlines.remove(this);
     tally?.ended(clock.monoMs() - this.#startedMs > ROUND_MS_MAX ? NOTHING : this.#heard);
   }
+}
+
+function requestOf(question: StrongQuestion): StrongMessage {
+  const request = { kind: "strong", body: STRONG_QUESTION.encode(question) } as const;
+  if (question.kind !== "accept") return request;
+  const content = storedContentOf(question.record);
+  if (content === undefined) return request;
+  return {
+    ...request,
+    content,
+    bareBody: STRONG_QUESTION.encode({ ...question, record: EMPTY_BYTES }),
+  };
 }
 
 class PeerVote implements Waiter<PeerReply> {

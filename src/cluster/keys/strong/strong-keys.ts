@@ -19,7 +19,7 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { KeyAnswer } from "../../local/replica/key-state.ts";
 import { readTimeout } from "../../peers/pacing/deadlines.ts";
-import type { PeerReply } from "../../peers/peer-messages.ts";
+import type { PeerReply, StrongMessage } from "../../peers/peer-messages.ts";
 import { has } from "../../peers/capabilities.ts";
 import { refusalOf } from "../../peers/topics.ts";
 import { explainKey } from "../request/explain.ts";
@@ -182,10 +182,16 @@ export class StrongKeys implements KeyProtocol {
   }
 
   /** Another node asks about a key, or forwards a write that is to be decided here. */
-  answer(body: Uint8Array, from: NodeId, budgetMs: number, waiter: Waiter<PeerReply>): void {
+  answer(
+    { body, record }: StrongMessage,
+    from: NodeId,
+    budgetMs: number,
+    waiter: Waiter<PeerReply>,
+  ): void {
     let served = waiter;
     try {
-      const question = STRONG_QUESTION.decode(body);
+      const sent = STRONG_QUESTION.decode(body);
+      const question = record !== undefined && sent.kind === "accept" ? { ...sent, record } : sent;
       served = new AdmittedPeerRequest(this.gate, waiter);
       this.serve(question, from, budgetMs, served);
     } catch (thrown) {
