@@ -15,6 +15,7 @@ export type PeerAddress = string;
 /** A longer message is never sent. Receiving one ends the link, before any memory is allocated for it. */
 export const MESSAGE_BYTES_MAX = 80 * 1024 * 1024;
 export const HELLO_BYTES_MAX = 4096;
+export const EXPORTER_BYTES = 32;
 
 export interface Link {
   /** Bytes accepted by `send` and not yet taken by the network. */
@@ -22,6 +23,11 @@ export interface Link {
   readonly isOpen: boolean;
   /** The names in the other side's verified certificate; undefined for links without TLS. */
   readonly certified?: readonly string[] | undefined;
+  /**
+   * The exporter value (RFC 9266) of the one TLS 1.3 connection that carries all bytes of the link, or undefined if
+   * there is no such connection. The two ends have the same value only if nothing between them ends TLS.
+   */
+  readonly exporter?: Uint8Array | undefined;
   /** The link should be replaced when it is idle. The field is absent for a link that never needs that. */
   readonly isWorn?: boolean;
   /**

@@ -10,7 +10,9 @@
  * The wire is a separate process that never dies or pauses. The two ends are notified in events of their own processes.
  */
 import { assert } from "../base/assert.ts";
+import type { Prng } from "../base/prng.ts";
 import {
+  EXPORTER_BYTES,
   type Link,
   type LinkEvents,
   MESSAGE_BYTES_MAX,
@@ -160,6 +162,7 @@ export class SimLinkEnd implements Link {
   isOpen = false;
   /** Ended, or given up before it was open. */
   isOver = false;
+  exporter: Uint8Array | undefined = undefined;
   private outgoing: SimDirection | undefined;
   private peer: SimLinkEnd | undefined;
   private events: LinkEvents | undefined;
@@ -366,9 +369,18 @@ export class SimTransport implements Transport {
       () => undefined,
     );
     SimLinkEnd.join(client, end);
+    const path = this.network.path(client.endpoint.machine.name, this.machine.name);
+    [client.exporter, end.exporter] = drawExporters(path.stream("exporter"));
     end.welcome(answer.hello);
     end.begin((link) => answer.open(link));
   }
+}
+
+/** The exporters of the two ends: equal for direct TLS, different behind a proxy, or absent at one end or both. */
+function drawExporters(prng: Prng): readonly (Uint8Array | undefined)[] {
+  const [one, other] = [prng.bytes(EXPORTER_BYTES), prng.bytes(EXPORTER_BYTES)];
+  if (prng.chance(0.5)) return [one, one];
+  return [one, other].map((exporter) => (prng.chance(0.5) ? exporter : undefined));
 }
 
 /** One attempt to connect: one round trip, or no response at all. */

@@ -497,3 +497,17 @@ describe("SimNetwork: determinism", () => {
     expect(world.scheduler.trace.eventCount).toBe(3);
   });
 });
+
+test("SimNetwork: the exporters of a link are equal, different, or absent at either end", () => {
+  const { world, nodes } = three(1);
+  const kinds = Array.from({ length: 100 }, () => {
+    const { asker, answerer } = link(world, nodes.a, nodes.b);
+    const [one, other] = [asker, answerer].map((end) => end.link.exporter?.toHex());
+    if (one === undefined) return other === undefined ? "none" : "answerer";
+    if (other === undefined) return "asker";
+    return one === other ? "equal" : "different";
+  });
+  expect(new Set(kinds)).toEqual(
+    new Set(["equal", "different", "none", "asker", "answerer"] as const),
+  );
+});

@@ -3,8 +3,9 @@
  * names that a certificate vouches for.
  */
 import { X509Certificate } from "node:crypto";
-import type { PeerCertificate } from "node:tls";
+import type { PeerCertificate, TLSSocket } from "node:tls";
 import { HutchError, messageOf } from "../../base/errors.ts";
+import { EXPORTER_BYTES } from "../../ports/transport.ts";
 import { checkCertificate } from "../socket/certificate.ts";
 
 /** PEM strings. */
@@ -79,6 +80,12 @@ export function namesOf({ subject, subjectaltname }: PeerCertificate): readonly 
   if (alternatives.length > 0) return alternatives.map((name) => name.slice("DNS:".length));
   const common = subject?.CN;
   return typeof common === "string" ? [common] : (common ?? []);
+}
+
+/** The channel binding of RFC 9266. Before TLS 1.3, a proxy may be able to give two connections the same value. */
+export function exporterOf(socket: TLSSocket): Uint8Array | undefined {
+  if (socket.getProtocol() !== "TLSv1.3") return undefined;
+  return socket.exportKeyingMaterial(EXPORTER_BYTES, "EXPORTER-Channel-Binding", Buffer.alloc(0));
 }
 
 const TROUBLES: Readonly<Record<string, string>> = {

@@ -21,7 +21,13 @@ import {
   STRIPES_HEADER,
   TOKEN_HEADER,
 } from "./peer-http.ts";
-import { handshakeTrouble, namesOf, type PeerTls, TLS_VERSION_MIN } from "./peer-tls.ts";
+import {
+  exporterOf,
+  handshakeTrouble,
+  namesOf,
+  type PeerTls,
+  TLS_VERSION_MIN,
+} from "./peer-tls.ts";
 import { StreamLink } from "./transport-link.ts";
 import {
   type ByteSink,
@@ -158,7 +164,12 @@ export class LinkConnection {
     if (hello.length > HELLO_BYTES_MAX) return this.end("the hello is too long");
     clearTimeout(this.timer);
     const { stream, link, token } = this;
-    if (this.dial.tls !== undefined) link.certified = certifiedBy(this.session);
+    if (this.dial.tls !== undefined) {
+      // The session was made on the socket of `connectTls`. Stripes would be streams of the same session.
+      const socket = this.session.socket as tls.TLSSocket;
+      link.certified = namesOf(socket.getPeerCertificate());
+      link.exporter = exporterOf(socket);
+    }
     link.begin(this.dial.open);
     this.outcome.resolve(hello);
     const sink: ByteSink =
@@ -252,9 +263,4 @@ function connectTls(where: net.TcpNetConnectOpts, files: PeerTls): tls.TLSSocket
     rejectUnauthorized: true,
     checkServerIdentity: () => undefined,
   });
-}
-
-function certifiedBy(session: http2.ClientHttp2Session): readonly string[] {
-  // The session was made on the socket of `connectTls`.
-  return namesOf((session.socket as tls.TLSSocket).getPeerCertificate());
 }

@@ -21,6 +21,7 @@ export interface ByteStream {
 export class StreamLink implements Link {
   isOpen = true;
   certified: readonly string[] | undefined = undefined;
+  exporter: Uint8Array | undefined = undefined;
   private readonly reader: MessageReader;
   private events: LinkEvents | undefined;
   private stream: ByteStream | undefined;

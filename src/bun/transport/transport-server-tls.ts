@@ -14,7 +14,13 @@ import type { Logger } from "../../ports/logger.ts";
 import { type AcceptedLink, HELLO_BYTES_MAX } from "../../ports/transport.ts";
 import { formatPeerAddress } from "./peer-address.ts";
 import { decodeHello, HELLO_HEADER, PEER_PATH } from "./peer-http.ts";
-import { handshakeTrouble, namesOf, type PeerTls, TLS_VERSION_MIN } from "./peer-tls.ts";
+import {
+  exporterOf,
+  handshakeTrouble,
+  namesOf,
+  type PeerTls,
+  TLS_VERSION_MIN,
+} from "./peer-tls.ts";
 import { StreamLink } from "./transport-link.ts";
 import { type Accept, LINKS_MAX, type LinkServer, NOBODY_YET } from "./transport-server.ts";
 
@@ -134,6 +140,7 @@ export class TlsLinkServer implements LinkServer {
     session.setTimeout(0);
     const link = new StreamLink();
     link.certified = certified;
+    link.exporter = exporterOf(session.socket as TLSSocket);
     this.links.add(link);
     stream.on("data", (chunk: Uint8Array) => link.received(chunk));
     stream.on("end", () => link.end("closed by the peer"));
