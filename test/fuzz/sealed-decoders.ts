@@ -119,6 +119,7 @@ function answeredBy(input: Uint8Array): Uint8Array | typeof REFUSED {
 }
 
 const SESSION_BYTES = 4;
+const EXPORTER = keyOf(9);
 
 const keyOfSession = (session: Uint8Array): Uint8Array => bunCipher.mac(keyOf(7), session);
 
@@ -149,6 +150,7 @@ function heardOf(input: Uint8Array): Uint8Array[] {
   let isOpen = true;
   const inner: Link = {
     ...deadLink,
+    exporter: EXPORTER,
     get isOpen() {
       return isOpen;
     },
@@ -161,6 +163,25 @@ function heardOf(input: Uint8Array): Uint8Array[] {
   const arriving = new SealedLink(inner, keys).begin(() => ({ ...nobody, message }));
   while (reader.remaining > 0) arriving.message(reader.view());
   return heard;
+}
+
+/** Whether a link takes an unsealed message, after a node with the key has sent the control messages in `input`. */
+function isUnsealedBy(input: Uint8Array): boolean {
+  const controls: Uint8Array[] = [];
+  for (const reader = new ByteReader(input); reader.remaining > 0 && controls.length < 4;)
+    controls.push(reader.view());
+  const number = new Uint8Array(SESSION_BYTES);
+  const wire = encoded((writer) => {
+    writer.raw(number);
+    for (const [count, control] of controls.entries())
+      writer.bytes(bunCipher.seal(keyOfSession(number), nonceOf(count), utf8("control"), control));
+    writer.bytes(HELLO);
+  });
+  const isUnsealed = heardOf(wire).length > 0;
+  const isBound = controls[0]?.toHex() === EXPORTER.toHex() && controls[1]?.length === 0;
+  if (isUnsealed !== isBound)
+    throw new Error("the seal does not follow the exporter and the marker");
+  return isUnsealed;
 }
 
 const links: readonly Decoder[] = [
@@ -204,6 +225,15 @@ const links: readonly Decoder[] = [
     refusals: ["decode"],
     // What is cut off, left out, repeated or moved ends the link; what came before was said.
     sealed: (origin, value) => isBeginning(heardOf(origin), value),
+  }),
+  decoder({
+    name: "control messages of a sealed link",
+    covers: ["cluster/peers/sealed/sealed-link.ts received"],
+    valid: fc
+      .array(fc.constantFrom(EXPORTER, keyOf(10), EMPTY_BYTES), { maxLength: 3 })
+      .map((controls) => encoded((writer) => controls.forEach((one) => writer.bytes(one)))),
+    decode: isUnsealedBy,
+    refusals: ["decode"],
   }),
 ];
 

@@ -67,6 +67,7 @@ import { MOVING_READ_BUGS } from "./moving-read-bugs.ts";
 import { IDLE_FAULT_BUGS } from "./idle-fault-bugs.ts";
 import { QUORUM_BUGS } from "./quorum-bugs.ts";
 import { NETWORK_BUGS } from "./network-bugs.ts";
+import { SEAL_BUGS } from "./seal-bugs.ts";
 import { SCAN_BUGS } from "./scan-bugs.ts";
 import { DAMAGED_REPLICA_BUGS } from "./damaged-replica-bugs.ts";
 
@@ -772,6 +773,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...CHANNEL_BUGS,
   ...SICK_ROUTE_BUGS,
   ...NETWORK_BUGS,
+  ...SEAL_BUGS,
   ...RELAY_BUGS,
   ...SECOND_TROUBLE_BUGS,
   ...IDLE_FAULT_BUGS,

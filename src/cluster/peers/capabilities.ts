@@ -71,6 +71,8 @@ export const CAPABILITIES = {
   scanPages: { version: 14 },
   /** A link carries large records compressed. */
   compressedRecords: { version: 15 },
+  /** A link leaves its seal to a TLS connection for which the cluster key has vouched. */
+  channelBinding: { version: 15 },
 } as const;
 
 export type Capability = keyof typeof CAPABILITIES;

@@ -36,6 +36,8 @@ import {
   type Opening,
 } from "./link-greeting.ts";
 import { NonceCache } from "./replay-window.ts";
+import { has } from "../capabilities.ts";
+import { decodeHello } from "../peer-protocol.ts";
 import { CLOCKS_APART, NOT_AUTHENTICATED, NOT_NOW, refusedLink } from "../peer-refusal.ts";
 import { type SealParts, SECONDS_APART_MAX } from "./sealed-datagrams.ts";
 import { type LinkKeys, SealedLink, UnopenedLink } from "./sealed-link.ts";
@@ -138,7 +140,8 @@ export class SealedTransport implements Transport {
     }
     const session = greeter.sessionKeys(opening.mac, answering.mac);
     const { toAnswerer: outgoing, toOpener: incoming } = session;
-    unopened?.open({ cipher, clusterKey: key, outgoing, incoming }, open);
+    const mayBind = announcesBinding(hello) && announcesBinding(answering.hello);
+    unopened?.open({ cipher, clusterKey: key, outgoing, incoming }, mayBind, open);
     return answering.hello;
   }
 
@@ -239,6 +242,10 @@ export class SealedTransport implements Transport {
       new SealedLink(link, keys).begin((sealed) => answer.open(sealed));
     return { kind: "accepted", hello: ANSWERING.encode({ nonce, mac, hello: answer.hello }), open };
   }
+}
+
+function announcesBinding(hello: Uint8Array): boolean {
+  return has(attempt(DecodeError, () => decodeHello(hello))?.versions.max, "channelBinding");
 }
 
 /** Treats `localhost` and its numeric address as the same. */
