@@ -196,10 +196,15 @@ const client: readonly Decoder[] = [
   }),
   decoder({
     name: "answer to a write",
-    covers: ["client/wire/readings.ts readWritten", "client/wire/readings.ts readPresence"],
+    covers: [
+      "client/wire/readings.ts readWritten",
+      "client/wire/readings.ts readAdded",
+      "client/wire/readings.ts readPresence",
+    ],
     valid: fc.constantFrom(
       answer(204, new Uint8Array(0), { ...VALUE_HEADERS, "X-Acks": "2/3" }),
       answer(201, new Uint8Array(0), { ...VALUE_HEADERS, Location: "/v1/kv/demo/caf%C3%A9" }),
+      answer(201, new Uint8Array(0), { ...VALUE_HEADERS, Location: "/v1/kv64/demo/YS8vYg" }),
     ),
     decode: (input) =>
       asked(input, async (from) => {
