@@ -89,7 +89,7 @@ function fill(builder: BlockBuilder): Uint8Array {
 
 function encodeSubject(): Subject {
   const builder = new BlockBuilder();
-  return { js: () => (builder.reset(), fill(builder)) };
+  return { wasm: () => (builder.reset(), fill(builder)) };
 }
 
 function searchSubject(): Subject {

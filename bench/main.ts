@@ -19,6 +19,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
 /** These are programs of their own. */
 const FILES: Readonly<Record<string, string>> = {
   kernels: "kernels",
+  tables: "tables",
   store: "store",
   path: "path",
   http: "http",

@@ -16,6 +16,8 @@ const generatedFile = join(root, "src", "kernels", "kernels-wasm-bytes.generated
 
 /** Two pages of 64 KiB: the end of `wasm/assembly/memory-map.ts`. */
 const MEMORY_PAGES = "2";
+/** 16 MiB, for the block encoder: a block of 1 MiB with the shortest entries needs almost 8 MiB. */
+const MEMORY_PAGES_MAX = "256";
 
 /** The hash of everything that the compiled bytes depend on. */
 export function wasmSourceHash(): string {
@@ -54,7 +56,7 @@ async function compile(): Promise<Uint8Array> {
       "index.ts",
       ...["--baseDir", sourceFolder, "--outFile", "kernels.wasm"],
       ...["-O3", "--runtime", "stub", "--noAssert"],
-      ...["--initialMemory", MEMORY_PAGES, "--maximumMemory", MEMORY_PAGES],
+      ...["--initialMemory", MEMORY_PAGES, "--maximumMemory", MEMORY_PAGES_MAX],
     ],
     {
       writeFile: (name: string, content: string | Uint8Array) => {

@@ -25,8 +25,8 @@
 
 import { assert } from "../base/assert.ts";
 import { DecodeError, readU32 } from "../base/encoding/byte-reader.ts";
-import { ByteWriter } from "../base/encoding/byte-writer.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
+import { encodeBlock, ENTRY_FIELDS } from "./kernels-wasm.ts";
 
 /** The interval of entries that are stored with their whole key. */
 export const RESTART_INTERVAL = 16;
@@ -45,11 +45,11 @@ function copyRange(
   else for (let from = start; from < end; from++) target[at++] = source[from]!;
 }
 
-/** `copyRange` to the end of `writer`. */
-function append(writer: ByteWriter, source: Uint8Array, start: number, end: number): void {
-  writer.reserve(end - start);
-  copyRange(writer.buffer, writer.length, source, start, end);
-  writer.length += end - start;
+function varintBytes(value: number): number {
+  if (value < 0x80) return 1;
+  if (value < 0x4000) return 2;
+  if (value < 0x20_0000) return 3;
+  return value < 0x1000_0000 ? 4 : 4 + varintBytes(value / 0x1000_0000);
 }
 
 /** Returns `bytes` if it can hold `lengthMin`, or else a copy that can and is at least twice as large. */
@@ -60,22 +60,27 @@ function withRoom(bytes: Uint8Array, lengthMin: number): Uint8Array {
   return larger;
 }
 
-/** Builds blocks one after the other in a reused buffer. */
+/**
+ * Builds blocks one after the other in a reused buffer. `add` measures an entry, since the caller ends a block by its
+ * exact size, and copies key suffix and value to their places. `finish` crosses into WASM once, which encodes the rest.
+ */
 export class BlockBuilder {
-  private readonly writer = new ByteWriter(8192);
-  private previousKey: Uint8Array = new Uint8Array(256);
-  private previousLength = 0;
-  private readonly restarts: number[] = [];
+  #bytes: Uint8Array = new Uint8Array(8192);
+  #fields: Float64Array = new Float64Array(RESTART_INTERVAL * ENTRY_FIELDS);
+  #previousKey: Uint8Array = new Uint8Array(256);
+  #previousLength: number = 0;
+  #entriesEnd: number = 0;
+  #restartCount: number = 0;
   /** Entries added since the last `reset`. */
   count = 0;
 
   /** The length that `finish` would give now. */
   get sizeBytes(): number {
-    return this.writer.length + this.restarts.length * 4 + 4;
+    return this.#entriesEnd + this.#restartCount * 4 + 4;
   }
 
   /**
-   * Appends an entry. Precondition: the key does not sort before the one added last.
+   * Appends an entry. Preconditions: the key does not sort before the one added last, and the block has at most 1 MiB.
    *
    * @param sequence an integer below 2^53
    */
@@ -90,56 +95,69 @@ export class BlockBuilder {
     valueEnd: number,
   ): void {
     const keyLength = keyEnd - keyStart;
-    const shared = this.takeShared(keyBytes, keyStart, keyLength);
-    const { writer } = this;
-    writer.varint(shared);
-    writer.varint(keyLength - shared);
-    writer.varint(valueEnd - valueStart);
-    writer.u8(kind);
-    writer.varint(sequence);
-    append(writer, keyBytes, keyStart + shared, keyEnd);
-    append(writer, valueBytes, valueStart, valueEnd);
-    this.rememberKey(keyBytes, keyStart, keyLength, shared);
+    const shared = this.#takeShared(keyBytes, keyStart, keyLength);
+    const unshared = keyLength - shared;
+    const valueLength = valueEnd - valueStart;
+    const lengthsBytes = varintBytes(shared) + varintBytes(unshared) + varintBytes(valueLength);
+    const suffixStart = this.#entriesEnd + lengthsBytes + 1 + varintBytes(sequence);
+    const suffixEnd = suffixStart + unshared;
+    this.#entriesEnd = suffixEnd + valueLength;
+    if (this.sizeBytes > this.#bytes.length) this.#bytes = withRoom(this.#bytes, this.sizeBytes);
+    copyRange(this.#bytes, suffixStart, keyBytes, keyStart + shared, keyEnd);
+    copyRange(this.#bytes, suffixEnd, valueBytes, valueStart, valueEnd);
+    const at = this.count * ENTRY_FIELDS;
+    if (at === this.#fields.length) this.#growFields();
+    const fields = this.#fields;
+    fields[at] = shared;
+    fields[at + 1] = unshared;
+    fields[at + 2] = valueLength;
+    fields[at + 3] = kind;
+    fields[at + 4] = sequence;
+    this.#rememberKey(keyBytes, keyStart, keyLength, shared);
     this.count++;
   }
 
+  #growFields(): void {
+    const larger = new Float64Array(2 * this.#fields.length);
+    larger.set(this.#fields);
+    this.#fields = larger;
+  }
+
   /** The prefix to leave out for the next key: none, and a new restart, at every 16th entry. */
-  private takeShared(key: Uint8Array, keyStart: number, keyLength: number): number {
-    const previous = this.previousKey;
-    const limit = keyLength < this.previousLength ? keyLength : this.previousLength;
+  #takeShared(key: Uint8Array, keyStart: number, keyLength: number): number {
+    const previous = this.#previousKey;
+    const limit = keyLength < this.#previousLength ? keyLength : this.#previousLength;
     let shared = 0;
     while (shared < limit && key[keyStart + shared] === previous[shared]) shared++;
     const isInOrder =
-      shared < limit ? key[keyStart + shared]! > previous[shared]! : shared === this.previousLength;
+      shared < limit
+        ? key[keyStart + shared]! > previous[shared]!
+        : shared === this.#previousLength;
     assert(isInOrder, "keys of a block are added in ascending order");
     if (this.count % RESTART_INTERVAL !== 0) return shared;
-    this.restarts.push(this.writer.length);
+    this.#restartCount++;
     return 0;
   }
 
-  private rememberKey(key: Uint8Array, keyStart: number, keyLength: number, shared: number): void {
-    if (keyLength > this.previousKey.length)
-      this.previousKey = withRoom(this.previousKey, keyLength);
-    copyRange(this.previousKey, shared, key, keyStart + shared, keyStart + keyLength);
-    this.previousLength = keyLength;
+  #rememberKey(key: Uint8Array, keyStart: number, keyLength: number, shared: number): void {
+    if (keyLength > this.#previousKey.length)
+      this.#previousKey = withRoom(this.#previousKey, keyLength);
+    copyRange(this.#previousKey, shared, key, keyStart + shared, keyStart + keyLength);
+    this.#previousLength = keyLength;
   }
 
   /** Ends the block: a view of it, valid until the next `reset`. Nothing may be added before that. */
   finish(): Uint8Array {
-    const { writer, restarts } = this;
-    const entriesEnd = writer.length;
-    for (const restart of restarts) writer.u32(restart);
-    writer.u32(restarts.length);
-    const block = writer.view();
-    writer.length = entriesEnd;
+    const block = this.#bytes.subarray(0, this.sizeBytes);
+    encodeBlock(block, this.#entriesEnd, this.#fields, this.count);
     return block;
   }
 
   /** Starts an empty block in the same buffer. */
   reset(): void {
-    this.writer.reset();
-    this.previousLength = 0;
-    this.restarts.length = 0;
+    this.#entriesEnd = 0;
+    this.#previousLength = 0;
+    this.#restartCount = 0;
     this.count = 0;
   }
 }

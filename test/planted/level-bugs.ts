@@ -1,5 +1,6 @@
 /** Mistakes in the levels of a store and in their compaction. */
 import type { Edit, PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 function bug(name: string, what: string, edit: Edit): PlantedBug {
   return { name, what, foundBy: "deep store", edits: [edit] };
@@ -148,4 +149,10 @@ export const LEVELS: readonly PlantedBug[] = [
     find: "level === 0 ? tables : runFrom(",
     replace: "runFrom(",
   }),
+  bugOfTest(
+    "header-gap-too-short",
+    "A block leaves two bytes for the first varint that needs three.",
+    ["kernels/block-encoder.test.ts", "each varint of an entry is right"],
+    ["kernels/block-kernels", "value < 0x4000", "value <= 0x4000"],
+  ),
 ];
