@@ -11,6 +11,7 @@ const SUITES: Readonly<Record<string, () => Promise<{ suite: Suite }>>> = {
   stored: () => import("./suites/stored.ts"),
   builds: () => import("./suites/builds.ts"),
   strong: () => import("./suites/strong.ts"),
+  "strong-reads": () => import("./suites/strong-reads.ts"),
   ycsb: () => import("./suites/ycsb.ts"),
   documents: () => import("./suites/documents.ts"),
   values: () => import("./suites/values.ts"),

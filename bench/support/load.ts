@@ -79,12 +79,13 @@ end
  * @param pipeline so many are sent at once
  */
 export async function redisBenchmark(
-  server: Pick<Server, "port">,
+  server: Pick<Server, "port"> & { readonly database?: number },
   test: "get" | "set" | "incr",
   connections: number,
   requests: number,
   isPinned: boolean,
   pipeline = 1,
+  keyCount = 10_000,
 ): Promise<number> {
   const text = await output(
     [
@@ -101,7 +102,8 @@ export async function redisBenchmark(
       "100",
       "-P",
       String(pipeline),
-      ...(test === "incr" ? [] : ["-r", "10000"]),
+      ...(test === "incr" ? [] : ["-r", String(keyCount)]),
+      ...["--dbnum", String(server.database ?? 0)],
       "--csv",
     ],
     isPinned,
