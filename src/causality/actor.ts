@@ -63,7 +63,8 @@ function learn(actor: Actor): KnownActor {
 function knownAt(bytes: Uint8Array, offset: number, incarnation: number): KnownActor {
   const low = readU32(bytes, offset) | 0;
   const high = readU32(bytes, offset + 4) | 0;
-  const slot = (low ^ high ^ incarnation) & (KNOWN_MAX - 1);
+  // The timelines of strong keys differ only in the higher bits of their incarnations.
+  const slot = (low ^ high ^ incarnation ^ (incarnation >>> 12)) & (KNOWN_MAX - 1);
   const kept = byBytes[slot];
   if (kept?.low === low && kept.high === high && kept.incarnation === incarnation) return kept;
   const node = hex(bytes.subarray(offset, offset + NODE_ID_BYTES));

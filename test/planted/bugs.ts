@@ -630,25 +630,33 @@ const WATCHING: readonly PlantedBug[] = [
   },
 ];
 
+const JOINS_READ: readonly Edit[] = [
+  {
+    file: "cluster/keys/request/shared-reads.ts",
+    find: "    readers[0]!.read(new RunningRead(this, readers));",
+    replace: `    if (this.joined !== undefined) return void (this.#running--, this.joined.push(...readers));
+    readers[0]!.read(new RunningRead(this, (this.joined = readers)));`,
+  },
+  {
+    file: "cluster/keys/request/shared-reads.ts",
+    find: "  ended(): void {",
+    replace: "  ended(): void { this.joined = undefined;",
+  },
+];
+
 /** Of keys that everybody reads. */
 const SHARING: readonly PlantedBug[] = [
   {
     name: "joins-read-under-way",
     what: "A client that reads a key that is being read already is given the answer of that read.",
     foundBy: "hot key",
-    edits: [
-      {
-        file: "cluster/keys/replicated/shared-reads.ts",
-        find: "    readers[0]!.read(new RunningRead(this, readers));",
-        replace: `    if (this.joined !== undefined) return void (this.#running--, this.joined.push(...readers));
-    readers[0]!.read(new RunningRead(this, (this.joined = readers)));`,
-      },
-      {
-        file: "cluster/keys/replicated/shared-reads.ts",
-        find: "  ended(): void {",
-        replace: "  ended(): void { this.joined = undefined;",
-      },
-    ],
+    edits: JOINS_READ,
+  },
+  {
+    name: "joins-strong-read-under-way",
+    what: "A linearizable request shares a read that began before it arrived.",
+    foundBy: "hot strong key",
+    edits: JOINS_READ,
   },
 ];
 

@@ -16,7 +16,7 @@ import { readTimeout } from "../../peers/pacing/deadlines.ts";
 import { unavailable } from "../request/errors.ts";
 import { ReadOperation, type ReadOptions, type ReadOutcome } from "./coordinate-get.ts";
 import type { Coordination } from "./coordination.ts";
-import { SharedReads, type Reader } from "./shared-reads.ts";
+import { SharedReads, type Reader } from "../request/shared-reads.ts";
 
 type NodeParts = NodeWith<"clock" | "store" | "data" | "work" | "view">;
 
@@ -31,7 +31,7 @@ export class ClientReads {
   constructor(shared: Coordination) {
     this.shared = shared;
     this.node = shared.node;
-    const hot = new SharedReads(shared.node.clock);
+    const hot = new SharedReads<ReadOutcome>(shared.node.clock);
     this.reading = shared.node.work.stages.define("read", (reads) => {
       for (const read of reads) hot.run(read);
     });
@@ -152,7 +152,7 @@ export class ClientReads {
 }
 
 /** A request that waits for a quorum read. */
-class ClientRead implements Reader {
+class ClientRead implements Reader<ReadOutcome> {
   readonly place: KeyPlace;
   readonly options: ReadOptions;
   readonly #shared: Coordination;

@@ -14,18 +14,18 @@
  */
 import { assert } from "../../../base/assert.ts";
 import { DecodeError } from "../../../base/encoding/byte-reader.ts";
-import { EMPTY_BYTES, equalBytes } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
 import type { TraceContext } from "../../../base/telemetry/trace-context.ts";
 import { type Waiter, promised } from "../../../base/concurrency/waiter.ts";
 import { type Record, decodeRecord } from "../../../causality/record.ts";
-import { stateDigest } from "../../../kernels/kernels.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import type { WaitObserver } from "../../../quorum/operation.ts";
 import { levelConsistency, neededOf, quorumOf } from "../../../quorum/parse-consistency.ts";
 import { ReadQuorum } from "../../../quorum/read-quorum.ts";
 import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import { repliesTimedOut, sessionUnsatisfied, unavailable } from "../request/errors.ts";
+import { isDigested, knownDigestOf } from "../request/known-digest.ts";
 import { timeoutForReading } from "../../peers/transfer-time.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
@@ -42,8 +42,6 @@ import { areHeld, majorityOf, writeBack } from "./write-back.ts";
 const HEDGE_MS_MIN = 5;
 /** The fraction of all reads that may send a hedged request. */
 const HEDGE_SHARE = 0.05;
-/** A shorter record is fetched and compared, which costs less than its digest on two nodes. */
-export const DIGESTED_BYTES_MIN = 256;
 
 export interface ReadOutcome {
   /** The encoded merged state, which the receiver may keep; `undefined` if no replica has one. */
@@ -212,7 +210,7 @@ export class ReadOperation implements Expiring {
     const message = {
       kind: "read",
       internalKey: this.place.internalKey,
-      knownDigest: isDigested(own) ? stateDigest(own) : EMPTY_BYTES,
+      knownDigest: knownDigestOf(own),
       trace: options.trace,
     } as const;
     const { replicaTimeoutMs } = node.config;
@@ -496,10 +494,6 @@ export async function gatherState(
   const consistency = levelConsistency(level, n, true);
   const options = { consistency, deadlineMonoMs: clock.monoMs() + timeoutMs, timeoutMs };
   return (await gatherQuorum(shared, place, options)).value;
-}
-
-function isDigested(own: Uint8Array | undefined): own is Uint8Array {
-  return own !== undefined && own.length >= DIGESTED_BYTES_MIN;
 }
 
 /** True if the replica has the state that the read had when it asked. */

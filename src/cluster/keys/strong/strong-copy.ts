@@ -6,12 +6,12 @@
  * once, after the versions that were stored under the earlier one.
  */
 import { assert } from "../../../base/assert.ts";
-import { pooledBytes } from "../../../base/collections/byte-pool.ts";
+import { pooledBytes, pooledCopy } from "../../../base/collections/byte-pool.ts";
 import { ByteWriter } from "../../../base/encoding/byte-writer.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import { CorruptionError, HutchError, attempt } from "../../../base/errors.ts";
 import { type Actor, joinActor } from "../../../causality/actor.ts";
-import { type Dotted, encodeSingle } from "../../../causality/record.ts";
+import { type Dotted, ONE_VALUE, decodeSingle, encodeSingle } from "../../../causality/record.ts";
 import { entryOf } from "../../../causality/siblings.ts";
 import { clusterWideNode, groupOf, termOf } from "../../../causality/timeline.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -22,7 +22,7 @@ import type { LocalNode } from "../../local/node/local-node.ts";
 import { admitted, recordIn } from "../../local/node/take-state.ts";
 import { MERGING_FORMAT } from "../../local/replica/merging-format.ts";
 import { notOwner } from "../../local/replica/replica-rules.ts";
-import { decodeStored } from "../../local/keyspace/replica-store.ts";
+import { asCorruption, decodeStored } from "../../local/keyspace/replica-store.ts";
 import type { SharedBatch, SharedBatches } from "../../local/replica/shared-batch.ts";
 import type { Promised } from "../../local/replica/terms.ts";
 import { type DurableReply, type ReplicaReply } from "./strong-messages.ts";
@@ -38,6 +38,11 @@ export interface Copy {
   readonly single: Dotted | undefined;
   /** The stored record, even if it has no version of the key's timeline. */
   readonly stored: StoreRead | undefined;
+}
+
+/** The response to `look`, and its record in decoded form. Neither is a view on storage. */
+export interface ShownCopy extends DurableReply {
+  readonly single: Dotted | undefined;
 }
 
 export class StrongCopy {
@@ -96,6 +101,12 @@ export class StrongCopy {
   versionIn(place: KeyPlace, record: Uint8Array): Dotted | undefined {
     if (record.length === 0) return undefined;
     const actor = this.actorOf(place);
+    try {
+      const single = decodeSingle(record);
+      if (single !== undefined) return single.actor === actor ? single : undefined;
+    } catch (thrown) {
+      throw asCorruption(thrown);
+    }
     const own = entryOf(decodeStored(record), actor);
     const newest = own?.values.at(-1);
     return newest && { actor, counter: newest.counter, payload: newest.payload };
@@ -138,7 +149,7 @@ export class StrongCopy {
     const isRenewed = term === before.term && from === before.node;
     const isRaised = term > before.term && !this.isAhead(term);
     const durable = isRaised ? this.keep(group, { term, node: from }) : undefined;
-    const word = this.word(place, this.read(place), isRenewed || isRaised);
+    const word = this.word(place, this.read(place).single, isRenewed || isRaised);
     await durable;
     await this.untilDurable();
     return word;
@@ -181,7 +192,7 @@ export class StrongCopy {
     const held = this.read(place);
     const isStale = term < promised.term || term < termOf(held.counter);
     if (isStale || (term === promised.term && from !== promised.node))
-      return { word: this.word(place, held, false), durable: undefined };
+      return { word: this.word(place, held.single, false), durable: undefined };
     const word = { isYes: true, promised, vouches: true, isSame: true, record: undefined };
     const { store } = this.node;
     const { replica } = this.node.data;
@@ -221,29 +232,38 @@ export class StrongCopy {
   }
 
   /** Throws if this node may not vote, or has lost the key. */
-  show(place: KeyPlace): DurableReply {
+  show(place: KeyPlace): ShownCopy {
     this.expectWord(place);
-    const held = this.read(place);
-    const { stored } = held;
-    const word = this.word(place, held, true);
-    return { word, durable: stored && this.node.store.whenDurable(stored.sequence) };
+    const stored = this.node.data.replica.read(place);
+    const value = stored && pooledCopy(stored.value);
+    const single = value && this.versionIn(place, value);
+    const encoded = value?.[0] === ONE_VALUE ? value : undefined;
+    const word = this.word(place, single, true, encoded);
+    return { word, durable: stored && this.node.store.whenDurable(stored.sequence), single };
   }
 
-  async look(place: KeyPlace, knownDigest: Uint8Array): Promise<ReplicaReply> {
+  /** `show` for another node. Returns no promise if the version is on disk. */
+  look(place: KeyPlace, knownDigest: Uint8Array): ReplicaReply | Promise<ReplicaReply> {
     const { word, durable } = this.show(place);
     const { record } = word;
     const isSame =
       record !== undefined &&
       knownDigest.length > 0 &&
       equalBytes(knownDigest, stateDigest(record));
-    await durable;
-    return isSame ? { ...word, isSame, record: undefined } : word;
+    const reply = isSame ? { ...word, isSame, record: undefined } : word;
+    return durable === undefined ? reply : durable.then(() => reply);
   }
 
-  private word(place: KeyPlace, { counter, single }: Copy, isYes: boolean): ReplicaReply {
+  private word(
+    place: KeyPlace,
+    single: Dotted | undefined,
+    isYes: boolean,
+    encoded?: Uint8Array,
+  ): ReplicaReply {
     const promised = this.node.data.terms.of(this.groupOf(place));
-    const vouches = counter === 0 || promised.term <= termOf(counter);
-    return { isYes, promised, vouches, isSame: false, record: single && encodedSingle(single) };
+    const vouches = single === undefined || promised.term <= termOf(single.counter);
+    const record = single && (encoded ?? encodedSingle(single));
+    return { isYes, promised, vouches, isSame: false, record };
   }
 
   /** Waits until all writes so far, on which a promise or version may depend, are on disk. */

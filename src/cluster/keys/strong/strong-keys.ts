@@ -8,7 +8,8 @@
 import { defineCounters } from "../../../base/telemetry/counters.ts";
 import { HutchError } from "../../../base/errors.ts";
 import type { Metrics } from "../../../base/telemetry/metrics.ts";
-import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
+import type { Stage } from "../../../base/concurrency/stages.ts";
+import { type Waiter, detour, promised, settle } from "../../../base/concurrency/waiter.ts";
 import { maxHlc } from "../../../causality/lww.ts";
 import type { Dotted, Record } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
@@ -18,7 +19,6 @@ import { levelConsistency, quorumOf } from "../../../quorum/parse-consistency.ts
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { KeyAnswer } from "../../local/replica/key-state.ts";
-import { readTimeout } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply, StrongMessage } from "../../peers/peer-messages.ts";
 import { has } from "../../peers/capabilities.ts";
 import { refusalOf } from "../../peers/topics.ts";
@@ -33,9 +33,10 @@ import {
 } from "../request/pending-write.ts";
 import { AdmittedPeerRequest, type RequestGate } from "../request/request-gate.ts";
 import type { Sessions } from "../request/sessions.ts";
+import { SharedReads } from "../request/shared-reads.ts";
 import { Acceptance } from "./acceptance.ts";
-import { Leader } from "./leader.ts";
-import { LAST_WORD_MS } from "./leader-route.ts";
+import { Leader, holdersOf } from "./leader.ts";
+import { LinearizableRead } from "./linearizable-read.ts";
 import { StrongOwners } from "./owners.ts";
 import { Recall } from "./recall.ts";
 import { RetryArchive } from "./retry-archive.ts";
@@ -56,18 +57,26 @@ import { StrongWrites } from "./strong-write.ts";
 /** The timeout for finding the leader in `explain`. */
 const EXPLAIN_MS = 1000;
 
+interface PeerLook {
+  readonly question: Extract<StrongQuestion, { kind: "look" }>;
+  readonly waiter: Waiter<ReplicaReply>;
+}
+
 export class StrongKeys implements KeyProtocol {
   readonly leader: Leader;
   readonly recall: Recall;
+  readonly reads: StrongReads;
+  readonly gate: RequestGate;
   private readonly node: LocalNode;
   private readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
-  private readonly reads: StrongReads;
   private readonly archive: RetryArchive;
   private readonly writes: StrongWrites;
   private readonly sessions: Sessions;
-  private readonly gate: RequestGate;
   private readonly weaker: KeyProtocol;
+  readonly #reading: Stage<LinearizableRead>;
+  /** Looks follow the accepts of their turn, so they see the versions that were sent before them. */
+  readonly #looking: Stage<PeerLook>;
 
   /** @param weaker serves reads below `STRONG` */
   constructor(node: LocalNode, gate: RequestGate, sessions: Sessions, weaker: KeyProtocol) {
@@ -89,6 +98,13 @@ export class StrongKeys implements KeyProtocol {
       this.reads,
       this.archive,
     );
+    const hot = new SharedReads<Dotted | undefined>(node.clock);
+    this.#reading = node.work.stages.define("read", (reads) => {
+      for (const read of reads) hot.run(read);
+    });
+    this.#looking = node.work.stages.define("read", (looks) => {
+      for (const look of looks) this.#look(look);
+    });
   }
 
   start(): void {
@@ -104,9 +120,10 @@ export class StrongKeys implements KeyProtocol {
   }
 
   read(place: KeyPlace, key: Uint8Array, request: ReadRequest): ReadResult | Promise<ReadResult> {
-    // A linearizable read may write, so a layout change waits for it.
     if (request.consistency.level === "STRONG")
-      return this.gate.counted(() => this.readLinearizable(place, request));
+      return promised((waiter) =>
+        this.#reading.add(new LinearizableRead(this, place, request, waiter)),
+      );
     const reading = this.weaker.read(place, key, request);
     return reading instanceof Promise
       ? reading.then((result) => this.#withContext(place, result))
@@ -121,29 +138,19 @@ export class StrongKeys implements KeyProtocol {
     if (result.siblings.length > 0 || !(result instanceof KeyAnswer)) return result;
     const { versions } = this.node.cluster;
     const knows = (owner: NodeId): boolean => has(versions.of(owner), "absentContexts");
-    if (this.owners.setsOf(place).flat().every(knows)) result.useEmptyContext();
+    if (holdersOf(this.owners.setsOf(place)).every(knows)) result.useEmptyContext();
     return result;
   }
 
-  private async readLinearizable(place: KeyPlace, request: ReadRequest): Promise<ReadResult> {
-    const { clock } = this.node;
-    const { answers } = this.node.data;
-    const { deadlines } = this.node.work;
-    const { timeoutMs } = request;
-    const deadlineMonoMs = clock.monoMs() + timeoutMs;
-    const read = (): Promise<Dotted | undefined> => this.reads.certain(place, deadlineMonoMs);
-    const reading = this.copies.whenCached(place)?.then(read) ?? read();
-    // Requests to other nodes have their own timeouts, but the local disk, on which a leader depends, may hang.
-    const single = await deadlines.within(reading, deadlineMonoMs + LAST_WORD_MS, () =>
-      readTimeout(timeoutMs),
-    );
-    const answer = answers.strong(place, single, 0);
+  /** The response to a linearizable read. Throws if the session has seen more. */
+  resultOf(place: KeyPlace, session: string, single: Dotted | undefined): ReadResult {
+    const answer = this.node.data.answers.strong(place, single, 0);
     const n = this.owners.setsOf(place)[0]!.length;
     const ok = quorumOf(n);
     answer.replies = { n, ok, primary: ok };
-    if (request.session !== "") {
+    if (session !== "") {
       const record = single && encodedSingle(single);
-      answer.session = this.sessions.afterRead(request.session, place, record);
+      answer.session = this.sessions.afterRead(session, place, record);
     }
     return this.#withContext(place, answer);
   }
@@ -213,6 +220,8 @@ export class StrongKeys implements KeyProtocol {
           new Acceptance(this.copies, place, question.record, from, reply),
         );
       }
+      case "look":
+        return this.#looking.add({ question, waiter: new EncodedReply(REPLICA_REPLY, waiter) });
       case "write":
       case "restore": {
         const write = this.pendingOf(question, budgetMs);
@@ -234,6 +243,18 @@ export class StrongKeys implements KeyProtocol {
     }
   }
 
+  #look({ question: { internalKey, knownDigest }, waiter }: PeerLook): void {
+    const { copies } = this;
+    try {
+      const place = this.node.buckets.locate(internalKey);
+const fetching = copies.whenCached(place);
+if (fetching === undefined) settle(waiter, copies.look(place, knownDigest));
+else detour(fetching, waiter, () => settle(waiter, copies.look(place, knownDigest)));
+    } catch (thrown) {
+      waiter.reject(thrown);
+    }
+  }
+
   /** The limits of the bucket do not apply to a restore. */
   private pendingOf(
     question: Extract<StrongQuestion, { kind: "write" | "restore" }>,
@@ -250,14 +271,13 @@ export class StrongKeys implements KeyProtocol {
   }
 
   private async replyTo(
-    question: Extract<StrongQuestion, { kind: "look" | "settle" | "archive" | "promise" }>,
+    question: Extract<StrongQuestion, { kind: "settle" | "archive" | "promise" }>,
     from: NodeId,
     budgetMs: number,
   ): Promise<ReplicaReply> {
     const place = this.node.buckets.locate(question.internalKey);
     const fetching = this.copies.whenCached(place);
     if (fetching !== undefined) await fetching;
-    if (question.kind === "look") return this.copies.look(place, question.knownDigest);
     if (question.kind === "settle") {
       const source = question.isPassedOn ? "owner" : "node";
       const deadlineMonoMs = this.node.clock.monoMs() + budgetMs;

@@ -2,37 +2,36 @@
  * Linearizable reads, at any node. A read returns the version that a majority of the replicas holds without having
  * promised a later term. If they differ, or the value has expired by this node's clock, the leader confirms the state.
  */
-import { EMPTY_BYTES } from "../../../base/bytes.ts";
+import { type Waiter, promised, settle } from "../../../base/concurrency/waiter.ts";
+import { equalBytes } from "../../../base/bytes.ts";
 import { attempt, HutchError } from "../../../base/errors.ts";
 import { hasExpired } from "../../../causality/expired.ts";
 import type { Dotted } from "../../../causality/record.ts";
 import type { NodeId } from "../../../gossip/member.ts";
-import { stateDigest } from "../../../kernels/kernels.ts";
 import { type OwnerSets, type Told, agreedOn, isMajority } from "../../../quorum/agreement.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
-import type { NodeWith } from "../../local/node/local-node.ts";
+import type { LocalNode } from "../../local/node/local-node.ts";
+import { knownDigestOf } from "../request/known-digest.ts";
 import type { StrongOwners } from "./owners.ts";
-import { type Heard, ROUND_MS_MAX } from "./round.ts";
+import { type Heard, type Tally, ROUND_MS_MAX, Round } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
 import { type Promised, NO_PROMISE } from "../../local/replica/terms.ts";
 import { LeaderRoute, type RequestSource } from "./leader-route.ts";
-import type { StrongCopy } from "./strong-copy.ts";
+import type { ShownCopy, StrongCopy } from "./strong-copy.ts";
 import {
-  type DurableReply,
   type ReplicaReply,
+  type StrongQuestion,
   REPLICA_REPLY,
   STRONG_QUESTION,
 } from "./strong-messages.ts";
-
-type NodeParts = NodeWith<"id" | "clock" | "cluster" | "nowMs">;
 
 interface Shown extends Told {
   readonly single: Dotted | undefined;
 }
 
 export class StrongReads {
-  private readonly node: NodeParts;
-  private readonly copies: StrongCopy;
+  readonly node: LocalNode;
+  readonly copies: StrongCopy;
   private readonly owners: StrongOwners;
   private readonly leader: Leader;
 
@@ -44,11 +43,13 @@ export class StrongReads {
   }
 
   /** The committed state of the key; `undefined` if it was never written. */
-  async certain(place: KeyPlace, deadlineMonoMs: number): Promise<Dotted | undefined> {
-    const agreed = await this.agreed(place, this.owners.setsOf(place), deadlineMonoMs);
-    const isOver = agreed?.single !== undefined && this.isOver(agreed.single);
-    if (agreed !== undefined && !isOver) return agreed.single;
-    return this.settle(place, "client", deadlineMonoMs);
+  certain(place: KeyPlace, deadlineMonoMs: number): Promise<Dotted | undefined> {
+    return promised((waiter) => this.begin(place, deadlineMonoMs, waiter));
+  }
+
+  /** `certain` for a waiter. */
+  begin(place: KeyPlace, deadlineMonoMs: number, waiter: Waiter<Dotted | undefined>): void {
+    new MajorityRead(this, place, this.owners.setsOf(place), deadlineMonoMs, waiter).begin();
   }
 
   /** Has the leader confirm the state of the key. */
@@ -86,77 +87,140 @@ export class StrongReads {
 
   /** The latest promise among the replicas that respond, for diagnostics. */
   async promised(place: KeyPlace, deadlineMonoMs: number): Promise<Promised> {
-    const sets = this.owners.setsOf(place);
-    const heard = await this.look(place, holdersOf(sets), deadlineMonoMs);
+    const asked = holdersOf(this.owners.setsOf(place));
+    const own = shownHere(this.copies, place, asked);
+    const heard = await this.owners.ask(
+      lookAt(place, own),
+      asked,
+      () => false,
+      deadlineMonoMs,
+      own,
+    );
     let latest = NO_PROMISE;
     for (const { promised } of heard.values()) if (promised.term > latest.term) latest = promised;
     return latest;
   }
+}
 
-  private isOver({ payload }: Dotted): boolean {
-    return hasExpired(payload, this.node.nowMs());
-  }
+/**
+ * Normally asks two of three replicas, this node first if it is one. The others are asked only if these differ. If a
+ * majority has responded and one of the others stands aside, the leader decides sooner than that slow replica would.
+ */
+class MajorityRead implements Tally {
+  readonly #reads: StrongReads;
+  readonly #place: KeyPlace;
+  readonly #sets: OwnerSets;
+  readonly #deadlineMonoMs: number;
+  readonly #waiter: Waiter<Dotted | undefined>;
+  readonly #startedMs: number;
+  readonly #candidates: readonly NodeId[];
+  readonly #first: readonly NodeId[];
+  readonly #answers: Shown[] = [];
+  /** This node's copy in the current round. */
+  #own: ShownCopy | undefined = undefined;
+  #hasAskedAll: boolean = false;
 
-  /**
-   * Normally asks two of three replicas, this node first if it is one. The others are asked only if these differ. If a
-   * majority has responded and one of the others stands aside, the leader decides sooner than that slow replica would.
-   */
-  private async agreed(
+  constructor(
+    reads: StrongReads,
     place: KeyPlace,
     sets: OwnerSets,
     deadlineMonoMs: number,
-  ): Promise<Shown | undefined> {
-    const { clock } = this.node;
-    const { aside } = this.node.cluster;
-    const startedMs = clock.monoMs();
-    const candidates = this.node.cluster.health.quickestFirst(holdersOf(sets));
-    const first = this.askedFirst(candidates, sets);
-    const answers: Shown[] = [];
-    for (const asked of [first, candidates.filter((node) => !first.includes(node))]) {
-      if (asked.length === 0) break;
-      if (answers.length === first.length && asked.some((node) => aside.has(node))) break;
-      const heard = await this.look(place, asked, deadlineMonoMs);
-      for (const [from, word] of heard) answers.push(this.shownIn(place, from, word));
-      const agreed = agreedOn(sets, answers);
-      if (agreed !== undefined)
-        return clock.monoMs() - startedMs > ROUND_MS_MAX ? undefined : agreed;
-    }
-    return undefined;
+    waiter: Waiter<Dotted | undefined>,
+  ) {
+    const { clock, cluster } = reads.node;
+    this.#reads = reads;
+    this.#place = place;
+    this.#sets = sets;
+    this.#deadlineMonoMs = deadlineMonoMs;
+    this.#waiter = waiter;
+    this.#startedMs = clock.monoMs();
+    this.#candidates = cluster.health.quickestFirst(holdersOf(sets), this.#startedMs);
+    this.#first = this.#askedFirst(this.#candidates, sets);
+  }
+
+  begin(): void {
+    this.#ask(this.#first);
   }
 
   /** During a layout change, a new replica may lack the key, so all are asked that do not stand aside. */
-  private askedFirst(candidates: readonly NodeId[], sets: OwnerSets): readonly NodeId[] {
+  #askedFirst(candidates: readonly NodeId[], sets: OwnerSets): readonly NodeId[] {
     if (sets.length === 1) return candidates.slice(0, (candidates.length >> 1) + 1);
-    const isFit = (node: NodeId): boolean => !this.node.cluster.aside.has(node);
+    const isFit = (node: NodeId): boolean => !this.#reads.node.cluster.aside.has(node);
     return isMajority(sets, isFit) ? candidates.filter(isFit) : candidates;
   }
 
-  /** A replica with the same version as this node does not send its record. */
-  private async look(
-    place: KeyPlace,
-    asked: readonly NodeId[],
-    deadlineMonoMs: number,
-  ): Promise<Heard> {
-    const { id } = this.node;
-    const { internalKey } = place;
-    const own = asked.includes(id) ? this.shownHere(place) : undefined;
-    const record = own?.word.record;
-    const knownDigest = record === undefined ? EMPTY_BYTES : stateDigest(record);
-    const question = { kind: "look", internalKey, knownDigest } as const;
-    const isEnough = (heard: Heard): boolean => heard.size === asked.length;
-    const heard = await this.owners.ask(question, asked, isEnough, deadlineMonoMs, own);
-    const whole = new Map<NodeId, ReplicaReply>();
-    for (const [owner, word] of heard) whole.set(owner, word.isSame ? { ...word, record } : word);
-    return whole;
+  #ask(asked: readonly NodeId[]): void {
+    const { node, copies } = this.#reads;
+    const own = shownHere(copies, this.#place, asked);
+    this.#own = own;
+    new Round(node, this.#deadlineMonoMs, this).begin(lookAt(this.#place, own), asked, own);
   }
 
-  /** Returns `undefined` if this node may not vote, or has lost the key. The other replicas must then suffice. */
-  private shownHere(place: KeyPlace): DurableReply | undefined {
-    return attempt(HutchError, () => this.copies.show(place));
+  /** A round waits for all replicas that it has asked. */
+  isEnough(): boolean {
+    return false;
   }
 
-  private shownIn(place: KeyPlace, from: NodeId, { vouches, record }: ReplicaReply): Shown {
-    const single = record && this.copies.versionIn(place, record);
-    return { from, counter: single?.counter ?? 0, vouches, single };
+  ended(heard: Heard): void {
+    let agreed: Shown | undefined;
+    try {
+      this.#note(heard);
+      agreed = agreedOn(this.#sets, this.#answers);
+      if (agreed === undefined) return this.#askOthers();
+      if (!this.#isCurrent(agreed)) return this.#askLeader();
+    } catch (thrown) {
+      return this.#waiter.reject(thrown);
+    }
+    this.#waiter.resolve(agreed.single);
   }
+
+  #note(heard: Heard): void {
+    heard.forEach((word, from) => {
+      const single = this.#versionIn(word);
+      this.#answers.push({ from, counter: single?.counter ?? 0, vouches: word.vouches, single });
+    });
+  }
+
+  /** A record that equals this node's is not decoded again. */
+  #versionIn({ isSame, record }: ReplicaReply): Dotted | undefined {
+    const known = this.#own?.word.record;
+    if (isSame || record === known || (record && known && equalBytes(record, known)))
+      return this.#own?.single;
+    return record && this.#reads.copies.versionIn(this.#place, record);
+  }
+
+  /** The responses are still valid, and the value has not expired. */
+  #isCurrent({ single }: Shown): boolean {
+    const { node } = this.#reads;
+    if (node.clock.monoMs() - this.#startedMs > ROUND_MS_MAX) return false;
+    if (single === undefined || single.payload.expiresAtMs === 0) return true;
+    return !hasExpired(single.payload, node.nowMs());
+  }
+
+  #askOthers(): void {
+    const { aside } = this.#reads.node.cluster;
+    const first = this.#first;
+    const others = this.#candidates.filter((node) => !first.includes(node));
+    const isSlow = this.#answers.length === first.length && others.some((node) => aside.has(node));
+    if (this.#hasAskedAll || others.length === 0 || isSlow) return this.#askLeader();
+    this.#hasAskedAll = true;
+    this.#ask(others);
+  }
+
+  #askLeader(): void {
+    settle(this.#waiter, this.#reads.settle(this.#place, "client", this.#deadlineMonoMs));
+  }
+}
+
+/** Returns `undefined` if this node is not asked, may not vote, or has lost the key. The others must then suffice. */
+function shownHere(
+  copies: StrongCopy,
+  place: KeyPlace,
+  asked: readonly NodeId[],
+): ShownCopy | undefined {
+  return asked.includes(copies.node.id) ? attempt(HutchError, () => copies.show(place)) : undefined;
+}
+
+function lookAt({ internalKey }: KeyPlace, own: ShownCopy | undefined): StrongQuestion {
+  return { kind: "look", internalKey, knownDigest: knownDigestOf(own?.word.record) };
 }

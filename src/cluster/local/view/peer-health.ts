@@ -58,13 +58,13 @@ export class PeerHealth {
   }
 
   /** `readOrder` for replicas of which only the ids are known. */
-  quickestFirst(nodes: readonly NodeId[]): readonly NodeId[] {
+  quickestFirst(nodes: readonly NodeId[], nowMs?: number): readonly NodeId[] {
     const { view } = this.#views;
     const replicas = nodes.map((node): Readable => {
       const isSelf = node === view.self;
       return { node, role: "primary", isSelf, isServing: isSelf || view.isServing(node) };
     });
-    return this.readOrder(replicas).map(({ node }) => node);
+    return this.readOrder(replicas, nowMs).map(({ node }) => node);
   }
 
   #isReadBefore(a: Readable, b: Readable, nowMs: number | undefined): boolean {

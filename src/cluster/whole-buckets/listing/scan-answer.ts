@@ -17,7 +17,7 @@ import { isSummary } from "./key-summary.ts";
 import { BucketScan, HELD_BYTES_MAX } from "./bucket-scan.ts";
 import { KeptScans } from "./kept-scans.ts";
 import { digestOf } from "./record-digest.ts";
-import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
+import { DIGESTED_BYTES_MIN } from "../../keys/request/known-digest.ts";
 import { type KeyRange } from "../../local/keyspace/key-scan.ts";
 import { PartitionScan } from "../../local/keyspace/partition-scan.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";

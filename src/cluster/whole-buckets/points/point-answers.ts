@@ -10,7 +10,7 @@ import { EMPTY_BYTES, compareBytes, concatBytes } from "../../../base/bytes.ts";
 import { HutchError } from "../../../base/errors.ts";
 import { bucketPrefix } from "../../../ring/partition.ts";
 import type { Store } from "../../../storage/store.ts";
-import { DIGESTED_BYTES_MIN } from "../../keys/replicated/coordinate-get.ts";
+import { DIGESTED_BYTES_MIN } from "../../keys/request/known-digest.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { BucketScan } from "../listing/bucket-scan.ts";

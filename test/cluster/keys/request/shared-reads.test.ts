@@ -8,7 +8,7 @@ import {
   RUNNING_MAX,
   SharedReads,
   WAIT_MS_MAX,
-} from "../../../../src/cluster/keys/replicated/shared-reads.ts";
+} from "../../../../src/cluster/keys/request/shared-reads.ts";
 import { utf8 } from "../../../../src/base/bytes.ts";
 import { bucketPrefix, addressOf } from "../../../../src/ring/partition.ts";
 import { ManualClock } from "../../../harness/fakes/manual-clock.ts";
@@ -20,7 +20,7 @@ const OPTIONS: ReadOptions = { consistency: ONE, deadlineMonoMs: 2000, timeoutMs
 /** Reads that end when the test says so, each with the number of its beginning. */
 class Reads {
   readonly clock = new ManualClock();
-  readonly shared = new SharedReads(this.clock);
+  readonly shared = new SharedReads<ReadOutcome>(this.clock);
   readonly begun: PromiseWithResolvers<ReadOutcome>[] = [];
   readonly told: (number | string)[] = [];
 

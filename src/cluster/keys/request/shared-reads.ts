@@ -13,7 +13,6 @@ import type { Waiter } from "../../../base/concurrency/waiter.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Consistency } from "../../../quorum/consistency.ts";
 import type { KeyAddress } from "../../../ring/partition.ts";
-import type { ReadOptions, ReadOutcome } from "./coordinate-get.ts";
 
 /** A power of two. If two keys that are being read collide in one slot, the second is not coalesced. */
 const SLOTS = 1024;
@@ -21,23 +20,32 @@ export const RUNNING_MAX = 4;
 /** The longest wait for a running read that hangs. */
 export const WAIT_MS_MAX = 20;
 
-/** A request that waits for its own read or for a shared one. */
-export interface Reader extends Waiter<ReadOutcome> {
-  readonly place: KeyAddress;
-  readonly options: ReadOptions;
-  /** Performs a read with these options. It does not throw. */
-  read(waiter: Waiter<ReadOutcome>): void;
+/** Requests share a read only if they have the same level and timeout, and neither of the other two. */
+export interface SharingOptions {
+  readonly consistency: Consistency;
+  readonly timeoutMs: number;
+  readonly isSatisfied?: unknown;
+  readonly trace?: unknown;
 }
 
-export class SharedReads {
+/** A request that waits for its own read or for a shared one. */
+export interface Reader<Outcome> extends Waiter<Outcome> {
+  readonly place: KeyAddress;
+  readonly options: SharingOptions;
+  /** Performs a read with these options. It does not throw. */
+  read(waiter: Waiter<Outcome>): void;
+}
+
+/** Each protocol has its own, so a linearizable request never gets the result of a weaker read. */
+export class SharedReads<Outcome> {
   readonly #clock: Clock;
-  readonly #slots: (Slot | undefined)[] = Array.from({ length: SLOTS });
+  readonly #slots: (Slot<Outcome> | undefined)[] = Array.from({ length: SLOTS });
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  run(reader: Reader): void {
+  run(reader: Reader<Outcome>): void {
     const { place, options } = reader;
     // A session and a trace belong to one request, so such a read is not shared.
     if (options.isSatisfied !== undefined || options.trace !== undefined)
@@ -47,13 +55,13 @@ export class SharedReads {
   }
 }
 
-class Slot {
+class Slot<Outcome> {
   readonly #clock: Clock;
   #key: Uint8Array = EMPTY_BYTES;
   #level: Consistency | undefined = undefined;
   #running = 0;
   /** The requests that share the next read. */
-  #next: Reader[] | undefined = undefined;
+  #next: Reader<Outcome>[] | undefined = undefined;
   #timer: Timer | undefined = undefined;
 
   constructor(clock: Clock) {
@@ -61,7 +69,7 @@ class Slot {
   }
 
   /** Returns false for a request that cannot share the reads of this slot. */
-  take(reader: Reader): boolean {
+  take(reader: Reader<Outcome>): boolean {
     const { internalKey } = reader.place;
     const { consistency, timeoutMs } = reader.options;
     if (this.#running === 0) {
@@ -76,12 +84,12 @@ class Slot {
     return true;
   }
 
-  #wait(first: Reader): void {
+  #wait(first: Reader<Outcome>): void {
     this.#next = [first];
     this.#timer = this.#clock.after(WAIT_MS_MAX, () => this.#beginNext());
   }
 
-  #begin(readers: Reader[]): void {
+  #begin(readers: Reader<Outcome>[]): void {
     this.#running++;
     readers[0]!.read(new RunningRead(this, readers));
   }
@@ -103,16 +111,16 @@ class Slot {
   }
 }
 
-class RunningRead implements Waiter<ReadOutcome> {
-  readonly #slot: Slot;
-  readonly #readers: readonly Reader[];
+class RunningRead<Outcome> implements Waiter<Outcome> {
+  readonly #slot: Slot<Outcome>;
+  readonly #readers: readonly Reader<Outcome>[];
 
-  constructor(slot: Slot, readers: readonly Reader[]) {
+  constructor(slot: Slot<Outcome>, readers: readonly Reader<Outcome>[]) {
     this.#slot = slot;
     this.#readers = readers;
   }
 
-  resolve(outcome: ReadOutcome): void {
+  resolve(outcome: Outcome): void {
     this.#slot.ended();
     for (const reader of this.#readers) reader.resolve(outcome);
   }
