@@ -79,7 +79,7 @@ async function rowOf(driver: Driver, buckets: readonly Bucket[], what: string): 
 
 export const suite: Suite = {
   rows: Object.keys(ROWS),
-  defaults: { base: "b97b9b14", seconds: 2, warmup: 3 },
+  defaults: { base: "b97b9b14", seconds: 1.5, warmup: 3 },
   async measure(driver) {
     const base = await driver.base();
     const versions = [await start(CHECKOUT), await start(base)];

@@ -29,9 +29,21 @@ export function agreedOn<Answer extends Told>(
   sets: OwnerSets,
   answers: readonly Answer[],
 ): Answer | undefined {
-  return answers.find(({ counter }) =>
-    isMajority(sets, (owner) =>
-      answers.some((other) => other.from === owner && other.vouches && other.counter === counter),
-    ),
-  );
+  for (const answer of answers) if (isAgreed(sets, answers, answer.counter)) return answer;
+  return undefined;
+}
+
+function isAgreed(sets: OwnerSets, answers: readonly Told[], counter: number): boolean {
+  for (const owners of sets) {
+    let count = 0;
+    for (const owner of owners) if (hasVouched(owner, answers, counter)) count++;
+    if (count * 2 <= owners.length) return false;
+  }
+  return true;
+}
+
+function hasVouched(owner: string, answers: readonly Told[], counter: number): boolean {
+  for (const other of answers)
+    if (other.from === owner && other.vouches && other.counter === counter) return true;
+  return false;
 }

@@ -37,8 +37,10 @@ export type Heard = ReadonlyMap<NodeId, ReplicaReply>;
 
 const NOTHING: Heard = new Map();
 
-/** The operation that counts the responses of a round. Neither method throws. */
+/** The operation that counts the responses of a round. No method throws. */
 export interface Tally {
+  /** A tally with this method keeps the responses and checks their age itself, and `heard` stays empty. */
+  take?(owner: NodeId, word: ReplicaReply): void;
   isEnough(heard: Heard): boolean;
   /** Called when `isEnough` holds or no more can come. A round that took too long has no valid responses. */
   ended(heard: Heard): void;
@@ -50,15 +52,20 @@ export class Round implements Expiring {
   deadlineMonoMs: number;
   readonly #node: NodeParts;
   readonly #startedMs: number;
-  readonly #heard = new Map<NodeId, ReplicaReply>();
+  #heard: Map<NodeId, ReplicaReply> | undefined = undefined;
   #tally: Tally | undefined;
   #openCount = 0;
   /** The key of an `accept`, which is repaired later at each replica that does not respond. */
   #writtenKey: Uint8Array | undefined = undefined;
 
-  constructor(node: NodeParts, deadlineMonoMs: number, tally: Tally) {
+  constructor(
+    node: NodeParts,
+    deadlineMonoMs: number,
+    tally: Tally,
+    nowMs: number = node.clock.monoMs(),
+  ) {
     this.#node = node;
-    this.#startedMs = node.clock.monoMs();
+    this.#startedMs = nowMs;
     this.deadlineMonoMs = Math.min(this.#startedMs + ROUND_MS_MAX, deadlineMonoMs);
     this.#tally = tally;
   }
@@ -111,8 +118,11 @@ export class Round implements Expiring {
     if (word === undefined && internalKey !== undefined && owner !== this.#node.id)
       this.#node.events.unacknowledged.tell({ owner, internalKey });
     if (this.#tally === undefined) return;
-    if (word !== undefined) this.#heard.set(owner, word);
-    if (--this.#openCount === 0 || this.#tally.isEnough(this.#heard)) this.#end();
+    if (word !== undefined) {
+      if (this.#tally.take !== undefined) this.#tally.take(owner, word);
+      else (this.#heard ??= new Map()).set(owner, word);
+    }
+    if (--this.#openCount === 0 || this.#tally.isEnough(this.#heard ?? NOTHING)) this.#end();
   }
 
   expire(): void {
@@ -125,7 +135,11 @@ export class Round implements Expiring {
     const tally = this.#tally;
     this.#tally = undefined;
     deadlines.remove(this);
-    tally?.ended(clock.monoMs() - this.#startedMs > ROUND_MS_MAX ? NOTHING : this.#heard);
+    tally?.ended(
+      this.#heard === undefined || clock.monoMs() - this.#startedMs > ROUND_MS_MAX
+        ? NOTHING
+        : this.#heard,
+    );
   }
 }
 

@@ -40,7 +40,7 @@ export interface Copy {
   readonly stored: StoreRead | undefined;
 }
 
-/** The response to `look`, and its record in decoded form. Neither is a view on storage. */
+/** The response to `look`, and its record in decoded form. */
 export interface ShownCopy extends DurableReply {
   readonly single: Dotted | undefined;
 }
@@ -231,27 +231,33 @@ export class StrongCopy {
     );
   }
 
-  /** Throws if this node may not vote, or has lost the key. */
-  show(place: KeyPlace): ShownCopy {
+  /**
+   * Throws if this node may not vote, or has lost the key.
+   *
+   * @param takesView the result may be a view on storage, which is valid until the next `await`
+   */
+  show(place: KeyPlace, takesView: boolean = false): ShownCopy {
     this.expectWord(place);
     const stored = this.node.data.replica.read(place);
-    const value = stored && pooledCopy(stored.value);
+    const value = stored && (takesView ? stored.value : pooledCopy(stored.value));
     const single = value && this.versionIn(place, value);
     const encoded = value?.[0] === ONE_VALUE ? value : undefined;
     const word = this.word(place, single, true, encoded);
     return { word, durable: stored && this.node.store.whenDurable(stored.sequence), single };
   }
 
-  /** `show` for another node. Returns no promise if the version is on disk. */
+  /** `show` for another node. A version that is on disk is returned as a view, which must be encoded at once. */
   look(place: KeyPlace, knownDigest: Uint8Array): ReplicaReply | Promise<ReplicaReply> {
-    const { word, durable } = this.show(place);
+    const { word, durable } = this.show(place, true);
     const { record } = word;
     const isSame =
       record !== undefined &&
       knownDigest.length > 0 &&
       equalBytes(knownDigest, stateDigest(record));
     const reply = isSame ? { ...word, isSame, record: undefined } : word;
-    return durable === undefined ? reply : durable.then(() => reply);
+    if (durable === undefined) return reply;
+    const kept = { ...reply, record: reply.record && pooledCopy(reply.record) };
+    return durable.then(() => kept);
   }
 
   private word(

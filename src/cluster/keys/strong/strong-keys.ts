@@ -247,9 +247,9 @@ export class StrongKeys implements KeyProtocol {
     const { copies } = this;
     try {
       const place = this.node.buckets.locate(internalKey);
-const fetching = copies.whenCached(place);
-if (fetching === undefined) settle(waiter, copies.look(place, knownDigest));
-else detour(fetching, waiter, () => settle(waiter, copies.look(place, knownDigest)));
+      const fetching = copies.whenCached(place);
+      if (fetching === undefined) settle(waiter, copies.look(place, knownDigest));
+      else detour(fetching, waiter, () => settle(waiter, copies.look(place, knownDigest)));
     } catch (thrown) {
       waiter.reject(thrown);
     }

@@ -13,7 +13,7 @@ import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { knownDigestOf } from "../request/known-digest.ts";
 import type { StrongOwners } from "./owners.ts";
-import { type Heard, type Tally, ROUND_MS_MAX, Round } from "./round.ts";
+import { type Tally, ROUND_MS_MAX, Round } from "./round.ts";
 import { type Leader, holdersOf } from "./leader.ts";
 import { type Promised, NO_PROMISE } from "../../local/replica/terms.ts";
 import { LeaderRoute, type RequestSource } from "./leader-route.ts";
@@ -118,6 +118,8 @@ class MajorityRead implements Tally {
   readonly #answers: Shown[] = [];
   /** This node's copy in the current round. */
   #own: ShownCopy | undefined = undefined;
+  /** The error of a malformed record, which is reported when its round has ended. */
+  #failure: unknown = undefined;
   #hasAskedAll: boolean = false;
 
   constructor(
@@ -139,7 +141,7 @@ class MajorityRead implements Tally {
   }
 
   begin(): void {
-    this.#ask(this.#first);
+    this.#ask(this.#first, this.#startedMs);
   }
 
   /** During a layout change, a new replica may lack the key, so all are asked that do not stand aside. */
@@ -149,11 +151,11 @@ class MajorityRead implements Tally {
     return isMajority(sets, isFit) ? candidates.filter(isFit) : candidates;
   }
 
-  #ask(asked: readonly NodeId[]): void {
+  #ask(asked: readonly NodeId[], nowMs?: number): void {
     const { node, copies } = this.#reads;
     const own = shownHere(copies, this.#place, asked);
     this.#own = own;
-    new Round(node, this.#deadlineMonoMs, this).begin(lookAt(this.#place, own), asked, own);
+    new Round(node, this.#deadlineMonoMs, this, nowMs).begin(lookAt(this.#place, own), asked, own);
   }
 
   /** A round waits for all replicas that it has asked. */
@@ -161,10 +163,10 @@ class MajorityRead implements Tally {
     return false;
   }
 
-  ended(heard: Heard): void {
+  ended(): void {
+    if (this.#failure !== undefined) return this.#waiter.reject(this.#failure);
     let agreed: Shown | undefined;
     try {
-      this.#note(heard);
       agreed = agreedOn(this.#sets, this.#answers);
       if (agreed === undefined) return this.#askOthers();
       if (!this.#isCurrent(agreed)) return this.#askLeader();
@@ -174,11 +176,13 @@ class MajorityRead implements Tally {
     this.#waiter.resolve(agreed.single);
   }
 
-  #note(heard: Heard): void {
-    heard.forEach((word, from) => {
+  take(from: NodeId, word: ReplicaReply): void {
+    try {
       const single = this.#versionIn(word);
       this.#answers.push({ from, counter: single?.counter ?? 0, vouches: word.vouches, single });
-    });
+    } catch (thrown) {
+      this.#failure = thrown;
+    }
   }
 
   /** A record that equals this node's is not decoded again. */
