@@ -67,10 +67,27 @@ export abstract class Contestant {
   }
 
   protected async fill(data: DataSet): Promise<DataSet> {
-    await this.overwrite(data, data.keyCount);
+    if (data.collection === undefined) await this.overwrite(data, data.keyCount);
+    else
+      for (let index = 0; index < data.keyCount; index++) await this.#fillCollection(data, index);
     if (data.survivorCount !== undefined)
       await this.#write(data, data.keyCount - data.survivorCount, () => undefined);
     return data;
+  }
+
+  async #fillCollection({ bucket, keyOf, collection }: DataSet, index: number): Promise<void> {
+    const { kind, memberCount } = collection!;
+    const [caller, key] = [this.caller(index), keyOf(index)];
+    if (!(caller instanceof HutchCaller)) throw new Error(`Cannot give ${this.name} a ${kind}`);
+    const members = Array.from({ length: memberCount }, (_, at) => memberOf(at));
+    if (kind === "hash") await caller.redis("HSET", key, ...members.flatMap((name) => [name, "1"]));
+    else if (kind === "list") await caller.redis("RPUSH", key, ...members);
+    else if (kind === "zset")
+      await caller.redis("ZADD", key, ...members.flatMap((name, at) => [`${at + 1}`, name]));
+    else
+      for (let from = 0; from < memberCount; from += MEMBERS_AT_ONCE)
+        await insist(() => caller.add(bucket, key, members.slice(from, from + MEMBERS_AT_ONCE)));
+    caller.close();
   }
 
   async #write(data: DataSet, count: number, valueAt: (index: number) => string | undefined) {
@@ -212,9 +229,7 @@ export class HutchContestant extends Contestant {
 
   protected override async fill(wanted: DataSet): Promise<DataSet> {
     const data = { ...wanted, bucket: await this.#acceptedName(wanted.bucket) };
-    if (data.collection === undefined) await super.fill(data);
-    else
-      for (let index = 0; index < data.keyCount; index++) await this.#fillCollection(data, index);
+    await super.fill(data);
     await Promise.all(this.targets.map(flushNode));
     return data;
   }
@@ -224,20 +239,6 @@ export class HutchContestant extends Contestant {
     if (status !== 400) return bucket;
     console.log(`  ${this.name} refuses "${bucket}", and gets an ordinary bucket`);
     return bucket.replace(":", "-");
-  }
-
-  async #fillCollection({ bucket, keyOf, collection }: DataSet, index: number): Promise<void> {
-    const { kind, memberCount } = collection!;
-    const [caller, key] = [this.caller(index), keyOf(index)];
-    const members = Array.from({ length: memberCount }, (_, at) => memberOf(at));
-    if (kind === "hash") await caller.redis("HSET", key, ...members.flatMap((name) => [name, "1"]));
-    else if (kind === "list") await caller.redis("RPUSH", key, ...members);
-    else if (kind === "zset")
-      await caller.redis("ZADD", key, ...members.flatMap((name, at) => [`${at + 1}`, name]));
-    else
-      for (let from = 0; from < memberCount; from += MEMBERS_AT_ONCE)
-        await insist(() => caller.add(bucket, key, members.slice(from, from + MEMBERS_AT_ONCE)));
-    caller.close();
   }
 
   async #untilWhole(): Promise<void> {

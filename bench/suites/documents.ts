@@ -38,7 +38,7 @@ const ROWS: Readonly<Record<string, Prepare>> = {
 
 export const suite: Suite = {
   rows: [...Object.keys(ROWS), "memory"],
-  defaults: { base: "b97b9b14", seconds: 2, warmup: 4, nodes: 3, hold: 60, scale: 1 },
+  defaults: { base: "b97b9b14", nodes: 3, hold: 60, scale: 1 },
   quick: { scale: 0.02, hold: 1 },
   async measure(driver) {
     const clusters: SecureCluster[] = [];
