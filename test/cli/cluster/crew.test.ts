@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { type ChildPlan, Crew } from "../../../src/cli/cluster/crew.ts";
 
 class QuietCrew extends Crew<ChildPlan> {
@@ -9,11 +9,11 @@ test("a node that somebody has started is not started once more when its pause i
   const crew = new QuietCrew([{ id: "n1", args: ["version"] }]);
   const node = crew.nodes[0]!;
   crew.startLater(node, 0);
-  const ended = node.start();
-  const { pid } = node;
+  // A real process could end before the timer, on a busy machine.
+  Object.defineProperty(node, "isRunning", { value: true });
+  const start = spyOn(node, "start");
   await Bun.sleep(5);
-  expect(node.pid).toBe(pid);
-  await ended;
+  expect(start).not.toHaveBeenCalled();
 });
 
 test("a node that was to start later, twice, does not start after a stop", async () => {

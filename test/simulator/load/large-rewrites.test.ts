@@ -3,6 +3,7 @@
  * Slow links stand for busy cores.
  */
 import { expect, test } from "bun:test";
+import { Prng } from "../../../src/base/prng.ts";
 import { REWRITING_BYTES_MAX, RewriteBudget } from "../../../src/quorum/rewrite-budget.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
@@ -10,7 +11,8 @@ import { SimRedis } from "../../support/sim-redis.ts";
 const times = (count: number, make) => Array.from({ length: count }, (_, at) => make(at));
 const COUNT = 60;
 const SMALL_COUNT = 40;
-const VALUE = "x".repeat(100_000);
+/** It keeps three quarters of its size on a link. */
+const VALUE = new Prng("rewrites").bytes(75_000).toBase64();
 /** So many of `VALUE` fill the budget. */
 const AT_ONCE = 11;
 const SLOW = { bytesPerSecond: 2_200_000 };
@@ -217,7 +219,7 @@ test("updates of large sets succeed, alone and in a batch", () => {
   const keys = keysOf("set");
   const paths = keys.map((key) => `/v1/kv/app/${key}`);
   const [small, large] = [paths.slice(0, SMALL_COUNT), paths.slice(SMALL_COUNT)];
-  const members = times(100, (at) => `${at}`.padEnd(1000, "x"));
+  const members = times(100, (at) => VALUE.slice(1000 * at, 1000 * (at + 1)));
   const cluster = withValues((empty) => {
     for (const path of large) expect(empty.request(0, path, patchOf(members)).status).toBe(200);
   });
