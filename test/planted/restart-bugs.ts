@@ -53,4 +53,15 @@ export const RESTART_BUGS: readonly PlantedBug[] = [
     "< node.work.restart.returnedMs",
     "< -Infinity",
   ),
+  {
+    ...forwarded(
+      "return-trusts-measured-age",
+      "A node that has returned takes the least age of a forwarder's read for its real one.",
+      "keys/replicated/forwarding-replica",
+      " - RESTART_WAIT_MS_MAX;",
+      ";",
+    ),
+    scenario:
+      "so does one that arrives after the wait, with a delay that its link has not measured",
+  },
 ];

@@ -117,6 +117,24 @@ export const RESTART_SCENES: Record<string, () => void> = {
   "a command that was forwarded during that wait reads a quorum after it"() {
     returnBesideCommand("third");
   },
+  "so does one that arrives after the wait, with a delay that its link has not measured"() {
+    const { cluster, sim, first, second, third, add, startHeld, untilServing } = scripted();
+    first.stop();
+    startHeld();
+    cluster.intercept = ({ from, to, request }) => {
+      if (from === second && request.kind === "merge") return to === first ? 1500 : 350;
+      return undefined;
+    };
+    const { writes } = first.clients.keys;
+    const coordinate = writes.coordinate.bind(writes);
+    writes.coordinate = (...parts) => void first.clock.after(450, () => coordinate(...parts));
+    const slow = add(third, "slow");
+    cluster.pass(20);
+    untilServing(third);
+    const heard = cluster.run(Promise.all([slow, add(third, "quick")]));
+    same(membersOf(sim, first.index, "k"), ["early", "quick", "slow"]);
+    same(heard.map(statusOf), [200, 200]);
+  },
   "a silent member holds a command for a second, and makes no blind write fail"() {
     const { cluster, first, third, add, startHeld, untilServing } = scripted();
     first.stop();

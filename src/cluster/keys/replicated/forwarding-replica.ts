@@ -13,6 +13,7 @@ import { stateDigest } from "../../../kernels/kernels.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { KeyPlace } from "../../local/buckets/bucket-properties.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
+import { RESTART_WAIT_MS_MAX } from "../../local/node/restart-waits.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import { has } from "../../peers/capabilities.ts";
 import type { Forwarder } from "../../peers/peer-messages.ts";
@@ -58,7 +59,9 @@ export function isReadAlready(node: LocalNode, write: PendingWrite): boolean {
   const n = Math.max(set.owners.length, write.request.consistency.n);
   if (countedForwarder(write, set) === undefined || quorumOf(n) > 2) return false;
   if (!set.view.isServing(node.id)) return false;
-  if (node.clock.monoMs() - ageOfRead(node, write) < node.work.restart.returnedMs) return false;
+  // The age is a lower bound, and the new links of a restart know least about their delay.
+  const earliestMs = node.clock.monoMs() - ageOfRead(node, write) - RESTART_WAIT_MS_MAX;
+  if (earliestMs < node.work.restart.returnedMs) return false;
   return equalBytes(write.forwarder.digest, durableDigestOf(node, write.place));
 }
 
