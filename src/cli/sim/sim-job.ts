@@ -6,10 +6,8 @@
  * stopped.
  */
 
-import { basename, join, dirname } from "node:path";
 import { messageOf } from "../../base/errors.ts";
-import { drawPlan } from "../../simulator/draw-plan.ts";
-import { type Plan, writePlan } from "../../simulator/plan.ts";
+import type { Plan } from "../../simulator/plan.ts";
 import { type ShrinkStep, type Shrunk as Smaller, shrink } from "../../simulator/shrink.ts";
 import { sizesOf, tellPlan } from "../../simulator/tell-plan.ts";
 import type { Verdict } from "../../simulator/verdict.ts";
@@ -20,7 +18,7 @@ import {
   type Told,
   failedReport,
 } from "./sim-protocol.ts";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { PLAN_FILES, type Saved, savePlan } from "./saved-plans.ts";
 import "../../bun/native-kernels.ts";
 import { SimCrash } from "../../simulated-world/crash.ts";
 import { runPlan } from "../../simulator/run.ts";
@@ -32,15 +30,10 @@ const SHRINK_MS_MAX = 10 * 60_000;
 
 /** The simulator, as far as a run needs it. */
 const LABORATORY = {
-  draw: drawPlan,
+  ...PLAN_FILES,
   run: runPlan,
   shrink,
   nowMs: () => performance.now(),
-  /** @throws where the file cannot be written */
-  save(path: string, text: string): void {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(path, text);
-  },
 };
 export type Laboratory = typeof LABORATORY;
 
@@ -55,11 +48,11 @@ export function doJob(
   try {
     const plan = "plan" in source ? source.plan : laboratory.draw(source.seed, source.draw);
     let saved: Saved = { path: given, problems: [] };
-    if (given === "" && job.isSaved) saved = save(job, plan, "", laboratory);
+    if (given === "" && job.isSaved) saved = savePlan(job, plan, "", laboratory);
     const verdict = laboratory.run(plan, { words: job.words });
     const report = { name, verdict: told(verdict), sizes: sizesOf(plan), plan: [] };
     if (verdict.violations.length === 0) return { ...report, path: saved.path };
-    if (saved.path === "") saved = save(job, plan, "", laboratory);
+    if (saved.path === "") saved = savePlan(job, plan, "", laboratory);
     const broken = { ...report, plan: [...tellPlan(plan), ...saved.problems], path: saved.path };
     if (!job.isShrunk) return broken;
     tell({ type: "broken", report: broken });
@@ -109,7 +102,7 @@ function withSmaller(
   broken: SimReport,
   laboratory: Laboratory,
 ): SimReport {
-  const { path, problems } = save(job, plan, "-shrunk", laboratory);
+  const { path, problems } = savePlan(job, plan, "-shrunk", laboratory);
   return {
     ...broken,
     path: path === "" ? broken.path : path,
@@ -120,28 +113,6 @@ function withSmaller(
       runs,
     },
   };
-}
-
-interface Saved {
-  readonly path: string;
-  /** The reasons why the plan was not saved. The findings are still reported. */
-  readonly problems: readonly string[];
-}
-
-function save(
-  { source, directory }: SimJob,
-  plan: Plan,
-  ending: string,
-  laboratory: Laboratory,
-): Saved {
-  const stem = "seed" in source ? `seed-${source.seed}` : basename(source.path, ".json");
-  const path = join(directory, `${stem}${ending}.json`);
-  try {
-    laboratory.save(path, writePlan(plan));
-    return { path, problems: [] };
-  } catch (thrown) {
-    return { path: "", problems: [`Cannot save this plan as "${path}": ${messageOf(thrown)}`] };
-  }
 }
 
 function told({ plan: _, ...verdict }: Verdict): Told {

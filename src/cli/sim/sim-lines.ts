@@ -101,7 +101,7 @@ export function endingLines(ending: Moment, width: number): string[] {
     ...factLines(factsOf(ending), width),
     "",
     ...totals.broken.slice(0, STORIES_MAX).flatMap((report) => brokenLines(report, request)),
-    ...totals.broken.slice(STORIES_MAX, NAMED_MAX).map(shortLine),
+    ...totals.broken.slice(STORIES_MAX, NAMED_MAX).map(brokenLine),
     ...(totals.outcome === "held" ? [...checkedLines(width), ""] : []),
     verdictLine(ending),
   ];
@@ -197,9 +197,10 @@ function section(title: string, lines: readonly string[]): string[] {
   return ["", styled("bold", title), ...lines.map((line) => `  ${visible(line).trimEnd()}`)];
 }
 
-function shortLine(report: SimReport): string {
+export function brokenLine(report: SimReport): string {
   const kinds = new Set(report.verdict.violations.map(({ invariant }) => invariant));
-  return `${report.name} is BROKEN: ${[...kinds].join(", ")}; ${replayOf(report)}`;
+  const replay = report.path === "" ? "its plan was not saved" : replayOf(report);
+  return `${report.name} is BROKEN: ${[...kinds].join(", ")}; ${replay}`;
 }
 
 function violationLines(violations: SimReport["verdict"]["violations"]): string[] {
@@ -436,8 +437,10 @@ function factsNow(moment: Moment): Fact[] {
   const { count, forMs } = moment.request.source;
   const of = count === Infinity ? "" : ` of ${countText(count)}`;
   const limit = forMs === Infinity ? "" : ` of ${spanText(forMs)}`;
+  const newest = totals.broken.slice(-NAMED_MAX).toReversed();
+  const names = newest.length === 0 ? "" : `: ${newest.map(({ name }) => name).join(", ")}`;
   return [
-    ["runs", `${countText(totals.runs)}${of}, ${totals.broken.length} broken`],
+    ["runs", `${countText(totals.runs)}${of}, ${totals.broken.length} broken${names}`],
     ["real time", `${spanText(elapsedMs)}${limit}`],
     ...workFacts(totals, elapsedMs),
     ["now", doingNow(moment).join(", ")],

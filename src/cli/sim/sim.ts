@@ -11,6 +11,7 @@ import { availableParallelism } from "node:os";
 import { AlternateScreen, terminalRows, terminalWidth } from "../console/screen.ts";
 import {
   askedFor,
+  brokenLine,
   momentLine,
   momentLines,
   type Moment,
@@ -27,6 +28,7 @@ import type { SimReport, SimJob } from "./sim-protocol.ts";
 import { kindOption } from "./sim-words.ts";
 import { CHANGE_WORDS, FAULT_WORDS, FEATURE_WORDS } from "../../simulator/plan.ts";
 import { note, print, styled } from "../console/terminal.ts";
+import { withSavedPlan } from "./saved-plans.ts";
 import { SimLane } from "./sim-lane.ts";
 import { SimTotals } from "./sim-totals.ts";
 import { withReason } from "../console/with-reason.ts";
@@ -102,7 +104,7 @@ const JSON_TELLER: SimTeller = {
   ended: (moment) => print(JSON.stringify(endingJson(moment))),
 };
 
-/** Reports each run when it ends. A failed run is reported with the verdict. */
+/** Reports each run when it ends. A broken run is named at once, and told in full with the verdict. */
 class PlainTeller implements SimTeller {
   #timer: Timer | undefined;
 
@@ -111,7 +113,10 @@ class PlainTeller implements SimTeller {
     this.#timer = setInterval(() => note(momentLine(session.moment())), TELL_EVERY_MS);
   }
 
-  readonly reported = tellRun;
+  reported(report: SimReport, request: SimRequest): void {
+    tellRun(report, request);
+    if (report.verdict.violations.length > 0 && request.source.count > 1) note(brokenLine(report));
+  }
 
   ended(moment: Moment): void {
     clearInterval(this.#timer);
@@ -219,8 +224,9 @@ export class SimSession {
 
   async #work(lane: Lane): Promise<void> {
     for (let job = this.#next(); job !== undefined; job = this.#next()) {
-      const report = await lane.run(job);
-      if (report === undefined) break;
+      const result = await lane.run(job);
+      if (result === undefined) break;
+      const report = withSavedPlan(job, result);
       this.#totals.add(report);
       this.#teller.reported(report, this.#request);
       if (report.verdict.violations.length > 0 && !this.#request.keepsGoing) this.#isOver = true;

@@ -16,6 +16,7 @@ import {
   replayOf,
   storyLines,
 } from "../../../src/cli/sim/sim-lines.ts";
+import { withSavedPlan } from "../../../src/cli/sim/saved-plans.ts";
 import { doJob, type Laboratory } from "../../../src/cli/sim/sim-job.ts";
 import { readSimRequest, type SimMachine } from "../../../src/cli/sim/sim-options.ts";
 import { failedReport, type SimJob, type SimReport } from "../../../src/cli/sim/sim-protocol.ts";
@@ -253,6 +254,13 @@ describe("the running picture", () => {
   test.each([30, 40, 60, 80])("no line is wider than a terminal of %i places", (width) => {
     for (const line of momentLines(moment, width, TALL))
       expect(Bun.stringWidth(line)).toBeLessThanOrEqual(width);
+  });
+
+  test("names the broken runs, the newest first", () => {
+    const totals = totalsOf(broken("seed 42"), broken("seed 43"));
+    expect(momentLines({ ...moment, totals }, WIDE, TALL)).toContain(
+      "runs          2 of 4, 2 broken: seed 43, seed 42",
+    );
   });
 
   test("what has no room on a low terminal is counted, the head stays", () => {
@@ -533,6 +541,16 @@ describe("one run", () => {
     const { path, plan, verdict } = doJob(job, lab);
     expect([path, verdict.violations]).toEqual(["", [LOST]]);
     expect(plan.at(-1)).toBe('Cannot save this plan as "out/seed-7.json": EROFS');
+  });
+
+  test("that throws gets its plan afterwards", () => {
+    const { lab, saved } = laboratory(true, {
+      run: () => {
+        throw new Error("no such thing");
+      },
+    });
+    expect(withSavedPlan(job, doJob(job, lab), lab).path).toBe("out/seed-7.json");
+    expect(saved.get("out/seed-7.json")).toBe(writePlan(drawn));
   });
 
   test("that comes to no verdict is broken", () => {

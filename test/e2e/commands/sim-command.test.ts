@@ -34,11 +34,12 @@ const linesOf = (text: string): Run[] =>
 async function hutchWith(
   bug: string,
   args: readonly string[],
-  plant = join(root, "test", "planted", "plant.ts"),
+  { plant = join(root, "test", "planted", "plant.ts"), cwd = root } = {},
 ): Promise<Finished> {
   const main = join(root, "src", "cli", "main.ts");
   const child = Bun.spawn([process.execPath, "--preload", plant, main, ...args], {
     env: { ...process.env, BUN_BE_BUN: "1", NO_COLOR: "1", HUTCH_PLANTED_BUG: bug },
+    cwd,
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
@@ -116,19 +117,27 @@ describe("hutch sim", () => {
     }
   });
 
-  test("a rejection that nobody handles breaks its own run, the last one too, unless a simulated process has died (seed 753000839)", async () => {
-    const fixture = join(import.meta.dir, "sim-rejections.fixture.ts");
-    const args = ["sim", ...CALM, "--seed", "1", "--seeds", "4", "--jobs", "1", "--keep-going"];
-    const { exitCode, stdout } = await hutchWith("", args, fixture);
-    expect(stdout.match(/^seed \d: (held|BROKEN)/gm)).toEqual([
-      "seed 1: held",
-      "seed 2: BROKEN",
-      "seed 3: held",
-      "seed 4: BROKEN",
-    ]);
-    expect(stdout).toContain("unhandled promise rejection: left over in run 2");
-    expect(stdout).toContain("sim-rejections.fixture.ts");
-    expect(exitCode).toBe(1);
+  test("an unhandled rejection or a dead process breaks its own run, which is named at once and leaves its plan", async () => {
+    const plant = join(import.meta.dir, "sim-rejections.fixture.ts");
+    const args = ["sim", ...CALM, "--seed", "1", "--seeds", "6", "--jobs", "1", "--keep-going"];
+    await withDirectory(async (cwd) => {
+      const { exitCode, stdout, stderr } = await hutchWith("", args, { plant, cwd });
+      expect(stdout.match(/^seed \d: (held|BROKEN)/gm)).toEqual(
+        [1, 3, 5].flatMap((seed) => [`seed ${seed}: held`, `seed ${seed + 1}: BROKEN`]),
+      );
+      expect(stdout).toContain("unhandled promise rejection: left over in run 2");
+      expect(stdout).toContain("sim-rejections.fixture.ts");
+      expect(stdout).toContain("was ended by SIGKILL");
+      for (const seed of [2, 4, 6]) {
+        const file = `.hutch/sim/seed-${seed}.json`;
+        expect(stderr).toContain(`seed ${seed} is BROKEN: run; hutch sim --plan ${file}`);
+        expect(readPlan(readFileSync(join(cwd, file), "utf8"))).toMatchObject({
+          title: `seed ${seed}`,
+          nodes: 3,
+        });
+      }
+      expect(exitCode).toBe(1);
+    });
   });
 
   test("every kind that a plan may name is listed", async () => {
