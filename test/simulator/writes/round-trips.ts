@@ -8,7 +8,7 @@ import { HutchClient } from "../../../src/client/index.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { simulatedPlatform } from "../../support/client-platform.ts";
 
-export const PAGE = `${import.meta.dir}/../../../docs/zones.md`;
+export const PAGE = `${import.meta.dir}/../../../docs/two-data-centres.md`;
 const ROUND_TRIP_MS = 150;
 const SYNC_MS = ROUND_TRIP_MS / 10;
 

@@ -1,6 +1,7 @@
 /**
- * What this node does after it may have lost data (docs/recovery.md). Every cause is reported to `lost`, and `LOSSES`
- * says what follows from it. Mechanisms subscribe here, and do not look for causes themselves.
+ * What this node does after it may have lost data (docs/decisions/failures.md#lost-writes). Every cause is reported
+ * to `lost`, and `LOSSES` says what follows from it. Mechanisms subscribe here, and do not look for causes
+ * themselves.
  *
  *   serving      the replica has every write that it has acknowledged, and its responses count
  *   behind       it may have missed writes; it serves when it has its hints (`membership/syncing.ts`)

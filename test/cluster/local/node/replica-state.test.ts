@@ -1,4 +1,4 @@
-/** The page on recovery has a row for every cause of loss and every system table, and agrees with their declarations. */
+/** The manual has a row for every cause of loss and every system table, and agrees with their declarations. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ const RESPONDS = {
 };
 
 test("the page says of each cause what the table says", () => {
-  const told = rowsOf("docs/recovery.md")
+  const told = rowsOf("docs/decisions/failures.md")
     .filter((row) => row.length === 6)
     .map(([cause, , responds, vouches, actor, tables]) => [
       cause,
