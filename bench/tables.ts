@@ -1,5 +1,5 @@
 /**
- * Flushes and compactions beside those of another version, on both builds. The figures and the method are in
+ * Flushes and compactions beside those of another version, on both builds. The method is in
  * `src/kernels/README.md`.
  *
  *   bun run bench tables --base COMMIT_OR_CHECKOUT [--builds jit,aot]

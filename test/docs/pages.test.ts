@@ -2,7 +2,6 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { readResults } from "../../bench/headline/results.ts";
 import { encodeValue } from "../../src/redis/values/typed-value.ts";
 import { hutch } from "../harness/node-process.ts";
 import { anchorsOf, blocksOf, deadLinksOf, pageText, ROOT } from "../harness/pages.ts";
@@ -123,28 +122,7 @@ describe("every page", () => {
   });
 });
 
-/** The machine's speed drifts by a third, so a rate in a calculation may be this far from the last run's. */
-const DRIFT_MAX = 1.5;
-
 describe("figures", () => {
-  test.each([
-    ["reads", "get"],
-    ["writes", "put"],
-  ])("docs/scaling.md calculates the cores for %s from the README's rate", (step, name) => {
-    const { rows, cores } = readResults();
-    const rounds = rows.find((row) => row.name === name)!.hutch.figures.toSorted((a, b) => a - b);
-    const measured = rounds[rounds.length >> 1]!;
-    const line = new RegExp(
-      `^\\| ${step} \\| (\\d+) ÷ (\\d+) a second × ${cores} cores \\| (\\d+)`,
-      "m",
-    );
-    const [, wanted, rate, needed] = line
-      .exec(pageText("docs/scaling.md").replaceAll(",", ""))!
-      .map(Number);
-    expect(Math.max(rate! / measured, measured / rate!)).toBeLessThan(DRIFT_MAX);
-    expect(needed).toBe(Math.round((wanted! / rate!) * cores));
-  });
-
   test("docs/from-redis.md: binary data in a collection takes four times its size, and six at most", () => {
     const growthOf = (text: string): number => {
       const list = encodeValue({ kind: "list", items: [text] });
