@@ -41,12 +41,16 @@ export function checkCausality(history: History, amnesty?: Amnesty): Violation[]
   const byKey = history.byKey();
   const data = new Map([...byKey.values()].flatMap((operations) => [...dataCauses(operations)]));
   const { operations } = history;
-  const cycles = findCycle(operations, joined(data, orderOf(operations, clientOf)));
+  const cycles = findCycle(operations, joined(operations, data, orderOf(operations, clientOf)));
   if (cycles.length > 0) return cycles;
   const carried = kept(data);
   return [...byKey.values()].flatMap((own) => [
     ...checkHoles(own, amnesty),
-    ...checkHidden(own, joined(carried, readsOnly(orderOf(own, sessionOf, isAnswered))), amnesty),
+    ...checkHidden(
+      own,
+      joined(own, carried, readsOnly(orderOf(own, sessionOf, isAnswered))),
+      amnesty,
+    ),
   ]);
 }
 
@@ -121,10 +125,8 @@ function kept(data: Causes): Causes {
   );
 }
 
-function joined(a: Causes, b: Causes): Causes {
-  return new Map(
-    [...a].map(([operation, causes]) => [operation, [...causes, ...(b.get(operation) ?? [])]]),
-  );
+function joined(operations: readonly Operation[], a: Causes, b: Causes): Causes {
+  return new Map(operations.map((own) => [own, [...a.get(own)!, ...(b.get(own) ?? [])]]));
 }
 
 /** Repeatedly removes the operations without remaining dependencies. The rest is on a cycle or depends on one. */

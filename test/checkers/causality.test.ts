@@ -1,5 +1,5 @@
 /** Causal order, and writes of sessions, broken and kept. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { Amnesty } from "../../src/checkers/amnesty.ts";
 import { checkCausality } from "../../src/checkers/causality.ts";
 import { checkSessionWrites } from "../../src/checkers/order.ts";
@@ -44,6 +44,17 @@ describe("causality", () => {
     good.history.operations[2]!.versions = [];
     good.history.operations[2]!.seen = seen({});
     expect(blame(good)).toEqual([]);
+  });
+
+  test("the work on one key does not grow with the number of keys", () => {
+    const lookupsOf = (keyCount: number): number => {
+      const story = new Story();
+      for (let i = 0; i < keyCount; i++) story.get([], seen({}), { key: `k${i}` });
+      using lookups = spyOn(Map.prototype, "get");
+      checkCausality(story.history);
+      return lookups.mock.calls.length;
+    };
+    expect(lookupsOf(200)).toBeLessThan(3 * lookupsOf(100));
   });
 
   test("a value tells of its write where no context does, and a context where no value does", () => {
