@@ -25,7 +25,7 @@
  * A warm-up shorter than the default can fail the check of memory, because the memtables are still filling.
  *
  * The bench fails if any contestant gives a wrong answer or loses a write. Except in a search for the highest rate, it
- * also fails if a request to this checkout fails, or if one of its quantities grows (`soak/growth.ts`).
+ * also fails if a request to this checkout fails, or if one of its quantities grows (`test/harness/growth.ts`).
  *
  * Kvrocks (RocksDB) has zstd, synced writes and a block cache of 128 MiB.
  *

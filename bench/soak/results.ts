@@ -1,5 +1,5 @@
 /** The results of the soak bench as they are saved, and the verdicts that follow from them. */
-import { ALLOWANCES, type Trend, trendOf } from "./growth.ts";
+import { ALLOWANCES, type Trend, trendOf } from "../../test/harness/growth.ts";
 import { type Plan, type Rate, isSearch } from "./plan.ts";
 
 export const P99_MS_MAX = 10;

@@ -4,7 +4,7 @@ import { KeyLedger, type KeySet } from "../../bench/soak/application/key-ledger.
 import { VersionedText } from "../../bench/soak/application/versioned-text.ts";
 import { chartOf } from "../../bench/soak/chart.ts";
 import { MAIN_HEAP_MARK, pausesIn } from "../../bench/soak/gc-log.ts";
-import { ALLOWANCES, trendOf } from "../../bench/soak/growth.ts";
+import { ALLOWANCES, trendOf } from "../harness/growth.ts";
 import { readOptions } from "../../bench/soak/plan.ts";
 import { type Row, type Run, faultsOf, holdsP99 } from "../../bench/soak/results.ts";
 import { Prng } from "../../src/base/prng.ts";

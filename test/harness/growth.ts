@@ -2,7 +2,6 @@
  * Whether a series is level: the median of its last third exceeds that of its first third by no more than an allowance.
  * Medians ignore the peak of a flush, and a sawtooth whose period is shorter than a third.
  */
-import { median } from "../support/figures.ts";
 
 /** The larger of the two applies. */
 export interface Allowance {
@@ -37,4 +36,8 @@ export function trendOf(
   if (third === 0) return undefined;
   const [first, last] = [median(series.slice(0, third)), median(series.slice(-third))];
   return { first, last, isGrowing: last - first > Math.max(amount, share * first) };
+}
+
+function median(figures: readonly number[]): number {
+  return figures.toSorted((a, b) => a - b)[(figures.length - 1) >> 1]!;
 }
