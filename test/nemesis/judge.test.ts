@@ -5,10 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Explanation } from "../../src/checkers/calm.ts";
 import { type Attempt, History, type Operation, type Seen } from "../../src/checkers/history.ts";
-import { loadHistory, saveHistory } from "../harness/nemesis/history-file.ts";
-import { type Evidence, SCHEDULING_MS, judge, judgeHistory } from "../harness/nemesis/judge.ts";
+import { loadEvidence, saveEvidence } from "../harness/nemesis/history-file.ts";
+import { type Evidence, SCHEDULING_MS, judge } from "../harness/nemesis/judge.ts";
 import { BUCKETS } from "../harness/nemesis/load.ts";
-import type { Machine } from "../harness/nemesis/machine.ts";
 
 const PLAIN = BUCKETS[0]!;
 const NODE = "0000000000000001";
@@ -36,12 +35,6 @@ function soundHistory(): { history: History; write: Operation; final: Operation 
   return { history, write, final };
 }
 
-function machineOf(fields: Partial<Machine> = {}): Machine {
-  const machine = { name: "n1", violations: [], awakeAfter: (atMs: number) => atMs, ...fields };
-  // The judge asks a machine for nothing else.
-  return machine as unknown as Machine;
-}
-
 const EQUAL: Explanation = {
   partition: 1,
   owners: [{ node: "n1", reachable: true, dots: [], stateHash: "a" }],
@@ -49,37 +42,51 @@ const EQUAL: Explanation = {
   equal: true,
 };
 
-function found(history: History, finals: readonly Operation[], more: Partial<Evidence> = {}) {
-  const evidence: Evidence = {
+const READ = {
+  id: 1,
+  kind: "read",
+  startMs: 0,
+  endMs: 1,
+  outcome: "ok",
+  result: undefined,
+} as const;
+
+function evidenceOf(history: History, more: Partial<Evidence> = {}): Evidence {
+  return {
     history,
-    finals,
-    machines: [machineOf()],
+    disturbances: {},
     waits: [],
-    explained: new Map([["plain/k", EQUAL]]),
-    rings: new Map([["n1", "1"]]),
+    strong: { registers: { a: [READ] }, counts: {}, lists: {} },
+    isGray: false,
+    explained: [["plain/k", EQUAL]],
+    rings: [["n1", "1"]],
     hints: [],
-    failures: [],
+    observed: [],
     ...more,
   };
-  return [...new Set(judge(evidence).map(({ invariant }) => invariant))];
+}
+
+function found(history: History, more: Partial<Evidence> = {}): string[] {
+  return [
+    ...new Set(judge(evidenceOf(history, more)).violations.map(({ invariant }) => invariant)),
+  ];
 }
 
 describe("the judge of a nemesis run", () => {
   test("finds nothing where nothing is wrong", () => {
-    const { history, final } = soundHistory();
-    expect(found(history, [final])).toEqual([]);
+    const { history } = soundHistory();
+    expect(found(history)).toEqual([]);
   });
 
   test("S1: finds an acknowledged write that the final read does not know", () => {
     const { history, final } = soundHistory();
     final.versions = [];
     final.seen = seenOf(0);
-    expect(found(history, [final])).toContain("S1");
+    expect(found(history)).toContain("S1");
   });
 
   test("finds what the run has seen besides its history", () => {
-    const { history, final } = soundHistory();
-    const finals = [final];
+    const { history } = soundHistory();
     const differs = { ...EQUAL, equal: false };
     const end = [{ invariant: "a node ended", message: "n1 ended by itself", key: "" }];
     const lateMs = 2000 + SCHEDULING_MS + 501;
@@ -91,39 +98,41 @@ describe("the judge of a nemesis run", () => {
       timeoutMs: 2000,
       isExcused: false,
     };
-    const rings = new Map([
-      ["n1", "1"],
-      ["n2", "2"],
-    ]);
-    expect(found(history, finals, { explained: new Map([["plain/k", differs]]) })).toEqual(["L1"]);
-    expect(found(history, finals, { rings })).toEqual(["L3"]);
-    expect(found(history, finals, { hints: [{ node: "n2", count: 1, bytes: 9 }] })).toEqual(["L4"]);
-    expect(found(history, finals, { waits: [wait] })).toEqual(["L5"]);
-    expect(found(history, finals, { waits: [{ ...wait, isExcused: true }] })).toEqual([]);
-    expect(found(history, finals, { machines: [machineOf({ violations: end })] })).toEqual([
-      "a node ended",
-    ]);
-    expect(found(history, finals, { failures: ["a disk did not come back"] })).toEqual(["run"]);
+    const rings = Object.entries({ n1: "1", n2: "2" });
+    expect(found(history, { explained: [["plain/k", differs]] })).toEqual(["L1"]);
+    expect(found(history, { rings })).toEqual(["L3"]);
+    expect(found(history, { hints: [{ node: "n2", count: 1, bytes: 9 }] })).toEqual(["L4"]);
+    expect(found(history, { waits: [wait] })).toEqual(["L5"]);
+    expect(found(history, { waits: [{ ...wait, isExcused: true }] })).toEqual([]);
+    expect(found(history, { observed: end })).toEqual(["a node ended"]);
   });
 
-  test("finds in a history that was kept what it found before", async () => {
+  test("finds in evidence that was kept what it found before", async () => {
     const { history, final } = soundHistory();
     final.versions = [];
     const directory = mkdtempSync(join(tmpdir(), "hutch-kept-history-"));
     try {
-      await saveHistory(history, directory);
-      const kept = await loadHistory(directory);
-      const finals = kept.operations.filter(({ client }) => client === "judge");
-      expect(kept.operations).toHaveLength(2);
-      expect(judgeHistory(kept, finals)).toEqual(judgeHistory(history, [final]));
-      expect(judgeHistory(kept, finals)).not.toEqual([]);
+      const strong = {
+        registers: { a: [READ], b: [{ ...READ, result: "x" }] },
+        counts: {},
+        lists: {},
+      };
+      const evidence = evidenceOf(history, { strong, hints: [{ node: "n2", count: 1, bytes: 9 }] });
+      await saveEvidence(evidence, directory);
+      const verdict = judge(await loadEvidence(directory));
+      expect(verdict).toEqual(judge(evidence));
+      expect(verdict.violations.map(({ invariant }) => invariant)).toEqual([
+        "linearizable",
+        "S1",
+        "L4",
+      ]);
     } finally {
       rmSync(directory, { recursive: true });
     }
   });
 
   test("finds a run in which almost nothing was answered", () => {
-    const { history, final } = soundHistory();
+    const { history } = soundHistory();
     for (let i = 0; i < 10; i++)
       history.begin({
         client: "c2",
@@ -133,17 +142,17 @@ describe("the judge of a nemesis run", () => {
         startMs: 0,
         outcome: "fail",
       });
-    expect(found(history, [final])).toEqual(["share"]);
+    expect(found(history)).toEqual(["share"]);
   });
 
   test("lets a write that a stopped node was sent take effect when the node wakes, and no later", () => {
     const staleMs = 60_000;
     const endOf = (awakeMs: number): number => {
-      const { history, final } = soundHistory();
+      const { history } = soundHistory();
       const put = { kind: "put", bucket: PLAIN, key: "k", value: "c2.1", startMs: 0 } as const;
       const lost = history.begin({ client: "c2", ...put, endMs: 4000, outcome: "info" });
       lost.attempts.push(attemptAt(0, 4000, 0));
-      found(history, [final], { machines: [machineOf({ awakeAfter: () => awakeMs })] });
+      found(history, { disturbances: { n1: [{ fromMs: 0, toMs: awakeMs }] } });
       return lost.endMs;
     };
     expect(endOf(staleMs)).toBe(staleMs);

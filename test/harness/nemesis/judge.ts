@@ -16,51 +16,72 @@ import {
 } from "../../../src/checkers/calm.ts";
 import { checkCausality } from "../../../src/checkers/causality.ts";
 import { DotBook, checkClocks, checkDots, nameDots } from "../../../src/checkers/dots.ts";
-import type { History, Operation, Violation } from "../../../src/checkers/history.ts";
+import type { History, Violation } from "../../../src/checkers/history.ts";
 import {
   checkQuorumReads,
   checkSessionWrites,
   checkSessions,
 } from "../../../src/checkers/order.ts";
 import { checkVersions } from "../../../src/checkers/versions.ts";
-import type { Machine } from "./machine.ts";
+import { checkProgress } from "../../../src/checkers/progress.ts";
+import { type EnduranceEvidence, judgeEndurance } from "./endurance/verdict.ts";
+import { type KeyCalls, type Verdict, checkShare, judgeKeys } from "./key-calls.ts";
+import type { Disturbance } from "./machine.ts";
 import { forgetSecondMints } from "./second-mints.ts";
 
 /** What a busy machine of two cores may keep a process from its time, besides what the checkers allow. */
 export const SCHEDULING_MS = 1500;
-/** Fewer acknowledged operations prove nothing. */
-const OK_SHARE_MIN = 0.3;
+/** The client that reads every key at ALL, after everything has healed. */
+const FINAL_READER = "judge";
 
-export interface Evidence {
-  readonly history: History;
-  readonly machines: readonly Machine[];
-  readonly waits: readonly Waited[];
-  /** A read of every key at ALL, after everything has healed. */
-  readonly finals: readonly Operation[];
-  readonly explained: ReadonlyMap<string, Explanation>;
-  readonly rings: ReadonlyMap<string, string>;
+/** What the cluster has said of itself at rest. */
+export interface AtRest {
+  /** By key. */
+  readonly explained: readonly (readonly [string, Explanation])[];
+  /** By node. */
+  readonly rings: readonly (readonly [string, string])[];
   readonly hints: readonly HeldHints[];
-  /** What the run itself could not do, or saw that must not be. */
-  readonly failures: readonly string[];
 }
 
-export function judge(evidence: Evidence): Violation[] {
-  const { history, machines, waits, finals, explained, rings, hints, failures } = evidence;
-  awaitSleepers(history, machines);
-  return [
-    ...failures.map((message) => ({ invariant: "run", message, key: "" })),
-    ...machines.flatMap(({ violations }) => violations),
-    ...judgeHistory(history, finals),
-    ...checkAnswered(waits.map((own) => ({ ...own, timeoutMs: own.timeoutMs + SCHEDULING_MS }))),
-    ...[...explained].flatMap(([key, seen]) => checkEqualOwners(key, seen)),
-    ...checkOneRing(rings),
-    ...checkNoHints(hints),
-    ...checkShare(history),
+/** All but the history is plain JSON. */
+export interface Evidence extends AtRest {
+  readonly history: History;
+  /** By node. */
+  readonly disturbances: Readonly<Record<string, readonly Disturbance[]>>;
+  readonly waits: readonly Waited[];
+  readonly strong: KeyCalls;
+  /** The run had only faults under which the cluster has to make progress. */
+  readonly isGray: boolean;
+  /** What the run could not do, or saw that must not be, such as a node that ended by itself. */
+  readonly observed: readonly Violation[];
+  readonly endurance?: EnduranceEvidence | undefined;
+}
+
+/** Changes the history: it names dots, and moves the ends of operations. */
+export function judge(evidence: Evidence): Verdict {
+  const { history, waits, explained, rings, hints, endurance } = evidence;
+  awaitSleepers(evidence);
+  const parts = [
+    judgeKeys("REST, strong bucket", evidence.strong, []),
+    ...(endurance === undefined ? [] : judgeEndurance(endurance)),
   ];
+  const violations = [
+    ...evidence.observed,
+    ...parts.flatMap((part) => part.violations),
+    ...judgeHistory(history),
+    ...(evidence.isGray ? checkProgress(history) : []),
+    ...checkAnswered(waits.map((own) => ({ ...own, timeoutMs: own.timeoutMs + SCHEDULING_MS }))),
+    ...explained.flatMap(([key, seen]) => checkEqualOwners(key, seen)),
+    ...checkOneRing(new Map(rings)),
+    ...checkNoHints(hints),
+    ...checkShare(history.operations, ""),
+  ];
+  return { violations, figures: parts.flatMap((part) => part.figures) };
 }
 
-/** What clients alone can tell; of a saved history, too. */
-export function judgeHistory(history: History, finals: readonly Operation[]): Violation[] {
+/** What clients alone can tell. */
+function judgeHistory(history: History): Violation[] {
+  const finals = history.operations.filter(({ client }) => client === FINAL_READER);
   const book = new DotBook();
   for (const read of history.operations)
     if (read.kind === "get" && read.outcome === "ok") book.noteOperation(read);
@@ -78,19 +99,13 @@ export function judgeHistory(history: History, finals: readonly Operation[]): Vi
 }
 
 /** What a stopped node was asked ends when it has woken, for those that do not know what came of it. */
-function awaitSleepers({ operations }: History, machines: readonly Machine[]): void {
-  const byName = new Map(machines.map((machine) => [machine.name, machine]));
-  for (const operation of operations)
+function awaitSleepers({ history, disturbances }: Evidence): void {
+  for (const operation of history.operations)
     for (const { node, code, endMs } of operation.attempts) {
       if (code !== "lost") continue;
-      const awakeMs = byName.get(node)?.awakeAfter(endMs) ?? endMs;
-      operation.endMs = Math.max(operation.endMs, awakeMs);
+      const asleep = disturbances[node]?.find(
+        ({ fromMs, toMs }) => fromMs <= endMs && toMs >= endMs,
+      );
+      operation.endMs = Math.max(operation.endMs, asleep?.toMs ?? endMs);
     }
-}
-
-function checkShare({ operations }: History): Violation[] {
-  const ok = operations.filter(({ outcome }) => outcome === "ok").length;
-  if (ok >= OK_SHARE_MIN * operations.length) return [];
-  const message = `only ${ok} of ${operations.length} operations were answered: this run proves nothing`;
-  return [{ invariant: "share", message, key: "" }];
 }

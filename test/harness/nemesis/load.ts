@@ -5,10 +5,11 @@
  * enough to be judged. A few go to keys of any earlier window, which have lain in tables, hints and trees meanwhile.
  */
 import { Prng } from "../../../src/base/prng.ts";
-import type { PlannedClient } from "../../../src/simulator/plan.ts";
+import type { PlannedClient, Step } from "../../../src/simulator/plan.ts";
 import {
   BUCKETS,
   DEFAULT_WORKLOAD,
+  STEPS_PER_CLIENT_MAX,
   drawClient,
   type Workload,
 } from "../../../src/simulator/workload.ts";
@@ -16,37 +17,53 @@ import {
 export const WORKLOAD: Workload = { ...DEFAULT_WORKLOAD, valueBytes: [0, 20, 200, 200, 2000] };
 export { BUCKETS };
 
-/** What one operation takes with its pause, roughly: how many clients make how many operations in a second. */
-const CYCLE_MS = 75;
+/** What one operation takes without its pause, roughly. */
+const OPERATION_MS = 15;
+/** A low rate gets longer pauses instead of fewer clients. */
+const CLIENTS_MIN = 6;
 const WINDOW_MS = 20_000;
 /** Of operations, to keys of earlier windows. */
 const EARLIER_CHANCE = 0.2;
 /** Operations on one key within its window. */
 const OPERATIONS_PER_KEY = 150;
 
+/** @param elapsedMs the time since the clients began */
 export function drawClients(
   seed: string,
   durationMs: number,
   operationsPerSecond: number,
+  elapsedMs: () => number,
 ): readonly PlannedClient[] {
-  const count = Math.max(2, Math.round((operationsPerSecond * CYCLE_MS) / 1000));
+  const meanPauseMs = Math.max(
+    WORKLOAD.pauseMsMax / 2,
+    (CLIENTS_MIN * 1000) / operationsPerSecond - OPERATION_MS,
+    // The steps of a client have to last for the whole run.
+    durationMs / STEPS_PER_CLIENT_MAX,
+  );
+  const workload = { ...WORKLOAD, pauseMsMax: Math.ceil(2 * meanPauseMs) };
+  const count = Math.round((operationsPerSecond * (meanPauseMs + OPERATION_MS)) / 1000);
   const inWindow = (operationsPerSecond * WINDOW_MS) / 1000;
   const keys = Math.max(2, Math.round(inWindow / BUCKETS.length / OPERATIONS_PER_KEY));
   return Array.from({ length: count }, (_, i) => {
     const name = `c${i + 1}`;
     const prng = new Prng(`nemesis/${seed}/${name}`);
-    return moved(drawClient(prng.fork("steps"), name, WORKLOAD, durationMs), prng, keys);
+    const drawKey = (): string => {
+      const current = Math.floor(elapsedMs() / WINDOW_MS);
+      const window = prng.chance(EARLIER_CHANCE) ? prng.below(current + 1) : current;
+      return `w${window}-${prng.below(keys)}`;
+    };
+    const client = drawClient(prng.fork("steps"), name, workload, durationMs);
+    return { ...client, steps: client.steps.map((step) => withLateKey(step, drawKey)) };
   });
 }
 
-/** The same steps, each on a key of its window or of an earlier one. */
-function moved(client: PlannedClient, prng: Prng, keysPerWindow: number): PlannedClient {
-  let atMs = 0;
-  const steps = client.steps.map((step) => {
-    atMs += step.afterMs;
-    const current = Math.floor(atMs / WINDOW_MS);
-    const window = prng.chance(EARLIER_CHANCE) ? prng.below(current + 1) : current;
-    return { ...step, key: `w${window}-${prng.below(keysPerWindow)}` };
-  });
-  return { ...client, steps };
+/** The key is drawn at its first use. Faults delay each client differently, so planned windows would drift apart. */
+function withLateKey(step: Step, drawKey: () => string): Step {
+  let key: string | undefined;
+  return {
+    ...step,
+    get key(): string {
+      return (key ??= drawKey());
+    },
+  };
 }

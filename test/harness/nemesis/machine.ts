@@ -41,7 +41,11 @@ export interface MachineOptions {
   /** Where its log goes. */
   readonly logPath: string;
   readonly nowMs: () => number;
+  /** Hears at once of a process that has ended by itself. */
+  readonly tell: (line: string) => void;
   readonly clockMs: number;
+  /** `args` give the node a certificate. */
+  readonly hasTls: boolean;
   /** For `hutch serve`, behind what it gets anyway. */
   readonly args: readonly string[];
   /** The library that moves clocks; all have the right time without it. */
@@ -52,7 +56,7 @@ export interface MachineOptions {
 }
 
 /** From when to when a node did not get its time, or was not there. */
-interface Disturbance {
+export interface Disturbance {
   readonly fromMs: number;
   toMs: number;
 }
@@ -85,7 +89,12 @@ export class Machine {
   }
 
   get url(): string {
-    return this.options.network.urlOf(this.options.index);
+    const url = this.options.network.urlOf(this.options.index);
+    return this.options.hasTls ? url.replace("http:", "https:") : url;
+  }
+
+  get pid(): number | undefined {
+    return this.child?.pid;
   }
 
   get isUp(): boolean {
@@ -177,12 +186,6 @@ export class Machine {
     return this.disturbances.some(({ toMs }) => toMs >= sinceMs);
   }
 
-  /** When all that was sent to it before `atMs` has surely been seen by it, or never will be. */
-  awakeAfter(atMs: number): number {
-    const asleep = this.disturbances.filter(({ fromMs, toMs }) => fromMs <= atMs && toMs >= atMs);
-    return Math.max(atMs, ...asleep.map(({ toMs }) => toMs));
-  }
-
   private disturb(): void {
     if (this.away !== undefined) return;
     this.away = { fromMs: this.options.nowMs(), toMs: Infinity };
@@ -218,6 +221,7 @@ export class Machine {
     const at = (this.options.nowMs() / 1000).toFixed(1);
     const message = `${this.name} ended by itself with ${end} at ${at} s; its log is ${this.options.logPath}`;
     this.violations.push({ invariant: "a node ended", message, key: "" });
+    this.options.tell(message);
   }
 }
 

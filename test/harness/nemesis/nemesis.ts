@@ -7,7 +7,7 @@
 import { count } from "../../../src/simulator/troubles.ts";
 import type { LinkShape } from "../drills/link-shape.ts";
 import { flood } from "./flood.ts";
-import type { Machine } from "./machine.ts";
+import type { Disturbance, Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import { type Fault, type FaultKind, type Plan, describeFault, nameOf } from "./plan.ts";
 
@@ -35,6 +35,8 @@ export class Nemesis {
   readonly leftOut = new Map<string, number>();
   /** What the nemesis itself could not do. */
   readonly failures: string[] = [];
+  /** From each fault's beginning to its repair. */
+  readonly spans: Disturbance[] = [];
   private readonly options: NemesisOptions;
   private readonly timers: NodeJS.Timeout[] = [];
   private readonly underWay = new Set<Promise<void>>();
@@ -67,10 +69,14 @@ export class Nemesis {
     if (!this.mayStrike(fault)) return count(this.leftOut, fault.kind);
     count(this.counts, fault.kind);
     this.options.tell(describeFault(fault));
+    const fromMs = this.options.nowMs();
     const done = this.act(fault).catch((thrown: unknown) => {
       this.failures.push(`${describeFault(fault)}: ${String(thrown)}`);
     });
-    const kept = done.then(() => void this.underWay.delete(kept));
+    const kept = done.then(() => {
+      this.spans.push({ fromMs, toMs: this.options.nowMs() });
+      this.underWay.delete(kept);
+    });
     this.underWay.add(kept);
   }
 

@@ -136,6 +136,30 @@ export function drawPlan(seed: string, options: PlanOptions): Plan {
   };
 }
 
+/** An endurance run pauses this node and cuts it off, but never kills it. */
+export const SPARED = 0;
+const NO_NODE = -1;
+const ENDURANCE_EVERY_SECONDS = [60, 120] as const;
+const CUTS: readonly FaultKind[] = ["split", "isolate", "one way", "bridge"];
+
+/** Kills, pauses and network partitions take turns, on plain disks and with correct clocks. */
+export function drawEndurancePlan(seed: string, { durationMs, pace = 1 }: PlanOptions): Plan {
+  const prng = new Prng(`nemesis/${seed}/endurance`);
+  const pauseMs = (): number => Math.round(draw(prng, ENDURANCE_EVERY_SECONDS) * pace);
+  const faults: Fault[] = [];
+  for (let atMs = pauseMs(); atMs < durationMs; atMs += pauseMs()) {
+    const kind = (["kill", "stop", prng.pick(CUTS)] as const)[faults.length % 3]!;
+    // A killed node stays away as long as a paused one, so that hints accumulate.
+    const forMs = draw(prng, RHYTHMS[kind === "kill" ? "stop" : kind].for);
+    const details =
+      kind === "kill" ? { nodes: [prng.between(SPARED + 1, NODES - 1)] } : drawDetails(kind, prng);
+    faults.push({ kind, atMs, forMs, ...details });
+  }
+  const clocksMs = CLOCKS_MS.map(() => 0);
+  const disks = { smallDisk: NO_NODE, powerLossDisk: NO_NODE, shimmed: [] };
+  return { format: 1, seed, durationMs, nodes: NODES, clocksMs, ...disks, faults };
+}
+
 function drawKind(kind: FaultKind, prng: Prng, durationMs: number, pace: number): Fault[] {
   const rhythm = RHYTHMS[kind];
   const pauseMs = (): number => Math.round(draw(prng, rhythm.every) * pace);

@@ -61,3 +61,16 @@ async function answerOf(url: string, init: RequestInit): Promise<Answer> {
   const response = await fetch(url, init);
   return { status: response.status, headers: response.headers, text: await response.text() };
 }
+
+/** The same world, whose requests go through `send`. */
+export function withSend(world: ClientWorld, send: ClientWorld["send"]): ClientWorld {
+  return {
+    names: world.names,
+    present: world.present,
+    get nowMs(): number {
+      return world.nowMs;
+    },
+    sleep: (forMs) => world.sleep(forMs),
+    send,
+  };
+}

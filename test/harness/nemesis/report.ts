@@ -1,12 +1,11 @@
 /** What a run has shown, for people. */
-import { storyOf } from "../../../src/simulator/run-parts.ts";
 import { FAULT_KINDS } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 
 const LONGEST_WAITS = 3;
 
 export function reportOf(result: RunResult): string {
-  const { history, machines, nemesis, violations } = result;
+  const { machines, nemesis } = result;
   const faults = FAULT_KINDS.flatMap((fault) => {
     const struck = nemesis.counts.get(fault) ?? 0;
     const leftOut = nemesis.leftOut.get(fault) ?? 0;
@@ -21,7 +20,6 @@ export function reportOf(result: RunResult): string {
     Bun.inspect.table(faults, { colors: false }).trimEnd(),
     Bun.inspect.table(nodes, { colors: false }).trimEnd(),
     ...operationLines(result),
-    violations.length === 0 ? "no violations" : storyOf(violations, history, ""),
   ].join("\n");
 }
 

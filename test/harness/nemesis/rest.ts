@@ -1,7 +1,7 @@
 /** What a run asks of its cluster when no client does: that it forms, that it comes to rest, and what it holds in the end. */
 import type { Explanation, HeldHints } from "../../../src/checkers/calm.ts";
 import type { History, Operation } from "../../../src/checkers/history.ts";
-import { finalRead, propertiesOf } from "../../../src/simulator/clients.ts";
+import { type ClientWorld, finalRead, propertiesOf } from "../../../src/simulator/clients.ts";
 import { eachOf } from "../drills/cluster-load.ts";
 import { until } from "../until.ts";
 import { BUCKETS } from "./load.ts";
@@ -101,7 +101,7 @@ export async function hintsAtRest(world: RealWorld): Promise<readonly HeldHints[
 }
 
 /** A read at ALL of every key that anybody has touched. */
-export async function readAll(world: RealWorld, history: History): Promise<Operation[]> {
+export async function readAll(world: ClientWorld, history: History): Promise<Operation[]> {
   const places = new Map(history.operations.map((own) => [`${own.bucket.name}/${own.key}`, own]));
   const finals: Operation[] = [];
   await eachOf([...places.values()], async ({ bucket, key }) => {

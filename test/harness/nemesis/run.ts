@@ -1,7 +1,7 @@
 /**
- * One nemesis run: five real nodes, clients and faults at once; then everything heals, comes to rest, and is judged.
+ * One nemesis run: five real nodes, clients and faults at once; then everything heals, comes to rest, and the evidence is saved.
  *
- *   network, disks -> nodes form a cluster -> buckets -> clients and faults -> heal, restart -> rest -> read every key at ALL -> judge
+ *   network, disks -> nodes form a cluster -> buckets -> clients and faults -> heal, restart -> rest -> read every key at ALL -> save
  *
  * It lives in its own directory, whose name says whose it is (`scratch.ts`); what it leaves there others remove. What is to be kept goes to `out`.
  */
@@ -9,13 +9,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Waited } from "../../../src/checkers/calm.ts";
 import { History, type Violation } from "../../../src/checkers/history.ts";
-import { checkProgress } from "../../../src/checkers/progress.ts";
-import { ClientRun } from "../../../src/simulator/clients.ts";
+import { ClientRun, type ClientWorld } from "../../../src/simulator/clients.ts";
 import type { Abilities, Place } from "./abilities.ts";
-import { StrongClients } from "../../../src/simulator/features/strong-clients.ts";
 import { SmallDisk } from "./disks.ts";
-import { saveHistory, saveRegisters } from "./history-file.ts";
-import { judge } from "./judge.ts";
+import { Endurance } from "./endurance/endurance.ts";
+import { saveEvidence } from "./history-file.ts";
+import type { AtRest, Evidence } from "./judge.ts";
 import { BUCKETS, drawClients } from "./load.ts";
 import { Machine } from "./machine.ts";
 import { NamespaceNetwork } from "./namespaces.ts";
@@ -34,6 +33,7 @@ import {
   untilRecovered,
 } from "./rest.ts";
 import { StallWatch } from "./stalls.ts";
+import { StrongRounds } from "./strong-rounds.ts";
 import { SyncFaults } from "./sync-faults.ts";
 import { required } from "../prerequisites.ts";
 
@@ -43,6 +43,8 @@ export interface RunOptions {
   readonly place: Place;
   readonly abilities: Abilities;
   readonly plan: Plan;
+  /** See `endurance/endurance.ts`. */
+  readonly isEndurance: boolean;
   readonly operationsPerSecond: number;
   /** For every node, behind what it gets anyway. */
   readonly args: readonly string[];
@@ -55,12 +57,12 @@ export interface RunResult {
   readonly machines: readonly Machine[];
   readonly nemesis: Nemesis;
   readonly waits: readonly Waited[];
-  readonly violations: readonly Violation[];
   readonly stalls: StallWatch;
 }
 
 const POWER_LOSS_MIB = 64;
 const TELL_EVERY_MS = 10_000;
+const STRONG_CLIENTS = { usual: 5, endurance: 2 };
 
 /** @param tell hears a line for each thing that happens */
 export async function runNemesis(
@@ -90,13 +92,17 @@ class Run {
   private readonly tell: (line: string) => void;
   private readonly history = new History();
   private readonly waits: Waited[] = [];
-  private readonly failures: string[] = [];
+  private readonly observed: Violation[] = [];
+  private readonly endurance: Endurance | undefined;
+  private atRest: AtRest = { explained: [], rings: [], hints: [] };
   private readonly originMs = performance.now();
   private readonly stalls = new StallWatch(() => this.nowMs());
 
   constructor(options: RunOptions, network: Network, tell: (line: string) => void) {
     this.options = options;
     this.network = network;
+    const { isEndurance, directory, plan } = options;
+    this.endurance = isEndurance ? new Endurance(directory, plan, () => this.nowMs()) : undefined;
     this.tell = (line) => tell(`${(this.nowMs() / 1000).toFixed(1).padStart(7)} s  ${line}`);
   }
 
@@ -107,69 +113,96 @@ class Run {
   async whole(): Promise<RunResult> {
     const machines = await this.makeMachines();
     const world = new RealWorld(machines, this.originMs);
-    const { nemesis, violations } = await this.through(machines, world).finally(() =>
-      this.close(machines),
-    );
-    await saveHistory(this.history, this.options.out);
+    const nemesis = await this.through(machines, world).finally(() => this.close(machines));
     const { history, waits, stalls } = this;
-    return { history, machines, nemesis, waits, violations, stalls };
+    return { history, machines, nemesis, waits, stalls };
   }
 
-  private async through(machines: readonly Machine[], world: RealWorld) {
+  private async through(machines: readonly Machine[], world: RealWorld): Promise<Nemesis> {
+    const { endurance, options } = this;
     for (const machine of machines) machine.start();
     await untilAllUp(world, machines);
     await makeBuckets(world);
-    const strong = new StrongClients(world, this.options.plan.seed);
-    const missing = await strong.prepare();
-    if (missing !== "") throw new Error(missing);
+    const clientWorld = endurance?.documents.around(world) ?? world;
+    const clientCount = STRONG_CLIENTS[options.isEndurance ? "endurance" : "usual"];
+    const strong = new StrongRounds(clientWorld, options.plan.seed, clientCount);
+    await strong.prepare();
+    await endurance?.prepare(world, machines);
     this.tell("the cluster has formed; clients and faults begin");
-    const nemesis = await this.underFire(machines, world, strong);
-    const isGray = this.options.plan.faults.every(({ kind }) => GRAY_KINDS.includes(kind));
-    const stopped: Violation[] = isGray ? [...checkProgress(this.history)] : [];
+    const nemesis = await this.underFire(machines, clientWorld, strong);
     this.tell("all healed; the cluster comes to rest");
     for (const machine of machines) machine.start("the end");
-    await untilAllUp(world, machines);
-    const hints = await hintsAtRest(world);
-    this.tell("at rest; every key is read at ALL");
-    const finals = await readAll(world, this.history);
-    const explained = await explainAll(world, finals);
-    const rings = await ringsOf(world);
-    const unanswered = await strong.end();
-    await untilRecovered(world).catch((thrown: unknown) =>
-      stopped.push({ invariant: "L8", message: String(thrown), key: "" }),
-    );
-    // The checkers come last: they hold up this process, and with it the relay between the nodes.
-    this.tell(`${finals.length} keys are read; the history is judged`);
-    const { history, waits, failures } = this;
-    failures.push(...nemesis.failures);
-    const evidence = { history, machines, waits, finals, explained, rings, hints, failures };
-    const violations = [
-      ...judge(evidence),
-      ...stopped,
-      ...machines.flatMap((machine) => machine.failedJobs()),
-      ...(await this.judgeStrong(strong, unanswered)),
-    ];
-    return { nemesis, violations };
+    await this.noting("run", untilAllUp(world, machines));
+    await this.noting("run", this.readAtRest(world, clientWorld));
+    await this.noting("strong bucket", strong.end());
+    await this.noting("run", endurance?.end(world));
+    await this.noting("L8", untilRecovered(world));
+    await saveEvidence(this.evidence(machines, nemesis, strong), options.out);
+    this.tell("the evidence is saved");
+    return nemesis;
   }
 
-  private async judgeStrong(strong: StrongClients, unanswered: string): Promise<Violation[]> {
-    const wrong = unanswered || strong.judge();
-    await saveRegisters(strong.calls, this.options.out);
-    this.tell(`strong bucket: ${JSON.stringify(strong.figures)}`);
-    return wrong === "" ? [] : [{ invariant: "strong bucket", message: wrong, key: "" }];
+  /** A part that fails is a violation. The run goes on, so that its evidence is not lost. */
+  private async noting(invariant: string, part: Promise<void> | undefined): Promise<void> {
+    try {
+      await part;
+    } catch (thrown) {
+      this.observed.push({ invariant, message: String(thrown), key: "" });
+      this.tell(`failed: ${String(thrown)}`);
+    }
+  }
+
+  private async readAtRest(world: RealWorld, clientWorld: ClientWorld): Promise<void> {
+    const hints = await hintsAtRest(world);
+    this.tell("at rest; every key is read at ALL");
+    const finals = await readAll(clientWorld, this.history);
+    const explained = [...(await explainAll(world, finals))];
+    this.atRest = { hints, explained, rings: [...(await ringsOf(world))] };
+    this.tell(`${finals.length} keys are read`);
+  }
+
+  private evidence(machines: readonly Machine[], nemesis: Nemesis, strong: StrongRounds): Evidence {
+    const disturbances = Object.fromEntries(
+      machines.map((machine) => [
+        machine.name,
+        // JSON has no infinity.
+        machine.disturbances.map(({ fromMs, toMs }) => ({
+          fromMs,
+          toMs: Math.min(toMs, this.nowMs()),
+        })),
+      ]),
+    );
+    return {
+      ...this.atRest,
+      history: this.history,
+      disturbances,
+      waits: this.waits,
+      strong: strong.calls(),
+      isGray: this.options.plan.faults.every(({ kind }) => GRAY_KINDS.includes(kind)),
+      observed: [
+        ...this.observed,
+        ...nemesis.failures.map((message) => ({ invariant: "run", message, key: "" })),
+        ...machines.flatMap((machine) => [...machine.violations, ...machine.failedJobs()]),
+      ],
+      endurance: this.endurance?.evidence([
+        ...nemesis.spans,
+        ...Object.values(disturbances).flat(),
+      ]),
+    };
   }
 
   private async makeMachines(): Promise<Machine[]> {
-    const { plan, directory, abilities, out, args } = this.options;
+    const { plan, directory, abilities, out, args, isEndurance } = this.options;
     const smallDisk =
-      abilities.smallDisk === undefined
+      !isEndurance && abilities.smallDisk === undefined
         ? await SmallDisk.make(join(directory, "small"))
         : undefined;
     const powerLossDisk =
-      abilities.powerLoss === undefined
+      !isEndurance && abilities.powerLoss === undefined
         ? PowerLossDisk.make({ mib: POWER_LOSS_MIB, name: "nemesis" })
         : undefined;
-    const faketime = abilities.clocks === undefined ? required("libfaketime") : undefined;
+    const faketime =
+      !isEndurance && abilities.clocks === undefined ? required("libfaketime") : undefined;
     return plan.clocksMs.map((clockMs, index) => {
       const own = {
         smallDisk: index === plan.smallDisk ? smallDisk : undefined,
@@ -184,8 +217,10 @@ class Run {
         dataDir,
         logPath: join(out, `n${index + 1}.log`),
         nowMs: () => this.nowMs(),
+        tell: this.tell,
         clockMs,
-        args,
+        hasTls: isEndurance,
+        args: [...(this.endurance?.argsOf(index) ?? []), ...args],
         faketime,
         ...own,
         syncFaults: hasShim ? SyncFaults.make({ under: dataDir }) : undefined,
@@ -196,25 +231,34 @@ class Run {
   /** Clients and faults until the plan's time is over. */
   private async underFire(
     machines: readonly Machine[],
-    world: RealWorld,
-    strong: StrongClients,
+    world: ClientWorld,
+    strong: StrongRounds,
   ): Promise<Nemesis> {
     const { plan, operationsPerSecond } = this.options;
     const nowMs = (): number => this.nowMs();
     const { network, tell, history, waits } = this;
     const nemesis = new Nemesis({ plan, machines, network, nowMs, tell });
-    const untilMs = world.nowMs + plan.durationMs;
+    const startMs = nowMs();
+    const untilMs = startMs + plan.durationMs;
     const wasDisturbed = (node: number, sinceMs: number): boolean =>
       machines[node]!.wasDisturbed(sinceMs) || this.stalls.wasStalled(sinceMs);
-    const clients = drawClients(plan.seed, plan.durationMs, operationsPerSecond).map((own) =>
-      new ClientRun({ world, history, plan: own, buckets: BUCKETS, untilMs, waits, wasDisturbed })
-        .run()
-        .catch((thrown: unknown) => void this.failures.push(String(thrown))),
+    const plans = drawClients(
+      plan.seed,
+      plan.durationMs,
+      operationsPerSecond,
+      () => nowMs() - startMs,
     );
+    const shared = { world, history, buckets: BUCKETS, untilMs, waits, wasDisturbed };
+    const parts = [
+      ...plans.map((own) => new ClientRun({ ...shared, plan: own }).run()),
+      strong.run(untilMs),
+      this.endurance?.redis.run(untilMs),
+      this.endurance?.watch(machines, untilMs),
+    ];
     const teller = setInterval(() => tell(this.progress(machines)), TELL_EVERY_MS);
     this.stalls.start();
     nemesis.start();
-    await Promise.all([...clients, strong.run(untilMs)]);
+    await Promise.all(parts.map((part) => this.noting("run", part)));
     await nemesis.end();
     this.stalls.stop();
     clearInterval(teller);
@@ -227,10 +271,12 @@ class Run {
     const share = ((100 * ok) / Math.max(1, operations.length)).toFixed(0);
     const away = machines.filter(({ isHeld, isReady }) => isHeld || !isReady);
     const names = away.map(({ name }) => name).join(" ") || "none";
-    return `${operations.length} operations, ${share} % ok; away: ${names}`;
+    const line = `${operations.length} operations, ${share} % ok; away: ${names}`;
+    return this.endurance === undefined ? line : `${line}; ${this.endurance.progress()}`;
   }
 
   private async close(machines: readonly Machine[]): Promise<void> {
+    this.endurance?.redis.close();
     await Promise.all(machines.map((machine) => machine.kill()));
     for (const { options } of machines) {
       options.syncFaults?.close();
