@@ -1,6 +1,7 @@
 /**
  * Runs real Redis applications against three nodes: bun scripts/drills/redis-applications.ts [NAME ...]
  *
+ * All programs run on a cluster with ordinary buckets, and then on a new one with strong buckets.
  * Each program of `redis-applications/` gets the addresses of two different nodes in `REDIS_URL` and `OTHER_REDIS_URL`,
  * prints what it has checked, and fails where a check does. The table of docs/from-redis.md comes from these runs.
  *
@@ -8,13 +9,18 @@
  * names the interpreter), and Debian's redis-tools, ruby-activesupport, ruby-redis, php-laravel-framework and php-redis.
  */
 import { join } from "node:path";
-import { ClusterProcess, withDirectory } from "../../test/harness/node-process.ts";
+import { type ClusterProcess, withCluster } from "../../test/harness/node-process.ts";
 import { freePort } from "../../test/harness/free-port.ts";
 import { untilAllUp } from "../../test/harness/cluster-eyes.ts";
 
 const FOLDER = join(import.meta.dir, "redis-applications");
 const PROGRAM_MS_MAX = 120_000;
 const PYTHON = process.env["PYTHON"] ?? "python3";
+const KINDS = ["ordinary", "strong"] as const;
+/** Databases 0 to 2. The nodes get no others, so no program can reach a bucket of the wrong kind. */
+const BUCKETS = ["app", "app.db1", "app.db2"];
+
+type Kind = (typeof KINDS)[number];
 
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
   "redis-cli": ["bash", "redis-cli.sh"],
@@ -50,29 +56,41 @@ async function succeeds(command: readonly string[], variables: object = {}): Pro
 }
 
 /** Returns the names of the programs that failed. */
-async function runPrograms(ports: readonly number[]): Promise<string[]> {
+async function runPrograms(kind: Kind, ports: readonly number[]): Promise<string[]> {
   const [REDIS_URL, OTHER_REDIS_URL] = ports.map((port) => `redis://127.0.0.1:${port}`);
   const failed: string[] = [];
   for (const name of names) {
-    console.log(`\n=== ${name}`);
-    if (!(await succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL }))) failed.push(name);
+    console.log(`\n=== ${name}, on ${kind} buckets`);
+    if (!(await succeeds(PROGRAMS[name]!, { REDIS_URL, OTHER_REDIS_URL })))
+      failed.push(`${name} (${kind})`);
   }
   return failed;
+}
+
+async function makeStrong(cluster: ClusterProcess, bucket: string): Promise<void> {
+  const response = await fetch(`${cluster.url(0)}/v1/buckets/${bucket}`, {
+    method: "PUT",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({ strong: true }),
+  });
+  if (!response.ok) throw new Error(`Cannot make "${bucket}" strong: ${await response.text()}`);
 }
 
 if (!(await succeeds([process.execPath, "install", "--frozen-lockfile", "--ignore-scripts"])))
   process.exit(1);
 
-await withDirectory(async (directory) => {
+const failures: string[] = [];
+for (const kind of KINDS) {
   const ports = [freePort(), freePort(), freePort()];
-  const argsOf = (at: number): string[] => ["--preset", "lan", "--redis-port", `${ports[at]}`];
-  const cluster = await ClusterProcess.start(ports.length, directory, { argsOf });
-  try {
+  const args = ["--preset", "lan", "--redis-buckets", BUCKETS.join(",")];
+  const argsOf = (at: number): string[] => ["--redis-port", `${ports[at]}`];
+  const run = async (cluster: ClusterProcess): Promise<void> => {
     await untilAllUp(cluster);
-    const failed = await runPrograms(ports);
-    console.log(`\n${names.length - failed.length} passed, ${failed.length} failed`, ...failed);
-    process.exitCode = failed.length === 0 ? 0 : 1;
-  } finally {
-    await cluster.stop();
-  }
-});
+    if (kind === "strong") for (const bucket of BUCKETS) await makeStrong(cluster, bucket);
+    failures.push(...(await runPrograms(kind, ports)));
+  };
+  await withCluster(ports.length, run, { args, argsOf });
+}
+const passedCount = KINDS.length * names.length - failures.length;
+console.log(`\n${passedCount} passed, ${failures.length} failed`, ...failures);
+process.exitCode = failures.length === 0 ? 0 : 1;
