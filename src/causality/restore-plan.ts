@@ -229,6 +229,23 @@ export function liveValues(record: Record, nowMs: number): readonly Dotted[] {
   return distinctValues(live, nowMs);
 }
 
+/**
+ * Reduces siblings to the newest, for a bucket that has one value for each key. That may be a delete or an expired
+ * value: it has hidden the older ones from Redis clients, and they must not return. A CRDT counts as one sibling.
+ */
+export function newestSiblingOf(record: Record): Record {
+  const [newest, older] = shownValues(record);
+  if (newest === undefined || older === undefined) return record;
+  return record.map((entry) => ({
+    ...entry,
+    values: entry.values.filter(({ counter, payload }) =>
+      newest.payload.isMerged === true
+        ? payload.piece !== undefined
+        : entry.actor === newest.actor && counter === newest.counter,
+    ),
+  }));
+}
+
 export function isLive(record: Record, nowMs: number): boolean {
   return shownValues(record).some(({ payload }) => !isDead(payload, nowMs));
 }

@@ -119,6 +119,12 @@ export const RESTORES: readonly PlantedBug[] = [
     ["backup/odd-keys.test.ts", "a backup ends after its newest value"],
     ["cli/backup/save/save", "Math.max(Date.now(), progress.writtenByMs)", "Date.now()"],
   ),
+  bugOfTest(
+    "import-revives-hidden-sibling",
+    "An import into a strong bucket takes the older sibling of a key that was deleted.",
+    ["cluster/whole-buckets/imports/key-import.test.ts", "brings back no hidden sibling"],
+    ["cluster/whole-buckets/imports/key-import", "newestSiblingOf(exported)", "exported"],
+  ),
   bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
     file: "cluster/keys/request/exact-write.ts",
     find: "savedHlc ?? node.tick()",

@@ -204,7 +204,7 @@ interface ImportStep {
 class Import {
   imported = 0;
   failed = 0;
-  /** Concurrent values that an lww bucket dropped in the merge. They are reported in a header. */
+  /** Concurrent values that the bucket has dropped. They are reported in a header. */
   dropped = 0;
   /** The first `importErrorsMax`. */
   readonly errors: ImportError[] = [];

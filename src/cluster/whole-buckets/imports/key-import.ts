@@ -3,7 +3,7 @@ import { readSent } from "../../../base/encoding/byte-reader.ts";
 import { type ErrorCode, HutchError } from "../../../base/errors.ts";
 import { recordFromJson } from "../../../causality/record-json.ts";
 import type { Record } from "../../../causality/record.ts";
-import { isLive, liveValues } from "../../../causality/restore-plan.ts";
+import { isLive, liveValues, newestSiblingOf } from "../../../causality/restore-plan.ts";
 import {
   type Condition,
   type ExportedKey,
@@ -56,7 +56,7 @@ export class KeyImport {
     this.#keys = keys;
   }
 
-  /** Idempotent. A cache takes the newest value as a write, and so does a strong bucket that has no newer one. */
+  /** Idempotent. A cache takes the newest sibling as a write, and so does a strong bucket that has no newer one. */
   async merge(
     bucket: string,
     { key, record: json }: ExportedKey,
@@ -122,28 +122,31 @@ export class KeyImport {
   async #write(
     bucket: string,
     key: Uint8Array,
-    record: Record,
+    exported: Record,
     mode: RestoreMode,
     counts: RestoreCounts | undefined,
   ): Promise<number> {
     const { kind, properties } = this.#node.buckets.served(bucket);
-    const live = liveValues(record, this.#node.nowMs());
-    for (const { payload } of live) expectRoomFor(payload.value.length, properties);
     const keepsAll = kind.mergesVersions && properties.conflicts === "siblings";
+    const record = keepsAll ? exported : newestSiblingOf(exported);
+    const nowMs = this.#node.nowMs();
+    const live = liveValues(record, nowMs);
+    const dropped = record === exported ? 0 : liveValues(exported, nowMs).length - live.length;
+    for (const { payload } of live) expectRoomFor(payload.value.length, properties);
     if (!kind.isDurable) {
       if (live.length > 0) await this.#writeToCache(bucket, key, record);
       if (counts) counts[live.length > 0 ? "restored" : "expired"]++;
-      return Math.max(0, live.length - 1);
+      return dropped;
     }
     try {
       const outcome = await this.#restore.importWrite(bucket, key, record, mode);
       if (outcome === "maybeDeleted") throw mayBeDeleted();
       if (counts) counts[outcome]++;
       const isWritten = outcome === "restored" || outcome === "overwritten";
-      return isWritten && !keepsAll ? live.length - 1 : 0;
+      return isWritten || live.length === 0 ? dropped : 0;
     } catch (thrown) {
       if (!isOlderNode(thrown)) throw thrown;
-      return this.#writeAsClient(bucket, key, record, mode);
+      return dropped + (await this.#writeAsClient(bucket, key, record, mode));
     }
   }
 
