@@ -154,6 +154,17 @@ for (const way of WAYS) {
   });
 }
 
+test.each([
+  ["strong", { strong: true }, true],
+  ["lww", { conflicts: "lww" }, true],
+  ["plain", {}, false],
+])("an import into a %s bucket warns if it drops siblings", async (kind, properties, drops) => {
+  await store.setBucket(`copy-${kind}`, properties);
+  const ended = await store.run("import", `copy-${kind}`, fileOf("import-siblings"));
+  expectExit(ended, 0);
+  expect(/warning: dropped (.*),/.exec(ended.stderr)?.[1]).toBe(drops ? "1 sibling" : undefined);
+});
+
 test("--overwrite with --prefix leaves the other keys", async () => {
   await spoilValues("prefixed");
   await store.restore(place, ["--bucket", "prefixed", "--prefix", "spo", "--overwrite"]);

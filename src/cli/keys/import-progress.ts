@@ -30,6 +30,8 @@ export interface Place {
   readonly counts?: RestoreCounts;
   /** Keys before it that were left out. */
   readonly leftOut?: Pick<LeftOut, "expired" | "otherDatabases">;
+  /** Siblings before it that the bucket has dropped. */
+  readonly dropped?: number;
   /** This and the following members are absent up to 0.8.0. */
   readonly witnesses?: readonly Witness[];
   readonly hasIncrements?: boolean;

@@ -211,6 +211,7 @@ class ImportSink implements Sink<ImportLine> {
   /** Failures of an earlier run, and those that a node has only counted. */
   #unnamedCount: number;
   #imported = 0;
+  #droppedCount: number;
 
   constructor(
     client: Client,
@@ -228,6 +229,7 @@ class ImportSink implements Sink<ImportLine> {
     this.#hasIncrements = from.hasIncrements === true;
     this.#done = from.done ?? [];
     this.#unnamedCount = from.failed ?? 0;
+    this.#droppedCount = from.dropped ?? 0;
     Object.assign(this.leftOut, from.leftOut);
     Object.assign(this.#report.counts, from.counts);
   }
@@ -250,7 +252,10 @@ class ImportSink implements Sink<ImportLine> {
       headers: { "Content-Type": "application/x-ndjson" },
       body: `${lines.map(({ row }) => row.json).join("\n")}\n`,
     } as const;
-    return (await client.exchange(request, readJson)) as PageAnswer; // by the OpenAPI document
+    return client.exchange(request, async (response) => ({
+      ...((await readJson(response)) as PageAnswer), // by the OpenAPI document
+      dropped: Number(response.headers.get("X-Conflict-Dropped") ?? 0),
+    }));
   }
 
   nameOf({ row }: ImportLine): string {
@@ -265,6 +270,7 @@ class ImportSink implements Sink<ImportLine> {
     addCounts(this.#report.counts, page.counts);
     this.#imported += lines.length - open.length - failures.size - unlistedCount - expiredCount;
     this.#unnamedCount += unlistedCount;
+    this.#droppedCount += page.droppedCount;
     this.leftOut.expired += expiredCount;
     this.hasEscapes ||= lines.some((line) => !line.isForAnyNode && isStillEscaped(line.row));
     this.hasConsulRecords ||= lines.some((line) => !line.isForAnyNode && isConsulRecord(line.row));
@@ -303,6 +309,7 @@ class ImportSink implements Sink<ImportLine> {
       witnesses: this.#witnesses.all,
       hasIncrements: this.#hasIncrements,
       done: this.#done,
+      dropped: this.#droppedCount,
     };
     this.#bookmark.save({ record, line, failed, leftOut, counts, ...moved } satisfies Place);
   }
@@ -313,5 +320,10 @@ class ImportSink implements Sink<ImportLine> {
     const { counts } = this.#report;
     if (Object.values({ ...counts, restored: 0 }).some(Boolean)) note(countsText(counts, false));
     for (const advice of adviceOn(counts, "--mode write", "--mode write")) note(advice);
+    if (this.#droppedCount > 0)
+      note(
+        `hutch: warning: dropped ${counted(this.#droppedCount, "sibling")}, ` +
+          "and kept only the latest write or delete of each key",
+      );
   }
 }

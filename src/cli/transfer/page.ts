@@ -20,8 +20,8 @@ export interface Line {
   readonly refusal?: HutchError | undefined;
 }
 
-/** The response of either route. An import also counts its failures, and the records that have expired. */
-export type PageAnswer = Partial<RestoreAnswer & Record<"failed" | "expired", number>>;
+/** The response of either route. An import also counts failures, expired records and dropped siblings. */
+export type PageAnswer = Partial<RestoreAnswer & Record<"failed" | "expired" | "dropped", number>>;
 
 export interface Route<Item> {
   /** The error codes of a line that would meet all further lines too, and end the transfer. */
@@ -42,6 +42,7 @@ export class Page<Item extends Line> {
   readonly failures = new Map<Item, { readonly code: string; readonly detail: string }>();
   /** Failures that the node has only counted. */
   unlistedCount = 0;
+  droppedCount = 0;
   expiredCount: number | undefined;
   /** The error that ended the sending. The other fields cover the lines that are not `open`. */
   error: unknown;
@@ -93,6 +94,7 @@ export class Page<Item extends Line> {
     for (const [at, outcome] of outcomes.entries())
       if (outcome) this.outcomes.set(sent[at]!, outcome);
     this.unlistedCount += failed - errors.length;
+    this.droppedCount += answer.dropped ?? 0;
     // A retry repeats records that were left out before.
     this.expiredCount ??= answer.expired ?? 0;
     for (const error of errors) this.failures.set(sent[error.line - 1]!, error);
