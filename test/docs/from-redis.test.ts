@@ -13,6 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePort } from "../harness/free-port.ts";
 import { NodeProcess } from "../harness/node-process.ts";
 import { blocksOf, pageText, ROOT } from "../harness/pages.ts";
 import { hutchInShell } from "../harness/program.ts";
@@ -109,7 +110,7 @@ afterAll(async () => {
 });
 
 /** Runs `script` as a reader would; what hutch says of each import is the result. */
-async function run(script) {
+async function run(script, url = node.url) {
   const child = Bun.spawn(["bash", "-euo", "pipefail", "-c", script], {
     cwd: directory,
     env: {
@@ -117,7 +118,7 @@ async function run(script) {
       PATH: `${tools}:${process.env["PATH"]}`,
       BUN_BE_BUN: "1",
       NO_COLOR: "1",
-      HUTCH_URL: node.url,
+      HUTCH_URL: url,
     },
     stdio: ["ignore", "pipe", "pipe"],
   });
@@ -231,6 +232,62 @@ test("a dump of Redis: every kind, long and short, as its commands would have ma
   const scores = ["low", "-inf", "x", "1.5", "y", "2"];
   expect(await ask("ZRANGE", "scores", 0, -1, "WITHSCORES")).toEqual(scores);
   expect(await ask("ZSCORE", "large-scores", "m7")).toBe("7.25");
+});
+
+const [COPY_OF_DUMP, COPY_OF_BUCKET] = textsIn("sh").filter((text) => text.includes("--strong"));
+
+/** The type, the bytes and the expiry of each key. */
+async function entriesOf(url, bucket) {
+  const { keys } = await (await fetch(`${url}/v1/kv/${bucket}?values=1`)).json();
+  const fields = ["key", "keyB64", "contentType", "value", "valueB64", "expiresAt"];
+  return keys.map((entry) => fields.map((field) => entry[field]));
+}
+
+const isStrong = async (url, bucket) =>
+  (await (await fetch(`${url}/v1/buckets/${bucket}`)).json()).strong;
+
+test("a dump of Redis is copied into a strong bucket, and its stream is named", async () => {
+  expect(await run(COPY_OF_DUMP)).toEqual([
+    78,
+    expect.stringContaining('"events" is a stream'),
+    "imported 14, failed 1",
+  ]);
+  await run("hutch import ordinary dump.rdb");
+  const entries = await entriesOf(node.url, "app");
+  expect([entries.length, await isStrong(node.url, "app")]).toEqual([14, true]);
+  expect(entries).toEqual(await entriesOf(node.url, "ordinary"));
+});
+
+test("an ordinary bucket is copied into a strong one, which becomes database 0", async () => {
+  const dataDir = join(directory, "copied");
+  let own = await NodeProcess.start(dataDir);
+  const ask = async (...words) =>
+    (await fetch(`${own.url}/redis/app`, { method: "POST", body: JSON.stringify(words) })).json();
+  try {
+    await run("hutch import app dump.rdb", own.url);
+    await fetch(own.key("app", "bytes"), { method: "PUT", body: new Uint8Array([0, 0xff]) });
+    await fetch(own.key("app", "crdt"), { method: "PATCH", body: '{"increment":4}' });
+    for (const key of ["bytes", "number", "hash", "list", "set", "scores"])
+      expect(await ask("PEXPIREAT", key, 1000 * EXPIRY + 123)).toEqual({ result: 1 });
+
+    const said = await run(COPY_OF_BUCKET, own.url);
+    expect(said).toEqual([0, "exported 16 keys", "imported 16, failed 0"]);
+    expect((await ask("INCR", "number")).error).toContain("read-only");
+    expect(await isStrong(own.url, "app-strong")).toBe(true);
+    expect(await entriesOf(own.url, "app-strong")).toEqual(await entriesOf(own.url, "app"));
+
+    await own.end("SIGTERM");
+    const [setting] = /--redis-buckets [\w-]+/.exec(pageText("docs/from-redis.md"));
+    const port = freePort();
+    const args = [...setting.split(" "), "--redis-port", `${port}`];
+    own = await NodeProcess.start(dataDir, { args });
+    const redis = new Bun.RedisClient(`redis://127.0.0.1:${port}`, { autoReconnect: false });
+    expect(await redis.incr("number")).toBe(-69_999);
+    expect(await redis.send("PEXPIRETIME", ["number"])).toBe(1000 * EXPIRY + 123);
+    redis.close();
+  } finally {
+    await own.end("SIGKILL");
+  }
 });
 
 /** Prints as wrangler does with `--remote`, where a call takes 100 keys. */
