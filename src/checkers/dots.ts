@@ -96,9 +96,10 @@ export class DotBook {
 }
 
 /**
- * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, and the
- * messages between nodes and the reads show which one stands for the written value. For a delete, or if nothing showed
- * the value, it is the newest dot that stands for nothing else.
+ * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, among
+ * them any copy that an earlier coordinator has stored. The own dot usually has the response's timestamp as its counter.
+ * Otherwise the messages between nodes and the reads show which one stands for the written value. For a delete, or if
+ * nothing showed the value, it is the newest dot that stands for nothing else.
  */
 export function nameDots(history: History, book: DotBook): void {
   // A write that two nodes have coordinated has two dots, and only a read may have shown the second.
@@ -112,7 +113,10 @@ export function nameDots(history: History, book: DotBook): void {
     const isOwn = (dot: string): boolean => book.meaningOf(dot) === meaning;
     const mayBeOwn = (dot: string): boolean => isOwn(dot) || book.meaningOf(dot) === undefined;
     const told = write.kind === "put" ? ownDot(write.seen, write.given, isOwn) : "";
-    write.dot = told || ownDot(write.seen, write.given, mayBeOwn) || write.dot;
+    const isStamped = (dot: string): boolean =>
+      parseDot(dot).counter === write.seen.hlc && mayBeOwn(dot);
+    const stamped = ownDot(write.seen, write.given, isStamped);
+    write.dot = stamped || told || ownDot(write.seen, write.given, mayBeOwn) || write.dot;
   }
 }
 

@@ -61,6 +61,19 @@ function broughtBackFrom(source: string): Story {
 }
 
 export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
+  "a write that has replaced its own first copy has the second dot, although no message shows it"() {
+    const readAfter = (dot: string, covered: Seen) => {
+      const [story, book] = [new Story(), new DotBook()];
+      book.note(`${A}.1`, "x", "merge");
+      story.put("x", `${B}.2`, seen({ [A]: 1, [B]: 2 }, 2), { ...via("n2", 0), endMs: 1000 });
+      story.put("y", dot, covered, via("n1", 1100));
+      story.get([version(dot, "y")], covered, via("n1", 1200));
+      return verdictOn(story, [], book);
+    };
+    same(readAfter(`${A}.3`, seen({ [A]: 3 }, 3)), []);
+    same(readAfter(`${B}.3`, seen({ [B]: 3 }, 3)), ["causal history"]);
+  },
+
   "a forced removal gives up a disk when it is issued"() {
     const removedAt = (ms: number) => verdictOn(missingAtSuccessor(), [removal(ms, NONE)]);
     same([removedAt(100), removedAt(200)], [[], ["no step back"]]);
