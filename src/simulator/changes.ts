@@ -240,13 +240,19 @@ export class Changes {
     else this.#troubles.tell("the revert is refused");
   }
 
+  /** A node that still waits for its join is in no layout, so no other node can replace it. */
+  #isAdmitted(index: number): boolean {
+    const { view } = this.#cluster.clusterOf(index);
+    return view.layout.members.some(({ id }) => id === view.self);
+  }
+
   /** The operator removes a node that was joining or leaving, and replaces any other. */
   async #loseDuring(move: ChangeKind, subject: number, prng: Prng): Promise<void> {
     const cluster = this.#cluster;
     const areWhole = cluster.present.every((i) => cluster.isStarted(i)) && !hasLosses(cluster);
     if (this.#isOver || !areWhole || this.#troubles.held.size > 0) return;
     const isSubject = prng.chance(0.5) && cluster.present.includes(subject);
-    const others = this.#free.filter((i) => i !== subject);
+    const others = this.#free.filter((i) => i !== subject && this.#isAdmitted(i));
     if (!isSubject && others.length === 0) return;
     const victim = isSubject ? subject : prng.pick(others);
     const isMoving = isSubject && move !== "reweigh";

@@ -9,6 +9,20 @@ const DOTS = "checkers/dots";
 
 export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
   historyBug(
+    "first-copy-is-the-own-dot",
+    "A write that two nodes have coordinated is given the dot of the copy that it has replaced.",
+    DOTS,
+    "stamped || told",
+    "told",
+  ),
+  recordBug(
+    "waiting-joiner-is-replaced",
+    "The operator replaces a node that is in no layout, and its successor exits.",
+    "changes",
+    " && this.#isAdmitted(i)",
+    "",
+  ),
+  historyBug(
     "removed-disk-counts-until-exit",
     "The disk of a node that was removed by force counts until its process exits.",
     AMNESTY,

@@ -5,6 +5,7 @@
 import { deepStrictEqual as same, ok } from "node:assert";
 import { Prng } from "../../../src/base/prng.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
+import { Changes } from "../../../src/simulator/changes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { recordsAt } from "../../../src/simulator/contents.ts";
 import { tablesOf } from "../../../src/simulator/damage.ts";
@@ -112,6 +113,18 @@ export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
     cluster.world.runUntil(losses.cause("fence", 2, CHOICES));
     const { removedMs, atMs } = losses.all[0]!;
     same([removedMs, atMs > askedMs], [askedMs, true]);
+  },
+
+  "a node that waits for its join is not replaced"() {
+    const { cluster } = formed(3);
+    const changes = new Changes(cluster, new Troubles(cluster));
+    void changes.run([{ kind: "lose disk", pauseMs: 0, chance: "a" }]);
+    const isMoving = (): boolean => cluster.clusterOf(0).view.isChanging;
+    cluster.waitFor("a move has begun", isMoving, WAIT_MS);
+    const waiting = [cluster.add(), cluster.add()];
+    cluster.waitFor("a disk is lost", () => changes.losses.all.length > 0, WAIT_MS);
+    ok(!waiting.includes(changes.losses.all[0]!.node), "a node outside the layout lost its disk");
+    ok(waiting.every((index) => cluster.isStarted(index)));
   },
 
   "a disk error in the shutdown of a node that has left is a failure only without a fault"() {
