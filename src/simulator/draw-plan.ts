@@ -27,6 +27,8 @@ const KEY_CHANCE = 0.3;
 const FAR_CHANCE = 0.15;
 const DISTANCES_MS = [2, 4, 8, 20];
 const OLDER_NODE_CHANCE = 0.15;
+/** The peer protocols of 0.7.0, 0.8.0 and 0.9.0. */
+const OLDER_PROTOCOLS = [12, 13, 14];
 /** The share of the changes that are of the rarer kinds. */
 const RARE_CHANGE_CHANCE = 0.45;
 const NODES_MAX = 6;
@@ -72,7 +74,10 @@ export function drawPlan(seed: number | string, options: DrawOptions = {}): Plan
     ...(nodesPerHost > 1 && { nodesPerHost }),
     ...(distanceMs !== undefined && { distanceMs }),
     ...(prng.fork("key").chance(KEY_CHANCE) && { hasKey: true }),
-    ...(older.chance(OLDER_NODE_CHANCE) && { olderNodes: [older.below(nodes)] }),
+    ...(older.chance(OLDER_NODE_CHANCE) && {
+      olderNodes: [older.below(nodes)],
+      olderProtocol: older.pick(OLDER_PROTOCOLS),
+    }),
     downAtOnceMax: prng.fork("down").pick([1, 1, 2]),
     knobs: drawKnobs(prng.fork("knobs"), outline, changes),
     ...(features !== undefined && drawWorkloads(prng.fork("workloads"), features)),

@@ -9,7 +9,14 @@
  *   clients   puts  deletes  gets  keys
  *   c0           1        0     1     1
  */
-import type { Change, Fault, Plan, PlannedClient, Step } from "./plan.ts";
+import {
+  type Change,
+  type Fault,
+  OLDER_PROTOCOL_DEFAULT,
+  type Plan,
+  type PlannedClient,
+  type Step,
+} from "./plan.ts";
 
 /** The sizes that shrinking reduces. */
 export interface PlanSizes {
@@ -61,12 +68,17 @@ function clusterLines({ nodes, racks, durationMs, downAtOnceMax, buckets, knobs 
   ];
 }
 
-function featureLines({ features = [], parameters = {}, olderNodes = [] }: Plan): string[] {
+function featureLines({
+  features = [],
+  parameters = {},
+  olderNodes = [],
+  olderProtocol = OLDER_PROTOCOL_DEFAULT,
+}: Plan): string[] {
   const bounds = Object.entries(parameters).map(([name, value]) => `${name}=${value}`);
   return [
     ...(features.length === 0 ? [] : [`features ${features.map(({ name }) => name).join(", ")}`]),
     ...(bounds.length === 0 ? [] : [`bounds ${bounds.join(" ")}`]),
-    ...olderNodes.map((index) => `node ${index + 1} announces the protocol of the last release`),
+    ...olderNodes.map((index) => `node ${index + 1} announces peer protocol ${olderProtocol}`),
   ];
 }
 

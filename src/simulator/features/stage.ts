@@ -10,14 +10,19 @@ import { SimCluster, type SimClusterOptions } from "../cluster.ts";
 import { drawColdDisks } from "../disks.ts";
 import { FarCalls } from "../far-calls.ts";
 import { Nemesis } from "../nemesis.ts";
-import type { Plan, PlannedBucket, PlannedFeature } from "../plan.ts";
+import {
+  OLDER_PROTOCOL_DEFAULT,
+  type Plan,
+  type PlannedBucket,
+  type PlannedFeature,
+} from "../plan.ts";
 import { makeBuckets } from "../run-parts.ts";
 import type { Troubles } from "../troubles.ts";
 import type { Ledger } from "./ledger.ts";
 
 const CLUSTER_KEY = new Uint8Array(32).fill(1);
-/** The peer protocol of the last release. */
-const RELEASED_VERSION = 12;
+/** The first peer protocol with claims, that of 0.9.0. */
+const CLAIMS_PROTOCOL = 14;
 /** The offsets and the drift that any two clocks have without a fault. */
 const USUAL_SKEW_MS = 200;
 
@@ -99,7 +104,8 @@ export class Stage {
   mayMissClaim(fromMs: number, untilMs: number): boolean {
     const { cluster, plan } = this;
     const isWithin = (atMs: number): boolean => atMs >= fromMs && atMs <= untilMs;
-    if ((plan.olderNodes ?? []).length > 0) return true;
+    const { olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = plan;
+    if (olderNodes.length > 0 && olderProtocol < CLAIMS_PROTOCOL) return true;
     if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
     return cluster.endsMs.some(isWithin) && this.#wasWidespread(fromMs, untilMs);
   }
@@ -130,9 +136,9 @@ export class Stage {
   }
 
   #parametersOf(name: string): Partial<NodeParameters> {
-    const { parameters, olderNodes = [] } = this.plan;
+    const { parameters, olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = this.plan;
     const isOlder = olderNodes.includes(this.cluster.names.indexOf(name));
-    return { ...parameters, ...(isOlder && { announcedVersion: RELEASED_VERSION }) };
+    return { ...parameters, ...(isOlder && { announcedVersion: olderProtocol }) };
   }
 
   /** Strong keys and chunks use one dot for many keys, and a touch changes a dot's expiry. */
