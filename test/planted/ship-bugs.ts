@@ -339,6 +339,46 @@ const MOVING: readonly PlantedBug[] = [
     "spareBytes < margin * bytes",
     "spareBytes < 0",
   ),
+  moving(
+    "a node with a damaged bucket table drops no replica",
+    "drop-without-bucket-table",
+    "A node drops the replicas of a bucket whose entry is damaged.",
+    "cluster/membership/layout/layout-manager.ts",
+    "this.node.cluster.copies.isIncomplete",
+    "false",
+  ),
+  moving(
+    "a node with a damaged bucket table heals the keys of every factor",
+    "healing-without-bucket-table",
+    "A range counts as healed without the keys of a bucket whose entry is damaged.",
+    "cluster/repair/healing/healer.ts",
+    "if (this.node.cluster.copies.isIncomplete)",
+    "if (false)",
+  ),
+  moving(
+    "a node with a damaged bucket table catches up on every factor",
+    "catch-up-without-bucket-table",
+    "A node serves without the missed writes of a bucket whose entry is damaged.",
+    "cluster/membership/syncing.ts",
+    "this.node.cluster.copies.isIncomplete",
+    "false",
+  ),
+  moving(
+    "a node with a damaged bucket table recalls no promises yet",
+    "recall-without-bucket-table",
+    "A replica ends its silence without the promises for a bucket whose entry is damaged.",
+    "cluster/keys/strong/recall.ts",
+    "this.node.cluster.copies.isIncomplete",
+    "false",
+  ),
+  moving(
+    "a bucket can return to a node on which its drop has failed",
+    "failed-drop-never-ends",
+    "A node refuses the records of a bucket for good after its drop has failed.",
+    "cluster/membership/layout/handover.ts",
+    "if (!this.isStopped) leftOver.endAll();",
+    "",
+  ),
 ];
 
 export const SHIPPING: readonly PlantedBug[] = [

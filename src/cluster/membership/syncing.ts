@@ -329,6 +329,7 @@ export class Syncing {
     if (!owesComparison && !session.wereHintsLost && this.absentIn === 0) return true;
     // The node knows all its partitions and buckets only when it has acknowledged that version.
     if (this.node.view.state.trackers.of(this.node.id).ack < this.absentIn) return false;
+    if (this.node.cluster.copies.isIncomplete) return false;
     try {
       const sinceMs = await askForOutage(this.node, [...session.incomplete]);
       if (!(await this.antiEntropy.catchUp(phase === "rebuilding", sinceMs))) return false;

@@ -2,14 +2,24 @@
 import { deepStrictEqual as same, match, ok } from "node:assert";
 import { utf8 } from "../../../src/base/bytes.ts";
 import { OneByOne, SharedTurn } from "../../../src/base/concurrency/one-by-one.ts";
+import { HutchError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { ROUND_MS_MAX } from "../../../src/cluster/keys/strong/round.ts";
+import { BUCKETS } from "../../../src/cluster/local/buckets/bucket-properties.ts";
 import { EXPIRIES } from "../../../src/cluster/local/keyspace/expiry-index.ts";
 import { boundsIn } from "../../../src/cluster/local/keyspace/partition-scan.ts";
+import { TERMS } from "../../../src/cluster/local/replica/terms.ts";
 import { dropRecords } from "../../../src/cluster/membership/layout/handover.ts";
+import { partitionIn } from "../../../src/ring/partition.ts";
 import { SimWorld } from "../../../src/simulated-world/world.ts";
 import type { Flags } from "../../../src/simulator/cluster-config.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { contentsOf, differencesIn, recordsAt } from "../../../src/simulator/contents.ts";
+import {
+  contentsOf,
+  differencesIn,
+  hasLosses,
+  recordsAt,
+} from "../../../src/simulator/contents.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
@@ -381,6 +391,123 @@ function dataMustFit(seed: number): void {
   same(reverted.status, 200, reverted.text);
 }
 
+/** The third node holds some partitions only for the bucket "wide". */
+function withFourReplicas(seed: number, keyCount = KEYS): SimCluster {
+  const cluster = formed(seed, 4, {
+    blockBytes: "512",
+    hintBytesMax: "0",
+    readMode: "read",
+    blockCacheBytes: "0",
+  });
+  setBucket(cluster, "wide", { n: 4 });
+  write(cluster, "wide/k", {}, keyCount);
+  cluster.quiesce();
+  cluster.world.runUntil(localOf(cluster, 2).store.compact());
+  return cluster;
+}
+
+function keysOfFourthReplica(cluster: SimCluster): Uint8Array[] {
+  const usual = localOf(cluster, 2).view.held(3);
+  const keys = Array.from(recordsAt(cluster, 2), ([key]) => key);
+  return keys.filter((key) => !usual.includes(partitionIn(key)));
+}
+
+/** Damages the blocks with these keys on the third node, whose store is compacted. */
+function damageBlocks(cluster: SimCluster, keys: readonly Uint8Array[]): void {
+  const { store } = localOf(cluster, 2);
+  const { index } = store.openTables.at(-1)!;
+  for (const offset of new Set(keys.map((key) => index.blockOffset(index.find(key)))))
+    damageOf(cluster.machines[2]!.disk).flipBit(store.tableFiles.at(-1)!, 8 * offset);
+}
+
+/** The third node loses the entry of "wide" while it is down. No peer sends it the bucket table before this returns. */
+function restartWithoutBuckets(
+  cluster: SimCluster,
+  whileDown?: () => void,
+  whileUp?: () => void,
+): void {
+  damageBlocks(cluster, [BUCKETS.key("wide")]);
+  cluster.crash(2);
+  whileDown?.();
+  const tables = [0, 1, 3].map((at) => localOf(cluster, at).buckets.table);
+  for (const table of tables)
+    table.branchHashes = () => {
+      throw new HutchError("unavailable", "Cannot compare the buckets: the scene delays it");
+    };
+  cluster.restart(2);
+  cluster.world.run(5000);
+  whileUp?.();
+  same(localOf(cluster, 2).cluster.copies.all(), [3]);
+  for (const table of tables) Reflect.deleteProperty(table, "branchHashes");
+}
+
+function expectHealed(cluster: SimCluster): void {
+  cluster.waitFor("the damage is healed", () => !hasLosses(cluster), WAIT_MS_MAX);
+  cluster.quiesce();
+  same(differencesIn(cluster), []);
+}
+
+function dropWaitsForBuckets(seed: number): void {
+  const cluster = withFourReplicas(seed);
+  restartWithoutBuckets(cluster);
+  expectHealed(cluster);
+}
+
+function healingWaitsForBuckets(seed: number): void {
+  const cluster = withFourReplicas(seed);
+  damageBlocks(cluster, keysOfFourthReplica(cluster));
+  restartWithoutBuckets(cluster);
+  expectHealed(cluster);
+}
+
+/** The bucket starts empty, because a stored key of an unknown bucket would fail the comparison by itself. */
+function catchUpWaitsForBuckets(seed: number): void {
+  const cluster = withFourReplicas(seed, 0);
+  restartWithoutBuckets(cluster, () => {
+    untilDown(cluster);
+    write(cluster, "wide/missed");
+  });
+  cluster.waitFor("the node serves", () => cluster.isServing(2), WAIT_MS_MAX);
+  same(contentsOf(cluster, 2).records.size, KEYS);
+  expectHealed(cluster);
+}
+
+/** The node knows one strong bucket. A lost entry may be that of another, with other groups of keys. */
+function recallWaitsForBuckets(seed: number): void {
+  const cluster = withFourReplicas(seed);
+  setBucket(cluster, "locks", { strong: true });
+  const isSilent = (): boolean => localOf(cluster, 2).data.terms.isSilent;
+  restartWithoutBuckets(cluster, undefined, () => {
+    const { buckets, data } = localOf(cluster, 2);
+    cluster.world.runUntil(buckets.merge([localOf(cluster, 0).buckets.entryOf("locks")!]));
+    const losePromises = data.state.amendmentAfterDamage(TERMS)!;
+    cluster.world.runUntil(losePromises());
+    cluster.world.run(3 * ROUND_MS_MAX);
+  });
+  ok(isSilent());
+  cluster.waitFor("the promises are recalled", () => !isSilent(), WAIT_MS_MAX);
+}
+
+/** Damage takes the keys of a bucket as their drop begins, so the retry does not find the bucket. */
+function failedDropEnds(seed: number): void {
+  const cluster = withFourReplicas(seed);
+  setBucket(cluster, "other", { n: 4 });
+  const { store, cluster: known } = localOf(cluster, 2);
+  const keys = keysOfFourthReplica(cluster);
+  const { leftOver } = known;
+  const begin = leftOver.begin.bind(leftOver);
+  leftOver.begin = (partition, bucket) => {
+    leftOver.begin = begin;
+    begin(partition, bucket);
+    damageBlocks(cluster, keys);
+  };
+  setBucket(cluster, "wide", { n: 3 });
+  cluster.world.run(5000);
+  ok(store.stats().quarantinedTables > 0);
+  setBucket(cluster, "wide", { n: 4 });
+  same(differencesIn(cluster), []);
+}
+
 export const MOVING_SCENARIOS = {
   "old values that no sender vouches for are shipped without a vote on each": agedWithoutVotes,
   "an old value that only its sender has is not shipped past the vote": deletedStaysDeleted,
@@ -401,6 +528,11 @@ export const MOVING_SCENARIOS = {
   "a shipment ends although the limit pauses it for longer than a receiver waits":
     pauseAfterLargeValue,
   "a change is refused if its data cannot fit": dataMustFit,
+  "a node with a damaged bucket table drops no replica": dropWaitsForBuckets,
+  "a node with a damaged bucket table heals the keys of every factor": healingWaitsForBuckets,
+  "a node with a damaged bucket table catches up on every factor": catchUpWaitsForBuckets,
+  "a node with a damaged bucket table recalls no promises yet": recallWaitsForBuckets,
+  "a bucket can return to a node on which its drop has failed": failedDropEnds,
 };
 
 export const NAMED_SCENES: Scenes = {

@@ -77,6 +77,8 @@ export class Recall {
 
   /** @param timer is replaced by a further loss, which starts the recall over */
   private async ask(timer: Timer): Promise<void> {
+    // The groups of a strong bucket with an unknown replication factor would be left out.
+    if (this.node.cluster.copies.isIncomplete) return this.askAfter(RETRY_MS);
     const highest = new Map<number, Promised>();
     for (const [other, groups] of groupsByOwner(this.node))
       for (let at = 0; at < groups.length; at += TERMS_MAX) {

@@ -14,6 +14,10 @@ export class LeftOver {
     this.names.delete(nameOf(partition, bucket));
   }
 
+  endAll(): void {
+    this.names.clear();
+  }
+
   /** True if states of this partition may be stored here. With `bucket`, it also checks that bucket. */
   mayStore(partition: number, bucket?: string): boolean {
     if (this.names.size === 0) return true;

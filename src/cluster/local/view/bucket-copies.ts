@@ -44,6 +44,14 @@ export class BucketCopies {
     return this.now().all;
   }
 
+  /**
+   * True until the healer has fetched a damaged bucket table. `all` may lack a factor meanwhile, so the node does not
+   * know which partitions it replicates. A single node has all of them, and no peer to wait for.
+   */
+  get isIncomplete(): boolean {
+    return this.buckets.isPartlyRead && this.views.view.planned.size > 1;
+  }
+
   unusual(): CopiesByBucket {
     return this.now().unusual;
   }

@@ -234,6 +234,8 @@ export class Handover {
       else await this.dropPartition(partition);
     }
     if (large.length > 0 && !this.isStopped) await this.dropRanges(large);
+    // An earlier attempt may have failed in a bucket that this one has not met, because damage took its last keys.
+    if (!this.isStopped) leftOver.endAll();
     // If dropped keys return, writes to them need a new actor.
     if (this.hasDropped) replica.name.renew();
     this.hasDropped = false;

@@ -348,6 +348,8 @@ export class LayoutManager {
     // A node whose disk says that it was removed never starts again, so another node needs its last report first.
     if (retired.removed.has(self) && !(await this.isStateKnown())) return false;
     if (retired.hash !== current.hash) return this.reach(retired);
+    // A drop would delete the replicas of an unknown replication factor, and a handover would leave them out.
+    if (this.node.cluster.copies.isIncomplete) return false;
     if (current.layouts.length === 1) await this.dropForeign();
     if (!current.trackers.nodes.has(self)) return false;
     const { version } = current.newest;

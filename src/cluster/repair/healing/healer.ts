@@ -123,8 +123,7 @@ export class Healer {
 
   /** Damage beside the bucket table can stop its reading, too. No lost range leads to its healing then. */
   private get awaitsBuckets(): boolean {
-    const { buckets } = this.node;
-    if (!buckets.isPartlyRead || this.isAlone) return false;
+    if (!this.node.cluster.copies.isIncomplete) return false;
     return !this.store.lostRanges.some((range) => BUCKETS.meets(range));
   }
 
@@ -254,6 +253,10 @@ export class Healer {
   /** A partition that this node does not hold is never read here, so it needs no fetch. */
   private async fetchPiece(partition: number, { start, end }: LostRange): Promise<boolean> {
     const { restorer } = this;
+    if (this.node.cluster.copies.isIncomplete) {
+      this.told.reason ||= "the bucket table has to be healed first";
+      return false;
+    }
     if (!restorer.holds(partition)) return true;
     if (await restorer.fetchRange(partition, { lower: start, upper: end })) return true;
     this.told.reason = `not enough of the other replicas of partition ${partition} could be asked`;
