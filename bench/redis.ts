@@ -4,8 +4,9 @@
  * `--only` selects the rows whose names contain the text. redis-benchmark counts requests and not time, so a round repeats it until
  * its runs add up to `--seconds`.
  *
- * Both acknowledge a write when it is on the disk (`appendfsync always`). The same load goes to one and then to the other, each first in every other round; a ratio is
- * the median of the rounds' ratios, with the lowest and the highest. INCR of one key is also set beside the PUTs that the same node takes over HTTP.
+ * Both acknowledge a write when it is on the disk (`appendfsync always`). The same load goes to an ordinary bucket, a
+ * strong bucket and Redis, in reverse order in every other round. A ratio is the median of the rounds' ratios, with the
+ * lowest and the highest. INCR of one ordinary key is also set beside the PUTs that the same node takes over HTTP.
  */
 import { parseArgs } from "node:util";
 import { redisBenchmark, wrk } from "./support/load.ts";
@@ -46,6 +47,14 @@ interface RedisLoad {
   readonly goal?: number;
 }
 
+/** The buckets, in the order of their databases. */
+const KINDS = ["ordinary", "strong"] as const;
+
+interface Database {
+  readonly port: number;
+  readonly database: number;
+}
+
 const many = { connections: CONNECTIONS, pipeline: 1 } as const;
 const pipelined = { connections: CONNECTIONS, pipeline: 16, goal: 0.4 } as const;
 const COUNTING: RedisLoad = { what: "INCR of one key", test: "incr", requests: 10_000, ...many };
@@ -74,39 +83,51 @@ const redisPort = freePort();
 const hutch = await startHutch([
   "--redis-port",
   String(redisPort),
+  "--redis-buckets",
+  KINDS.join(),
   "--peer",
   `127.0.0.1:${freePort()}`,
 ]);
 const redis = await startRedis(false);
+const made = await fetch(`${hutch.url}/v1/buckets/strong`, {
+  method: "PUT",
+  body: '{"strong":true}',
+});
+if (!made.ok) throw new Error(`Cannot make a strong bucket: ${await made.text()}`);
+const buckets = KINDS.map((_, database): Database => ({ port: redisPort, database }));
+const peer: Database = { port: redis.port, database: 0 };
+const databases = [...buckets, peer];
 
 // A GET finds its key, also where no row of SET is selected.
-for (const port of [redisPort, redis.port])
-  await redisBenchmark({ port }, "set", CONNECTIONS, 60_000, false, 16);
+for (const database of databases)
+  await redisBenchmark(database, "set", CONNECTIONS, 60_000, false, 16);
 
-/** By port and row. */
+/** By database and row. */
 const lastRates = new Map<string, number>();
 
-async function rateOf(port: number, load: RedisLoad, seconds: number): Promise<number> {
+async function rateOf(target: Database, load: RedisLoad, seconds: number): Promise<number> {
   const { what, test, connections, pipeline } = load;
+  const name = `${target.port} ${target.database} ${what}`;
   let [answered, spent] = [0, 0];
   do {
-    const last = lastRates.get(`${port} ${what}`);
+    const last = lastRates.get(name);
     const aim = Math.max(RUN_SECONDS_MIN, (seconds - spent) * RUN_SHARE);
     const wanted = last === undefined ? load.requests : last * aim;
     const requests = Math.ceil(wanted / pipeline) * pipeline;
-    const rate = await redisBenchmark({ port }, test, connections, requests, false, pipeline);
-    lastRates.set(`${port} ${what}`, rate);
+    const rate = await redisBenchmark(target, test, connections, requests, false, pipeline);
+    lastRates.set(name, rate);
     answered += requests;
     spent += requests / rate;
   } while (spent < seconds);
   return answered / spent;
 }
 
-async function inTurn(load: RedisLoad, seconds: number, isOwnFirst: boolean): Promise<RatePair> {
-  const rateAt = (port: number): Promise<number> => rateOf(port, load, seconds);
-  if (isOwnFirst) return [await rateAt(redisPort), await rateAt(redis.port)];
-  const theirs = await rateAt(redis.port);
-  return [await rateAt(redisPort), theirs];
+/** Returns the rates in the order of `databases`. */
+async function inTurn(load: RedisLoad, seconds: number, isOwnFirst: boolean): Promise<number[]> {
+  const rates: number[] = [];
+  for (const database of isOwnFirst ? databases : databases.toReversed())
+    rates.push(await rateOf(database, load, seconds));
+  return isOwnFirst ? rates : rates.toReversed();
 }
 
 async function putRate(seconds: number): Promise<number> {
@@ -120,18 +141,18 @@ async function putRate(seconds: number): Promise<number> {
   return rate;
 }
 
-const rounds = new Map<RedisLoad, RatePair[]>(selected.map((load) => [load, []]));
+const rounds = new Map<RedisLoad, number[][]>(selected.map((load) => [load, []]));
 const besidePuts: RatePair[] = [];
 for (const load of selected) {
-  await rateOf(redisPort, load, WARMUP_SECONDS / selected.length);
-  await rateOf(redis.port, load, 0);
+  for (const bucket of buckets) await rateOf(bucket, load, WARMUP_SECONDS / selected.length);
+  await rateOf(peer, load, 0);
   if (load === COUNTING) await putRate(WARMUP_SECONDS / 2);
 }
 for (let round = 0; round < ROUNDS; round++)
-  for (const [load, pairs] of rounds) {
-    const pair = await inTurn(load, SECONDS, round % 2 === 0);
-    pairs.push(pair);
-    if (load === COUNTING) besidePuts.push([pair[0], await putRate(SECONDS)]);
+  for (const [load, results] of rounds) {
+    const rates = await inTurn(load, SECONDS, round % 2 === 0);
+    results.push(rates);
+    if (load === COUNTING) besidePuts.push([rates[0]!, await putRate(SECONDS)]);
   }
 await hutch.stop();
 await redis.stop();
@@ -139,8 +160,12 @@ await redis.stop();
 printRatios(
   `one node on the port for Redis, ${CONNECTIONS} connections, ${ROUNDS} rounds of ${SECONDS} s`,
   [
-    ...[...rounds].map(([{ what, goal }, pairs]) =>
-      medianRow(what, pairs, "redis-server, appendfsync always", goal),
+    ...[...rounds].flatMap(([{ what, goal }, results]) =>
+      KINDS.map((kind, index) => {
+        const pairs = results.map((rates): RatePair => [rates[index]!, rates.at(-1)!]);
+        const ownGoal = kind === "ordinary" ? goal : undefined;
+        return medianRow(`${what}, ${kind}`, pairs, "redis-server, appendfsync always", ownGoal);
+      }),
     ),
     ...(rounds.has(COUNTING) ? [medianRow(COUNTING.what, besidePuts, "PUT over HTTP", 0.5)] : []),
   ],

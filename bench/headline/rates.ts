@@ -1,17 +1,13 @@
 /** The headline's closed loops. One function loads both systems, so that their data and warm-up are equal. */
 import { messageOf } from "../../src/base/errors.ts";
-import { Prng } from "../../src/base/prng.ts";
-import { uniform } from "../../src/load/key-choice.ts";
 import { Tally } from "../../src/load/tally.ts";
-import { type Workload, eachKeyOnce } from "../../src/load/workload.ts";
 import { ROWS as SHAPES } from "../shapes/rows.ts";
 import type { Driver } from "../support/driver.ts";
-import { type RunningLoad, only, runLoad, runThrough } from "../support/run-load.ts";
+import { runLoad } from "../support/run-load.ts";
 import type { Measured, RowResult } from "./results.ts";
-import { STRONG_BUCKET, type SecureCluster } from "./secure-clusters.ts";
-import { IN_FLIGHT, JSON_VALUES, type Kind, loadsOn } from "./stored-data.ts";
+import type { SecureCluster } from "./secure-clusters.ts";
+import { type Kind, loadsOn } from "./stored-data.ts";
 
-const STRONG_KEYS = 10_000;
 const CALLERS = 16;
 /** Before each round, for its new connections. */
 const LEAD_SECONDS = 0.2;
@@ -24,17 +20,24 @@ export type Slice = (seconds: number) => Promise<Tally>;
 /** Writes the row's data. */
 export type Prepare = (cluster: SecureCluster) => Promise<Slice>;
 
-interface RateRow {
+export interface RateRow {
   readonly name: string;
   readonly what: string;
   readonly prepare: Prepare;
+  /** The row gets another cluster of hutch, which has the same data in a strong bucket. */
+  readonly isStrong?: true;
 }
 
 /** The large writes come last, because their compaction would slow the next row. */
 export const RATE_ROWS: readonly RateRow[] = [
   { name: "get", what: "quorum reads of 1 KB", prepare: storedKeys("read") },
   { name: "put", what: "durable writes of 1 KB", prepare: storedKeys("write") },
-  { name: "strong-put", what: "linearizable writes of 1 KB, on 10,000 keys", prepare: strongKeys },
+  {
+    name: "strong-put",
+    what: "linearizable writes of 1 KB",
+    prepare: storedKeys("write"),
+    isStrong: true,
+  },
   { name: "list", what: "listings of ten values, ungrouped", prepare: shape("user-ten") },
   { name: "put-100kb", what: "durable writes of 100 KB", prepare: shape("put-100kb") },
 ];
@@ -44,16 +47,6 @@ function storedKeys(kind: Kind): Prepare {
     const nextLoad = loadsOn(cluster, kind);
     return (seconds) => runLoad(nextLoad(), { seconds, warmupSeconds: LEAD_SECONDS });
   };
-}
-
-async function strongKeys(cluster: SecureCluster): Promise<Slice> {
-  const keyCount = Math.ceil(STRONG_KEYS * cluster.setup.scale);
-  const loadOf = (connections: number, workload: Workload): RunningLoad =>
-    cluster.generator(STRONG_BUCKET, { ...JSON_VALUES, connections, workload });
-  await runThrough(loadOf(CALLERS, eachKeyOnce("write", keyCount)));
-  const writes = only("write", uniform(new Prng("bench/headline"), keyCount));
-  return (seconds) =>
-    runLoad(loadOf(IN_FLIGHT.closed, writes), { seconds, warmupSeconds: LEAD_SECONDS });
 }
 
 export function shape(name: string): Prepare {

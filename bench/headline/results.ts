@@ -6,8 +6,6 @@ import { inMs, median, perSecond } from "../support/figures.ts";
 export const RESULTS_FILE = join(import.meta.dir, "results.json");
 /** `bench builds` writes it. */
 export const ONE_NODE_FILE = join(import.meta.dir, "one-node.json");
-/** The aim for one node, in requests a second. */
-const ONE_NODE_AIM = 6000;
 const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
 
 export interface Measured {
@@ -49,6 +47,8 @@ export interface Results extends Origin {
 export interface OneNodeResult extends Origin {
   /** The highest rate of the default build with a p99 below 10 ms, or 0 if no rate has held. */
   readonly rate: number;
+  /** The same of a bare Hono handler with a synced log, in the same run. */
+  readonly bareRate?: number;
 }
 
 export const readResults = (): Results => JSON.parse(readFileSync(RESULTS_FILE, "utf8"));
@@ -95,24 +95,22 @@ function captionOf(results: Results): string {
     `[\`bun run bench headline\`](bench/README.md#the-headline) ran the default build at ${commitOf(results)}.`,
     `All nodes and clients shared ${cores} cores (${processor}), with ${stolenPercent} % steal time.`,
     "Each node holds a million values of 1 KB of JSON, which fit into the page cache.",
-    "The p99 at 500 requests a second covers a minute with a flush, and five reads for each write.",
     "The rows on packet loss have small stores instead.",
-    "They begin ten seconds after the loss does, and leave out the clients of the lossy node.",
     ...failures,
   ].join(" ");
 }
 
 function oneNodeText(result: OneNodeResult): string {
-  const rate =
-    result.rate === 0
-      ? "at none of the rates tried"
-      : `up to ${perSecond(result.rate)} requests a second`;
+  const upTo = (rate: number): string =>
+    rate === 0 ? "at none of the rates tried" : `up to ${perSecond(rate)} requests a second`;
   return [
     ...(result.isSmokeRun
       ? ["**This figure is from a smoke run, and says nothing about speed.**"]
       : []),
-    `One node alone, with 1 GB on disk and no TLS, holds a p99 of 10 ms for a minute ${rate},`,
-    `with five reads for each write. The aim is ${perSecond(ONE_NODE_AIM)} a second.`,
+    `One node alone, with 1 GB on disk, holds a p99 of 10 ms ${upTo(result.rate)}.`,
+    ...(result.bareRate === undefined
+      ? []
+      : [`A bare Hono handler that only syncs a log holds it ${upTo(result.bareRate)}.`]),
     `[\`bun run bench builds\`](bench/README.md#the-two-builds) ran the default build at ${commitOf(result)}.`,
   ].join(" ");
 }

@@ -18,7 +18,6 @@ import type { RunningLoad } from "../support/run-load.ts";
 /** Each machine needs an address of its own, but all certificates are also valid for `HOST`. */
 const MACHINES = ["127.0.0.1", "127.0.0.2", "127.0.0.3"];
 const HOST = "127.0.0.1";
-export const STRONG_BUCKET = "strong";
 /** By default, etcd forgets a token that is not used for five minutes, as during the rows of hutch. */
 const ETCD_TOKEN_SECONDS = 3600;
 /** The compaction after a gigabyte may take this long. */
@@ -67,6 +66,17 @@ export class SecureCluster extends Contestant {
 
   get directory(): string {
     return this.#started.directory;
+  }
+
+  /** Only for hutch, and before the bucket's first write. */
+  async makeStrong(bucket: string): Promise<void> {
+    const { processes, targets, operatorToken } = this.#started;
+    const headers = { Authorization: `Bearer ${operatorToken}` };
+    const request = { method: "PUT", body: '{"strong":true}', headers };
+    await processes.until("the strong bucket", async () => {
+      const response = await asksAt(targets[0]!, `/v1/buckets/${bucket}`, request);
+      return response?.ok ? undefined : (response?.text() ?? "no response");
+    });
   }
 
   /** Flushes the memtables of these nodes. etcd has none. */
@@ -151,11 +161,6 @@ async function startHutch(executable: string, nodeCount: number): Promise<Starte
   const operatorToken = tokenIn(directory, "operator");
   const headers = { Authorization: `Bearer ${operatorToken}` };
   await processes.until("the hutch cluster", () => complaintAboutAcks(targets, headers));
-  await processes.until("the strong bucket", async () => {
-    const request = { method: "PUT", body: '{"strong":true}', headers };
-    const response = await asksAt(targets[0]!, `/v1/buckets/${STRONG_BUCKET}`, request);
-    return response?.ok ? undefined : (response?.text() ?? "no response");
-  });
   return { processes, targets, directory, token: tokenIn(directory, "app"), operatorToken };
 }
 

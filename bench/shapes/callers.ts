@@ -22,7 +22,7 @@ export interface StoreCaller {
   put(bucket: string, key: string, value: string): Promise<void>;
   list(bucket: string, range: Range): Promise<Entry[]>;
   /** Deletes the keys that have no value. */
-  writeAll(bucket: string, entries: readonly Entry[]): Promise<void>;
+  writeAll(bucket: string, entries: readonly Entry[], isStrong?: boolean): Promise<void>;
   close(): void;
 }
 
@@ -81,13 +81,18 @@ export class HutchCaller implements StoreCaller {
     }
   }
 
-  async writeAll(bucket: string, entries: readonly Entry[]): Promise<void> {
+  async writeAll(
+    bucket: string,
+    entries: readonly Entry[],
+    isStrong: boolean = false,
+  ): Promise<void> {
     const ops = entries.map((entry) => ({
       op: entry.value === undefined ? "delete" : "put",
       bucket,
       ...entry,
     }));
-    const headers = `${JSON_BODY}X-Consistency: ALL\r\nX-Timeout: 20s\r\n`;
+    const level = isStrong ? "" : "X-Consistency: ALL\r\n";
+    const headers = `${JSON_BODY}${level}X-Timeout: 20s\r\n`;
     const body = await this.request("POST", "/v1/batch", JSON.stringify({ ops }), headers);
     const failed = JSON.parse(body).results.find(({ status }: Response) => status >= 300);
     if (failed !== undefined) throw new Error(`Cannot load "${bucket}": ${JSON.stringify(failed)}`);

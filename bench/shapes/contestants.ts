@@ -98,7 +98,7 @@ export abstract class Contestant {
       while (next < count) {
         const indexes = Array.from({ length: Math.min(batchKeys, count - next) }, () => next++);
         const entries = indexes.map((at) => ({ key: data.keyOf(at), value: valueAt(at) }));
-        await insist(() => caller.writeAll(data.bucket, entries));
+        await insist(() => caller.writeAll(data.bucket, entries, data.isStrong));
       }
       caller.close();
     });

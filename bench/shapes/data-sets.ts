@@ -14,6 +14,8 @@ export interface DataSet {
   readonly valueAt?: (index: number) => string;
   /** All keys but the last so many are deleted again. */
   readonly survivorCount?: number;
+  /** The bucket has been made strong, so it takes no consistency level. */
+  readonly isStrong?: boolean;
   /** Each key is a collection instead of a value. */
   readonly collection?: { readonly kind: CollectionKind; readonly memberCount: number };
 }

@@ -6,7 +6,8 @@
  *   start   three new processes with 10 MB each: their CPU time until ready, and their first 4 s at 500 a second
  *   rate    one warm node with 1 GB, in a closed loop
  *   tail    its p99 at 4,000 a second, for `--hold` seconds without a break
- *   held    the highest rate at which the first build's node keeps its p99 below 10 ms for as long
+ *   held    the highest rate at which the first build's node keeps its p99 below 10 ms for as long,
+ *           and that of a bare Hono handler with a synced log
  *
  *   --builds jit,aot    the contestants: these two are built from this checkout, and any other is an executable's path
  *   --keep DIRECTORY    keeps the built stores there, and reuses them
@@ -15,6 +16,7 @@
 import { resolve } from "node:path";
 import type { Tally } from "../../src/load/tally.ts";
 import { BuiltStore } from "../depth/built-store.ts";
+import { type LoadedServer, startBareHandler } from "../headline/bare-handler.ts";
 import { record, watchRun } from "../headline/record.ts";
 import { ONE_NODE_FILE } from "../headline/results.ts";
 import { anonymousMib } from "../soak/gauges.ts";
@@ -33,10 +35,11 @@ import { type Throughput, runLoad, throughputOf } from "../support/run-load.ts";
 const START = { gigabytes: 0.01, rate: 500, seconds: 4, roundsMax: 3 } as const;
 const WARM_GIGABYTES = 1;
 const TAIL_RATE = 4000;
-/** For a closed loop of 9,000 a second, the last step is 15 %. */
-const SEARCH: Search = { rateMin: 1000, attemptCount: 4 };
+/** For a closed loop of 9,000 a second, the last step is 7 %. */
+const SEARCH: Search = { rateMin: 1000, attemptCount: 5 };
 /** Before each attempt, for its new connections. */
 const LEAD_SECONDS = 1;
+const BARE = "a bare Hono handler";
 const FLUSHES = "hutch_store_flushes_total";
 /** The options that the README's figure depends on. */
 const METHOD = { scale: 1, hold: 60, warmup: 15 } as const;
@@ -71,7 +74,7 @@ async function measure(driver: Driver): Promise<void> {
   if (driver.wants("start")) await comparison.newNodes();
   if (driver.rows.some((row) => row !== "start")) await comparison.warmNodes();
   printTable(`the builds, with ${origin().stolenPercent} % steal time`, comparison.table);
-  if (driver.flag("write")) await record(ONE_NODE_FILE, { ...origin(), rate: comparison.heldRate });
+  if (driver.flag("write")) await record(ONE_NODE_FILE, { ...origin(), ...comparison.held });
 }
 
 const p99MsOf = (tally: Tally, kind: "read" | "write"): number =>
@@ -79,7 +82,7 @@ const p99MsOf = (tally: Tally, kind: "read" | "write"): number =>
 
 class Comparison {
   readonly table: object[] = [];
-  heldRate = 0;
+  held = { rate: 0, bareRate: 0 };
   readonly #driver: Driver;
   readonly #builds: readonly Build[];
 
@@ -137,7 +140,7 @@ class Comparison {
     }
     if (driver.wants("tail")) await this.#tail(nodes);
     if (driver.wants("held"))
-      await this.#search(nodes[0]!, median(sides[0]!.map(({ tally }) => tally.rate)));
+      await this.#held(nodes[0]!, median(sides[0]!.map(({ tally }) => tally.rate)), store.keyCount);
   }
 
   /** The first build comes last, so that it is still warm for the search. */
@@ -158,18 +161,35 @@ class Comparison {
     this.#add("flushes in that time", sides, ({ flushCount }) => flushCount);
   }
 
-  async #search(node: HutchNodes, closedLoopRate: number): Promise<void> {
+  async #search(name: string, server: LoadedServer, closedLoopRate: number): Promise<number> {
     const seconds = this.#driver.number("hold");
     const held = await highestRate(
-      this.#builds[0]!.name,
+      name,
       closedLoopRate,
       seconds,
       (rate, isDecided) =>
-        runLoad(node.referenceLoad(rate), { seconds, warmupSeconds: LEAD_SECONDS, isDecided }),
+        runLoad(server.referenceLoad(rate), { seconds, warmupSeconds: LEAD_SECONDS, isDecided }),
       SEARCH,
     );
-    this.heldRate = Math.round(held?.rate ?? 0);
-    this.#add(`highest rate with a p99 below 10 ms for ${seconds} s`, [[this.heldRate]], Number);
+    return Math.round(held?.rate ?? 0);
+  }
+
+  async #held(node: HutchNodes, closedLoopRate: number, keyCount: number): Promise<void> {
+    const driver = this.#driver;
+    const rate = await this.#search(this.#builds[0]!.name, node, closedLoopRate);
+    // A compaction of the node must not delay the handler.
+    await node.processes.kill(0);
+    await using bare = await startBareHandler(keyCount);
+    const stretch = { seconds: driver.seconds, warmupSeconds: driver.number("warmup") };
+    const closedLoop = driver.checked(BARE, await runLoad(bare.referenceLoad("max"), stretch));
+    const bareRate = await this.#search(BARE, bare, closedLoop.rate);
+    this.held = { rate, bareRate };
+    this.#add(
+      `highest rate with a p99 below 10 ms for ${driver.number("hold")} s`,
+      [[rate]],
+      Number,
+    );
+    this.#add(`the same of ${BARE}`, [[bareRate]], Number);
   }
 
   async #store(gigabytes: number): Promise<BuiltStore> {

@@ -10,7 +10,7 @@ import { uniform } from "../../src/load/key-choice.ts";
 import { KEY_TEXT, WINDOWS } from "../../src/load/protocol.ts";
 import { type Workload, eachKeyOnce } from "../../src/load/workload.ts";
 import { type Prepare, shape } from "../headline/rates.ts";
-import { STRONG_BUCKET, SecureCluster } from "../headline/secure-clusters.ts";
+import { SecureCluster } from "../headline/secure-clusters.ts";
 import { plain, valueOf } from "../shapes/data-sets.ts";
 import { memoryMiBOf } from "../shapes/gauges.ts";
 import type { Driver, Suite } from "../support/driver.ts";
@@ -18,6 +18,7 @@ import { executableOf } from "../support/executables.ts";
 import { asRatio, median, perSecond, printTable, rangeText } from "../support/figures.ts";
 import { type RunningLoad, only, runLoad, runThrough } from "../support/run-load.ts";
 
+const STRONG_BUCKET = "strong";
 const KEY_COUNT = 3000;
 const CONNECTIONS = 18;
 const LEAD_SECONDS = 0.2;
@@ -49,6 +50,7 @@ export const suite: Suite = {
       clusters.push(
         await SecureCluster.ofHutch(executable, driver.number("scale"), driver.count("nodes")),
       );
+    for (const cluster of clusters) await cluster.makeStrong(STRONG_BUCKET);
     const rows: object[] = [];
     for (const name of Object.keys(ROWS))
       if (driver.wants(name)) rows.push(await compare(driver, name, clusters));

@@ -5,16 +5,17 @@
  * writes them only with `--write`, and marks them as a smoke run. If a row fails, nothing is written.
  *
  * hutch is the default executable of this checkout. The rates and the tail share two clusters, with 1 GB on each node.
- * The rows on packet loss need root and a C compiler.
+ * The strong writes have a third one, with the same data. The rows on packet loss need root and a C compiler.
  */
 import { whyNoBadNetwork } from "../../test/harness/bad-network/bad-network.ts";
 import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
-import { RATE_ROWS, measureRate } from "../headline/rates.ts";
+import { RATE_ROWS, type RateRow, measureRate } from "../headline/rates.ts";
 import { record, watchRun } from "../headline/record.ts";
 import { RESULTS_FILE, type RowResult, lineOf } from "../headline/results.ts";
 import { SecureCluster } from "../headline/secure-clusters.ts";
 import { STORED } from "../headline/stored-data.ts";
 import { TAIL_ROW, measureTail } from "../headline/tail.ts";
+import type { DataSet } from "../shapes/data-sets.ts";
 import { LockedFiles } from "../soak/page-cache.ts";
 import { HAS_ETCD } from "../support/clusters.ts";
 import type { Driver, Suite } from "../support/driver.ts";
@@ -64,20 +65,43 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
   if (rates.length > 0 || driver.wants(TAIL_ROW.name)) {
     const hutch = await SecureCluster.ofHutch(executable, driver.number("scale"));
     const etcd = await SecureCluster.ofEtcd(driver.number("scale"));
-    for (const cluster of [etcd, hutch]) {
-      await cluster.load(STORED);
-      await cluster.flush();
-      await cluster.untilQuiet();
-      console.log(`${cluster.name} has its data at ${elapsedSeconds()} s`);
-    }
+    for (const cluster of [etcd, hutch]) await fill(cluster, STORED);
     using _locked = new LockedFiles([hutch.directory, etcd.directory]);
     // The tail is measured before the rates, whose writes leave compactions behind.
     if (driver.wants(TAIL_ROW.name)) await add(TAIL_ROW.name, measureTail(driver, hutch, etcd));
-    for (const row of rates) await add(row.name, measureRate(driver, row, hutch, etcd));
+    for (const row of rates)
+      await add(
+        row.name,
+        row.isStrong
+          ? measureStrong(driver, row, executable, etcd)
+          : measureRate(driver, row, hutch, etcd),
+      );
     await Promise.all([hutch.discard(), etcd.discard()]);
   }
   const latencies = new Latencies(driver, executable);
   for (const row of LATENCY_ROWS)
     if (driver.wants(row.name)) await add(row.name, latencies.measure(row));
   return suite.rows.flatMap((name) => rows.filter((row) => row.name === name));
+}
+
+async function fill(cluster: SecureCluster, data: DataSet): Promise<void> {
+  await cluster.load(data);
+  await cluster.flush();
+  await cluster.untilQuiet();
+  console.log(`${cluster.name} has its data at ${elapsedSeconds()} s`);
+}
+
+async function measureStrong(
+  driver: Driver,
+  row: RateRow,
+  executable: string,
+  etcd: SecureCluster,
+): Promise<RowResult> {
+  const hutch = await SecureCluster.ofHutch(executable, driver.number("scale"));
+  await hutch.makeStrong(STORED.bucket);
+  await fill(hutch, { ...STORED, isStrong: true });
+  using _locked = new LockedFiles([hutch.directory]);
+  const result = await measureRate(driver, row, hutch, etcd);
+  await hutch.discard();
+  return result;
 }

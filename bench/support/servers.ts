@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../test/harness/free-port.ts";
+import { killAtExit } from "./cleanup.ts";
 
 export interface Server {
   readonly url: string;
@@ -30,6 +31,7 @@ async function start(
     stderr: "inherit",
     env: { ...process.env, BUN_BE_BUN: "1" },
   });
+  killAtExit(child);
   while (!(await isUp())) {
     if (child.exitCode !== null)
       throw new Error(`"${command.join(" ")}" ended with ${child.exitCode}`);

@@ -63,7 +63,9 @@ test("the p99s of reads and of writes share a line, and each has a bar", () => {
 
 test("the rate of one node has its own commit, and admits a smoke run or that no rate held", () => {
   const pageWith = (fields) => withHeadline(readme, results, { ...oneNode, ...fields });
-  expect(pageWith({ rate: 4321, commit: "0123abcd" })).toMatch(/up to 4,321 .*6,000.*`0123abcd`/);
+  expect(pageWith({ rate: 4321, bareRate: 6000, commit: "0123abcd" })).toMatch(
+    /up to 4,321 .*6,000.*`0123abcd`/,
+  );
   expect(pageWith({ rate: 0 })).toContain("at none of the rates tried");
   expect(pageWith({ isSmokeRun: true })).toContain("figure is from a smoke run");
 });
