@@ -97,7 +97,7 @@ export class DotBook {
 
 /**
  * Determines the dots of acknowledged writes. A response's context covers the write's own dot and others, among
- * them any copy that an earlier coordinator has stored. The own dot usually has the response's timestamp as its counter.
+ * them any copy from an earlier coordinator. The own dot usually has the response's timestamp as its counter.
  * Otherwise the messages between nodes and the reads show which one stands for the written value. For a delete, or if
  * nothing showed the value, it is the newest dot that stands for nothing else.
  */
