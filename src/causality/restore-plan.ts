@@ -74,32 +74,43 @@ export interface RestorePlan {
   readonly mayBeCollected?: boolean;
 }
 
+/** Reduces a state to the siblings that a bucket keeps. */
+const KEPT_SIBLINGS = {
+  siblings: (record: Record): Record => record,
+  lww: collapse,
+  strong: newestSiblingOf,
+} as const;
+
 export function planRestore(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
+  const kept = KEPT_SIBLINGS[setting.conflicts];
+  return planKept(kept(held), kept(saved), setting);
+}
+
+function planKept(held: Record, saved: Record, setting: RestoreSetting): RestorePlan {
   const { mode, nowMs } = setting;
+  const rewrite = { write: "rewrite", wanted: saved } as const;
   if (mode === "exact") return planExact(held, withRenewals(saved, held, setting), setting);
   if (mode === "overwrite") {
     if (!isLive(saved, nowMs)) return { outcome: "expired" };
-    if (looksSame(held, saved, nowMs)) return { outcome: "unchanged" };
-    return { outcome: isLive(held, nowMs) ? "overwritten" : "restored", write: "rewrite" };
+    if (hasSameSiblings(held, saved, nowMs)) return { outcome: "unchanged" };
+    return { outcome: isLive(held, nowMs) ? "overwritten" : "restored", ...rewrite };
   }
   const plan = planMerge(held, saved, setting);
   if (mode === "merge") return plan;
-  if (plan.outcome === "deleted") return { outcome: "restored", write: "rewrite" };
+  if (plan.outcome === "deleted") return { outcome: "restored", ...rewrite };
   return isLive(held, nowMs) ? plan : { ...plan, mayBeCollected: false };
 }
 
 /** Invariant: afterwards a client sees the saved values and nothing else, and a second plan assigns no version. */
 function planExact(held: Record, saved: Record, { nowMs, conflicts }: RestoreSetting): RestorePlan {
-  const wanted = conflicts === "lww" ? collapse(saved) : saved;
   const isHeldLive = isLive(held, nowMs);
   // An interrupted restore may have reached fewer replicas than a quorum.
   const again = conflicts === "strong" || knowsAll(saved, held) ? {} : { write: held };
-  const hasNewConflict = hasDeadSibling(held, nowMs) && !hasDeadSibling(saved, nowMs);
-  const isEqual = looksSame(held, wanted, nowMs) || looksSame(held, saved, nowMs);
+  const isEqual = hasSameSiblings(held, saved, nowMs);
   if (isEqual && !isHeldLive) return { outcome: "expired", ...again };
-  if (isEqual && !hasNewConflict) return { outcome: "unchanged", ...again };
-  if (!isLive(wanted, nowMs)) return { outcome: "removed", write: "rewrite", wanted: [] };
-  return { outcome: isHeldLive ? "overwritten" : "restored", write: "rewrite", wanted };
+  if (isEqual) return { outcome: "unchanged", ...again };
+  if (!isLive(saved, nowMs)) return { outcome: "removed", write: "rewrite", wanted: [] };
+  return { outcome: isHeldLive ? "overwritten" : "restored", write: "rewrite", wanted: saved };
 }
 
 /**
@@ -108,6 +119,8 @@ function planExact(held: Record, saved: Record, { nowMs, conflicts }: RestoreSet
  */
 function withRenewals(saved: Record, held: Record, setting: RestoreSetting): Record {
   const { nowMs, savedFromMs = nowMs } = setting;
+  // A saved sibling with the same content is no renewal.
+  if (hasSameSiblings(held, saved, nowMs)) return saved;
   let renewed = saved;
   for (const value of shownValues(saved)) {
     const { isTombstone, expiresAtMs, hlc } = value.payload;
@@ -135,8 +148,15 @@ function withExpiry(record: Record, shown: Payload, expiresAtMs: number): Record
   }));
 }
 
-function hasDeadSibling(record: Record, nowMs: number): boolean {
-  return shownValues(record).some(({ payload }) => isDead(payload, nowMs));
+/** Also compares the place of a delete or an expired value among live ones, which decides what Redis clients see. */
+function hasSameSiblings(a: Record, b: Record, nowMs: number): boolean {
+  const stateOf = ({ payload }: Dotted): string => {
+    if (!isDead(payload, nowMs)) return "live";
+    return payload.expiresAtMs === 0 ? "deleted" : "expired";
+  };
+  const orderOf = (record: Record): string =>
+    distinctValues(shownValues(record), nowMs).map(stateOf).join();
+  return looksSame(a, b, nowMs) && (!isLive(a, nowMs) || orderOf(a) === orderOf(b));
 }
 
 /** The outcome of an import, which merges the two states without the further rules of a restore. */

@@ -4,28 +4,22 @@
  */
 import type { Actor } from "./actor.ts";
 import { boundEntries } from "./bound-entries.ts";
-import { countOf, newestOf, shownParts } from "./fold.ts";
+import { countOf, newestOf, shownParts, shownValues } from "./fold.ts";
 import { SettledTotals, memoOfReplaced } from "./memos.ts";
 import { type Part, encodeMemo, encodePart } from "./parts.ts";
 import { type Payload, plainValue, tombstone } from "./payload.ts";
 import { type PlacedPart, piecesOf } from "./pieces.ts";
 import type { Record } from "./record.ts";
-import { liveValues } from "./restore-plan.ts";
 import { type DottedValue, merge } from "./siblings.ts";
 
 /**
- * The live values of `saved` as new writes that supersede everything in `held`. Siblings stay siblings, and a CRDT
- * stays a CRDT of the same value. An empty `saved` gives a tombstone.
+ * The values of `saved` as new writes that supersede everything in `held`. Siblings keep their order, including deletes
+ * and expired values, which hide older ones from Redis clients. A CRDT stays a CRDT of the same value. An empty `saved`
+ * gives a tombstone.
  *
  * @param tick returns rising timestamps above all of both states
  */
-export function rewritten(
-  held: Record,
-  saved: Record,
-  actor: Actor,
-  tick: () => number,
-  nowMs: number,
-): Record {
+export function rewritten(held: Record, saved: Record, actor: Actor, tick: () => number): Record {
   const values: DottedValue<Payload>[] = [];
   const add = (payloadAt: (counter: number) => Payload): void => {
     const counter = tick();
@@ -37,7 +31,7 @@ export function rewritten(
   if (memo.length > 0)
     add((hlc) => ({ ...tombstone(hlc), piece: "memo", value: encodeMemo(memo) }));
   if (saved.length === 0) add(tombstone);
-  for (const { payload } of liveValues(saved, nowMs).toReversed()) {
+  for (const { payload } of shownValues(saved).toReversed()) {
     const { isMerged, expiresAtMs } = payload;
     if (isMerged !== true) add(() => payload);
     else

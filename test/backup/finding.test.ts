@@ -112,6 +112,10 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   await store.setBucket("carts", { blindPut: "sibling" });
   for (const value of ["tea", "milk"]) await store.put("carts/ann", value);
   await store.put("carts/bob", "rice");
+  const first = await store.ask("PUT /v1/kv/carts/eve", { body: "salt" });
+  await store.put("carts/eve", "hidden by the delete");
+  const headers = { "X-Causal-Context": first.headers.get("X-Causal-Context")! };
+  await store.ask("DELETE /v1/kv/carts/eve", { headers });
   await store.save(place);
 
   const target = await site.node();
@@ -119,8 +123,8 @@ test("a bucket above its quota is restored whole, and an lww bucket reports the 
   await target.setBucket("attachments", { quotaBytes: 1000 });
   await target.setBucket("carts", { conflicts: "lww" });
   const { buckets, stderr } = await target.restore(place, ["--bucket", "attachments,carts"]);
-  expect(buckets).toMatchObject([{ counts: { restored: 200 } }, { withSiblings: 1 }]);
-  expect(stderr).toContain("keeps only the newest value of 1 key with siblings");
+  expect(buckets).toMatchObject([{ counts: { restored: 200 } }, { withSiblings: 2 }]);
+  expect(stderr).toContain("keeps only the newest value of 2 keys with siblings");
   expect(await target.bodies("carts")).toEqual({ ann: "milk", bob: "rice" });
   expect((await target.run("doctor")).stdout).toContain("bucket-full");
   expect((await target.run("status")).stdout).toContain("above the quota in bucket attachments");

@@ -66,8 +66,8 @@ export const RESTORES: readonly PlantedBug[] = [
   }),
   ofRollback("exact-rewrites-equal-keys", "An exact restore compares versions, and not values.", {
     file: "causality/restore-plan.ts",
-    find: "isEqual && !hasNewConflict",
-    replace: "knowsAll(saved, held) && isEqual && !hasNewConflict",
+    find: "if (isEqual)",
+    replace: "if (knowsAll(saved, held) && isEqual)",
   }),
   ofRollback("changed-since-beyond-gc", "A node claims to know deletes that it has collected.", {
     file: "cluster/whole-buckets/imports/key-restore.ts",
@@ -124,6 +124,22 @@ export const RESTORES: readonly PlantedBug[] = [
     "An import into a strong bucket takes the older sibling of a key that was deleted.",
     ["cluster/whole-buckets/imports/key-import.test.ts", "brings back no hidden sibling"],
     ["cluster/whole-buckets/imports/key-import", "newestSiblingOf(exported)", "exported"],
+  ),
+  bugOfTest(
+    "rewrite-drops-deleted-sibling",
+    "A restore with new versions omits the delete that hid an older sibling.",
+    ["cluster/whole-buckets/imports/key-restore.test.ts", "clients see the saved siblings"],
+    [
+      "causality/rewritten-state",
+      "shownValues(saved)",
+      "shownValues(saved).filter(({ payload }) => !payload.isTombstone)",
+    ],
+  ),
+  bugOfTest(
+    "restore-ignores-deleted-sibling",
+    "A key counts as unchanged although a delete now hides its value.",
+    ["cluster/whole-buckets/imports/key-restore.test.ts", "clients see the saved siblings"],
+    ["causality/restore-plan", "orderOf(a) === orderOf(b)", "true"],
   ),
   bug("strong-restore-takes-new-time", "A restored strong key gets the time of the restore.", {
     file: "cluster/keys/request/exact-write.ts",

@@ -15,6 +15,8 @@ export interface SavedLine {
   readonly isLive: boolean;
   /** The number of its live values. */
   readonly liveCount: number;
+  /** The values that belong to no CRDT, including deletes and expired values. */
+  readonly plainCount: number;
   /** A Unix time after those of all its values and tombstones, by the clocks of their writers. */
   readonly writtenByMs: number;
   /** The lengths of its large values, in order. */
@@ -27,6 +29,7 @@ interface ValueJson {
   readonly counter?: unknown;
   readonly hlc?: unknown;
   readonly deleted?: unknown;
+  readonly part?: unknown;
   readonly memo?: unknown;
   readonly expiresAtMs?: number;
   readonly large?: { readonly size: number };
@@ -47,7 +50,7 @@ export function parseSavedLine(bytes: Uint8Array, nowMs: number): SavedLine {
   )
     throw new HutchError("data-corrupt", "the line is no exported key");
   const largeSizes: number[] = [];
-  let [liveCount, newest] = [0, 0];
+  let [liveCount, plainCount, newest] = [0, 0, 0];
   for (const entry of entries) {
     const values: unknown = Object(entry).values ?? [];
     for (const value of Array.isArray(values) ? values : [values]) {
@@ -56,16 +59,27 @@ export function parseSavedLine(bytes: Uint8Array, nowMs: number): SavedLine {
         hlc = counter,
         deleted,
         memo,
+        part,
         large,
         expiresAtMs = Infinity,
       }: ValueJson = Object(value);
       if (!deleted && !memo && expiresAtMs > nowMs) liveCount++;
+      if (!memo && !part) plainCount++;
       if (large) largeSizes.push(Number(large.size));
       if (typeof hlc === "number") newest = Math.max(newest, hlc);
     }
   }
   const writtenByMs = wallMsOfHlc(newest) + 1;
-  return { key, exported, isLive: liveCount > 0, liveCount, writtenByMs, largeSizes, files };
+  return {
+    key,
+    exported,
+    isLive: liveCount > 0,
+    liveCount,
+    plainCount,
+    writtenByMs,
+    largeSizes,
+    files,
+  };
 }
 
 export function keyIn({ key, keyB64 }: Record<string, unknown>): Uint8Array | undefined {

@@ -155,8 +155,9 @@ function subjectsOf(
 async function countWithSiblings(keys: SavedKeys, ranges: readonly KeyRange[]): Promise<number> {
   let count = 0;
   for await (const { line } of keys) {
-    const { key, liveCount } = parseSavedLine(line, Date.now());
-    if (liveCount > 1 && matches(ranges, key)) count++;
+    const { key, liveCount, plainCount } = parseSavedLine(line, Date.now());
+    const hasSiblings = liveCount > 1 || (liveCount === 1 && plainCount > 1);
+    if (hasSiblings && matches(ranges, key)) count++;
   }
   return count;
 }

@@ -101,7 +101,7 @@ export class KeyImport {
     );
   }
 
-  /** The live values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
+  /** The exported values replace the stored ones, with their type, metadata and expiry. A CRDT stays a CRDT. */
   async write(
     bucket: string,
     { key, record: json }: ExportedKey,

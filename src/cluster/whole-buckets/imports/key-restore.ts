@@ -123,7 +123,7 @@ export class KeyRestore {
     request: RestoreRequest,
     source: LargeSource,
   ): Promise<RestoreOutcome> {
-    // A rollback writes no expired value, but needs it to recognise one that was renewed.
+    // A rollback needs an expired value to recognise one that was renewed.
     const saved = new SavedState(record, request.mode === "exact" ? 0 : this.#node.nowMs());
     const { kind } = this.#node.buckets.served(bucket);
     refuseUnfit(this.#node.buckets.served(bucket), saved.record);
@@ -280,7 +280,7 @@ export class KeyRestore {
     if (write !== "rewrite") return { ...plan, state: this.#withNewDots(write, unsafe) };
     const aboveHlc = Math.max(maxHlc(held), maxHlc(saved));
     const tick = (): number => node.data.replica.clock.tick(nowMs, aboveHlc);
-    return { ...plan, state: rewritten(held, wanted, this.#actors.newRewriter(), tick, nowMs) };
+    return { ...plan, state: rewritten(held, wanted, this.#actors.newRewriter(), tick) };
   }
 
   async #readInPage(
