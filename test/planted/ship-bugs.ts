@@ -352,8 +352,8 @@ const MOVING: readonly PlantedBug[] = [
     "healing-without-bucket-table",
     "A range counts as healed without the keys of a bucket whose entry is damaged.",
     "cluster/repair/healing/healer.ts",
-    "if (this.node.cluster.copies.isIncomplete)",
-    "if (false)",
+    "knewFactors = !copies.isIncomplete",
+    "knewFactors = true",
   ),
   moving(
     "a node with a damaged bucket table catches up on every factor",
@@ -381,11 +381,52 @@ const MOVING: readonly PlantedBug[] = [
   ),
 ];
 
+const withoutEntry = (scenario: string, ...row: Row): PlantedBug => ({
+  ...bugOf(row, "damaged buckets"),
+  scenario,
+});
+
+const WITHOUT_ENTRY: readonly PlantedBug[] = [
+  withoutEntry(
+    "lost keys without another replica never look absent",
+    "pieces-cut-without-bucket-table",
+    "Lost keys with one replica count as healed, because their range was split before their bucket was known.",
+    "cluster/repair/healing/healer.ts",
+    "&& knewFactors)",
+    "&& !copies.isIncomplete)",
+  ),
+  withoutEntry(
+    "the only replica of a bucket is not passed over",
+    "pass-over-without-bucket-table",
+    "A node passes over the only replica of a bucket whose entry is damaged.",
+    "cluster/membership/layout/pass-over.ts",
+    "copies.isIncomplete",
+    "false",
+  ),
+  withoutEntry(
+    "an entry that cannot be decoded costs no replica",
+    "drop-with-undecodable-entry",
+    "A node drops the replicas of a bucket whose entry it cannot decode.",
+    "cluster/local/buckets/bucket-properties.ts",
+    " || this.damaged.size > 0",
+    "",
+  ),
+  withoutEntry(
+    "a single node takes a second",
+    "join-does-not-wake-healer",
+    "The join of a second node waits for a bucket table that is not being healed.",
+    "cluster/repair/healing/healer.ts",
+    "if (node.cluster.copies.isIncomplete) this.kick();",
+    "",
+  ),
+];
+
 export const SHIPPING: readonly PlantedBug[] = [
   ...IN_THE_STORE,
   ...IN_RANGES,
   ...IN_THE_CLUSTER,
   ...MOVING,
+  ...WITHOUT_ENTRY,
   bugOfTest(
     "clients-starve-awaited-hints",
     "The writes of clients hold the window of the hints for a syncing node at its minimum.",

@@ -124,11 +124,6 @@ export class Buckets {
     return this.table.hash;
   }
 
-  /** Loading at startup met damage, and the table has not been healed since. */
-  get isPartlyRead(): boolean {
-    return this.isIncomplete;
-  }
-
   /** Whether damage may have destroyed entries that are not in memory either. */
   get isDamaged(): boolean {
     return this.isIncomplete || this.damaged.size > 0;

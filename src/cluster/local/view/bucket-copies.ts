@@ -49,7 +49,7 @@ export class BucketCopies {
    * know which partitions it replicates. A single node has all of them, and no peer to wait for.
    */
   get isIncomplete(): boolean {
-    return this.buckets.isPartlyRead && this.views.view.planned.size > 1;
+    return this.buckets.isDamaged && this.views.view.planned.size > 1;
   }
 
   unusual(): CopiesByBucket {

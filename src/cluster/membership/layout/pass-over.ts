@@ -4,6 +4,7 @@
  *   time         a member that is down delays the change, and all that are down have been so for `pass-over-after`
  *   staying      none of them is leaving
  *   versions     every member is known to run a version that supports absences
+ *   buckets      this node knows the replication factors of all buckets
  *   majorities   each moving partition of theirs keeps a majority of its replicas in every active layout
  *
  * The members take turns to propose, in the order of the layout, so that their ballots rarely compete.
@@ -48,8 +49,9 @@ export class PassOver {
   /** The version that this node should propose now, if any. */
   proposal(): Proposal | undefined {
     const { view, clock, config } = this.node;
-    const { versions } = this.node.cluster;
+    const { versions, copies } = this.node.cluster;
     if (!view.isChanging || config.passOverAfterMs === 0) return undefined;
+    if (copies.isIncomplete) return undefined;
     if (this.delay?.view !== view) this.delay = this.delayIn(view);
     const { down, dueMs } = this.delay;
     if (clock.monoMs() < Math.max(dueMs, this.notBeforeMs)) return undefined;

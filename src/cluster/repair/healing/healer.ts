@@ -80,13 +80,17 @@ export class Healer {
     store.onDamage((damage) => this.damaged(damage));
     replica.isLost = (internalKey) => this.covers(internalKey);
     events.viewChanged.on((changes) => {
-      if (!this.isSound && changes.some(isComingBack)) this.kick();
+      if (this.hasWork && changes.some(isComingBack)) this.kick();
+    });
+    // The join of a second node waits for the bucket table, which a single node does not heal.
+    events.layoutsChanged.on(() => {
+      if (node.cluster.copies.isIncomplete) this.kick();
     });
   }
 
   /** Starts on the ranges that were lost before the restart, or that the store found when it opened. */
   start(): void {
-    if (this.isSound && !this.awaitsBuckets) return;
+    if (!this.hasWork) return;
     const { clock, identity } = this.node;
     const { state } = this.node.data;
     if (!this.isSound) state.lost("damage", partitionsLost(this.store.lostRanges, identity.q));
@@ -121,7 +125,11 @@ export class Healer {
     return this.store.lostRanges.length === 0;
   }
 
-  /** Damage beside the bucket table can stop its reading, too. No lost range leads to its healing then. */
+  private get hasWork(): boolean {
+    return !this.isSound || this.awaitsBuckets;
+  }
+
+  /** An undecodable entry, or damage beside the bucket table, leaves no lost range that leads to its healing. */
   private get awaitsBuckets(): boolean {
     if (!this.node.cluster.copies.isIncomplete) return false;
     return !this.store.lostRanges.some((range) => BUCKETS.meets(range));
@@ -182,7 +190,7 @@ export class Healer {
       this.failed("all", thrown);
     }
     await this.rebuildTrees();
-    if (this.isSound && !this.awaitsBuckets) return this.ended();
+    if (!this.hasWork) return this.ended();
     const hasChanged = this.store.lostRanges !== before;
     this.schedule(hasChanged ? RETRY_MS : this.retryMs);
     this.retryMs = hasChanged ? RETRY_MS : Math.min(this.retryMs * 2, RETRY_MS_MAX);
@@ -206,14 +214,19 @@ export class Healer {
 
   /** Heals in key order, so that the lost ranges stay contiguous. The settings that place keys come first. */
   private async healAll(): Promise<void> {
+    const { copies } = this.node.cluster;
+    // Without all replication factors, a piece may seem foreign, or include keys that have no other replica.
+    const knewFactors = !copies.isIncomplete;
     const pieces = this.open();
     this.told.pieces = pieces.length;
     this.told.piecesDone = 0;
     for (const piece of pieces) {
       if (this.isStopped) return;
-      if (piece.kind !== "sole") await this.tryPiece(piece);
+      if (piece.kind === "own" || (piece.kind === "data" && knewFactors))
+        await this.tryPiece(piece);
     }
     if (this.awaitsBuckets) await this.node.data.state.amendmentAfterDamage(BUCKETS)?.();
+    if (!knewFactors && !copies.isIncomplete) await this.healAll();
   }
 
   private async tryPiece(piece: LostPiece): Promise<void> {
@@ -253,10 +266,6 @@ export class Healer {
   /** A partition that this node does not hold is never read here, so it needs no fetch. */
   private async fetchPiece(partition: number, { start, end }: LostRange): Promise<boolean> {
     const { restorer } = this;
-    if (this.node.cluster.copies.isIncomplete) {
-      this.told.reason ||= "the bucket table has to be healed first";
-      return false;
-    }
     if (!restorer.holds(partition)) return true;
     if (await restorer.fetchRange(partition, { lower: start, upper: end })) return true;
     this.told.reason = `not enough of the other replicas of partition ${partition} could be asked`;
