@@ -6,6 +6,7 @@ import { recordOf } from "../../src/causality/record.ts";
 import { DotBook } from "../../src/checkers/dots.ts";
 import type { Seen } from "../../src/checkers/history.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { disputeDuring } from "../../src/simulator/features/disputes.ts";
 import { judgeHistory } from "../../src/simulator/features/judge-history.ts";
 import type { Scenes } from "../planted/scenes.ts";
 import { A, B, PLAIN, Story, seen, version } from "../support/story.ts";
@@ -61,6 +62,19 @@ function broughtBackFrom(source: string): Story {
 }
 
 export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
+  "a suspicion that begins and ends within a command is a dispute, and one beside it is none"() {
+    const cluster = new SimCluster("disputes", { nodes: 3 }).form();
+    const commandOf = (forMs: number) => disputeDuring(cluster, cluster.sleep(forMs));
+    cluster.world.run(2000);
+    const [before, across] = [commandOf(50), commandOf(4000)];
+    cluster.world.run(100);
+    cluster.machines[0]!.pause(1000);
+    cluster.world.run(3850);
+    const after = commandOf(100);
+    cluster.world.run(200);
+    same([before(), across(), after()], [false, true, false]);
+  },
+
   "a write that has replaced its own first copy has the second dot, although no message shows it"() {
     const readAfter = (dot: string, covered: Seen) => {
       const [story, book] = [new Story(), new DotBook()];

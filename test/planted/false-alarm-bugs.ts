@@ -9,6 +9,13 @@ const DOTS = "checkers/dots";
 
 export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
   historyBug(
+    "dispute-within-a-command",
+    "A suspicion is missed if it arises and is refuted while a Redis command waits.",
+    "simulator/features/disputes",
+    "cluster.after(SAMPLE_EVERY_MS, sample);",
+    "",
+  ),
+  historyBug(
     "first-copy-is-the-own-dot",
     "A write that two nodes have coordinated is given the dot of the copy that it has replaced.",
     DOTS,

@@ -6,9 +6,8 @@
  * CRDT, so it may lose a member to a rival coordinator (docs/from-redis.md#what-is-atomic).
  */
 import type { Outcome } from "../../checkers/history.ts";
-import type { LocalNode } from "../../cluster/local/node/local-node.ts";
-import type { SimCluster } from "../cluster.ts";
 import type { PlannedFeature } from "../plan.ts";
+import { type Dispute, disputeDuring } from "./disputes.ts";
 import { LedgerClient } from "./ledger-client.ts";
 import { MergingClients } from "./merging-clients.ts";
 import type { Stage } from "./stage.ts";
@@ -24,12 +23,9 @@ interface Member {
   readonly sentMs: number;
   readonly endedMs: number;
   readonly outcome: Outcome;
-  /** The nodes disagreed about who is up, when the command began or when it ended. */
+  /** The nodes disagreed about who is up while the command ran. */
   readonly isDisputed: Dispute;
 }
-
-/** Call it at rest, when the outcome of each wait is known. */
-type Dispute = () => boolean;
 
 export class Crdts implements WorkloadRun {
   readonly buckets = [strictBucket("carts"), strictBucket(COLLECTIONS)];
@@ -93,12 +89,9 @@ export class Crdts implements WorkloadRun {
       [["HSET", `hash${number}`, name, "1"], "HKEYS"],
     ] as const);
     const body = JSON.stringify(command);
-    const before = disputeIn(stage.cluster);
-    const { outcome, startMs, endMs } = await caller.call("POST", `/redis/${COLLECTIONS}`, {
-      body,
-    });
-    const after = disputeIn(stage.cluster);
-    const isDisputed = (): boolean => before() || after();
+    const reply = caller.call("POST", `/redis/${COLLECTIONS}`, { body });
+    const isDisputed = disputeDuring(stage.cluster, reply);
+    const { outcome, startMs, endMs } = await reply;
     const members = this.#members.getOrInsert(JSON.stringify([listing, command[1]]), []);
     members.push({ name, sentMs: startMs, endedMs: endMs, outcome, isDisputed });
   }
@@ -114,29 +107,4 @@ function mayHaveRival(member: Member, members: readonly Member[], skewMs: number
       other.sentMs <= member.endedMs + skewMs &&
       member.sentMs <= other.endedMs + skewMs,
   );
-}
-
-/** It is no dispute that some nodes have not heard of a restarted one yet, while that one waits for them. */
-function disputeIn(cluster: SimCluster): Dispute {
-  const nodes = cluster.present
-    .filter((index) => cluster.isStarted(index))
-    .map((index) => cluster.clusterOf(index).local);
-  if (!disagreeOnMembers(nodes, [])) return () => false;
-  const returning = nodes.filter(({ work }) => work.restart.returning !== undefined);
-  if (disagreeOnMembers(nodes, returning)) return () => true;
-  const waits = returning.map(({ work }) => work.restart);
-  return () => waits.some(({ isReturnConfirmed }) => !isReturnConfirmed);
-}
-
-/** Does one node take a member for alive and serving, while another one does not? The `returning` count as serving. */
-function disagreeOnMembers(nodes: readonly LocalNode[], returning: readonly LocalNode[]): boolean {
-  const opinions = nodes.map(({ view }) => {
-    const serves = (id: string): boolean =>
-      view.isServing(id) || returning.some((node) => node.id === id);
-    const fit = [...view.planned.keys()].filter(
-      (id) => view.members.get(id)?.liveness === "alive" && serves(id),
-    );
-    return fit.sort().join();
-  });
-  return new Set(opinions).size > 1;
 }
