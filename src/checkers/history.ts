@@ -95,6 +95,8 @@ export interface Operation {
   ok: number;
   primary: number;
   isRepairIncomplete: boolean;
+  /** A node's process ended meanwhile. If that was the coordinator, the next one got the write at once. */
+  overlapsExit?: boolean;
 }
 
 /** An attempt without a definite outcome may have stored a duplicate of the write under another dot. */
@@ -105,8 +107,8 @@ export function hasUnheard({ attempts }: Operation): boolean {
 /** A write without a response takes effect within its own deadline and the replicas', long before this. */
 const STRAY_MS_MAX = 20_000;
 
-/** A node waits at least this long for a coordinator: the shortest timeout of a client. */
-const SECOND_COORDINATOR_MS = 50;
+/** A node waits at least this long for a coordinator whose process runs: the shortest timeout of a client. */
+export const SECOND_COORDINATOR_MS = 50;
 /** The longest timeout of a client. */
 const BUDGET_MS_MAX = 2000;
 
@@ -115,13 +117,13 @@ const BUDGET_MS_MAX = 2000;
  * complete.
  */
 export function lastChanceMs(operation: Operation): number {
-  const { outcome, attempts, startMs, endMs } = operation;
+  const { outcome, attempts, startMs, endMs, overlapsExit = false } = operation;
   if (outcome === "info" || hasUnheard(operation)) return endMs + STRAY_MS_MAX;
   // A retry that could not find its first attempt, across a network partition, gets another dot.
   if (attempts.length > 1) return endMs + BUDGET_MS_MAX;
   // Long enough for the node to have given up on one coordinator and tried the next. The first may have assigned a dot
   // too, but not after the second had the write.
-  return endMs - startMs >= SECOND_COORDINATOR_MS ? endMs : -Infinity;
+  return overlapsExit || endMs - startMs >= SECOND_COORDINATOR_MS ? endMs : -Infinity;
 }
 
 export interface Violation {

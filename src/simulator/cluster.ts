@@ -288,6 +288,11 @@ export class SimCluster {
     life?.ended.resolve("lost");
   }
 
+  /** Did any process end in that period? */
+  hasEndBetween(fromMs: number, untilMs: number): boolean {
+    return this.endsMs.some((atMs) => atMs >= fromMs && atMs <= untilMs);
+  }
+
   /** Starts a new process. `flags`, if given, replace its previous ones. */
   restart(index: number, flags?: Flags): void {
     const peers = this.present.filter((i) => i !== index).map((i) => this.configs[i]!.peer);

@@ -144,7 +144,7 @@ export class Troubles {
     const overlaps = (own: Cut): boolean =>
       own.fromMs <= untilMs && own.untilMs + NOTICE_MS >= fromMs;
     const lastMs = Math.max(...this.cuts.filter(overlaps).map((cut) => cut.untilMs + NOTICE_MS));
-    return this.cluster.endsMs.some((atMs) => atMs >= fromMs && atMs <= lastMs);
+    return this.cluster.hasEndBetween(fromMs, lastMs);
   }
 
   /** Restarts the node, unless it is already up, is held, or has left. */

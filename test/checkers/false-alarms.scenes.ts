@@ -1,13 +1,17 @@
 /** Valid histories that look like violations. Each lies beside a similar one that the checkers must reject. */
-import { deepStrictEqual as same } from "node:assert";
+import { deepStrictEqual as same, ok } from "node:assert";
 import { actorAt } from "../../src/causality/actor.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
 import { recordOf } from "../../src/causality/record.ts";
 import { DotBook } from "../../src/checkers/dots.ts";
 import type { Seen } from "../../src/checkers/history.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { disputeDuring } from "../../src/simulator/features/disputes.ts";
 import { judgeHistory } from "../../src/simulator/features/judge-history.ts";
+import { LedgerClient } from "../../src/simulator/features/ledger-client.ts";
+import { Stage } from "../../src/simulator/features/stage.ts";
+import { SHARED } from "../../src/simulator/features/workload-run.ts";
 import type { Scenes } from "../planted/scenes.ts";
 import { A, B, PLAIN, Story, seen, version } from "../support/story.ts";
 
@@ -15,7 +19,12 @@ const X = [version(`${A}.1`, "x")];
 const [NONE, KNOWS_X, KNOWS_BOTH] = [seen({}), seen({ [A]: 1 }), seen({ [A]: 1, [B]: 2 })];
 
 /** The invariants that `hutch sim` reports for the history. */
-function verdictOn({ history }: Story, losses: readonly object[], book = new DotBook()): string[] {
+function verdictOn(
+  { history }: Story,
+  losses: readonly object[],
+  book = new DotBook(),
+  more = {},
+): string[] {
   const { violations } = judgeHistory({
     plan: { faults: [], changes: [], buckets: [] },
     cluster: new SimCluster("judged", { nodes: 2 }),
@@ -29,6 +38,7 @@ function verdictOn({ history }: Story, losses: readonly object[], book = new Dot
     scans: [],
     pages: [],
     isScripted: true,
+    ...more,
   });
   return [...new Set(violations.map(({ invariant }) => invariant))];
 }
@@ -62,6 +72,42 @@ function broughtBackFrom(source: string): Story {
 }
 
 export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
+  "a quick write has a second copy if its coordinator crashes, and its deleted key returns"() {
+    const plan = drawPlan(1, { features: ["keys"], nodes: 4, faults: [], changes: [] });
+    const stage = new Stage({ ...plan, olderNodes: [], knobs: {}, distanceMs: 0 }, {}, true);
+    const cluster = stage.cluster.form();
+    const { world } = cluster;
+    stage.makeBuckets([SHARED]);
+    world.run(2000);
+    const client = LedgerClient.of(stage, { name: "keys", chance: "1" }, "written once");
+    const put = (key: string) => client.put(SHARED.name, key, { node: 3 });
+    ok(world.runUntil(put("calm")).isSingle);
+    for (const other of ["n2", "n3"]) world.network.block("n1", other);
+    cluster.after(10, () => cluster.crash(0));
+    const entries = world.runUntil(Promise.all(Array.from("abcdefghijklmnopqrstuvwxyz", put)));
+    for (const entry of entries) world.runUntil(client.delete(entry, { node: 3 }));
+    world.network.healAll();
+    cluster.restart(0);
+    world.run(5000);
+    client.checkAll();
+    client.checkReturned();
+    same(client.findings.violations, []);
+    const quick = entries.filter(({ sentMs, storedMs }) => storedMs - sentMs < 50);
+    ok(quick.some(({ path }) => client.caller.insist("GET", path).status === 300));
+  },
+
+  "a scan may show such a key only if the process ended during its write"() {
+    const exitAt = (atMs: number) => {
+      const [story, cluster] = [new Story(), new SimCluster("judged", { nodes: 2 })];
+      cluster.endsMs.push(atMs);
+      story.put("x", `${A}.1`, KNOWS_X);
+      story.delete(`${B}.2`, KNOWS_BOTH, { given: KNOWS_X });
+      const scan = { bucket: "b", prefix: "", startMs: 100, endMs: 110, nodes: [0], keys: ["k"] };
+      return verdictOn(story, [], undefined, { cluster, scans: [scan] });
+    };
+    same([exitAt(5), exitAt(15)], [[], ["whole scan"]]);
+  },
+
   "a suspicion that begins and ends within a command is a dispute, and one beside it is none"() {
     const cluster = new SimCluster("disputes", { nodes: 3 }).form();
     const commandOf = (forMs: number) => disputeDuring(cluster, cluster.sleep(forMs));

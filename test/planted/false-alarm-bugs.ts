@@ -9,6 +9,13 @@ const DOTS = "checkers/dots";
 
 export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
   historyBug(
+    "quick-write-is-single",
+    "A quick write is taken to have one coordinator, although a node has crashed during it.",
+    "simulator/features/ledger-client",
+    "if (this.caller.cluster.hasEndBetween(startMs, nowMs)) return false;",
+    "",
+  ),
+  historyBug(
     "dispute-within-a-command",
     "A suspicion is missed if it arises and is refuted while a Redis command waits.",
     "simulator/features/disputes",

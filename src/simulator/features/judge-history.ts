@@ -39,6 +39,8 @@ export interface Evidence {
 export function judgeHistory(evidence: Evidence): { violations: Violation[]; burnt: number } {
   const { cluster, history, book, changes, troubles, waits, looks, finals } = evidence;
   nameDots(history, book);
+  for (const operation of history.operations)
+    operation.overlapsExit = cluster.hasEndBetween(operation.startMs, operation.endMs);
   const quarantined = quarantinedDots(cluster);
   const amnesty = new Amnesty(history, {
     gcDelayMs: cluster.config.gcDelayMs,

@@ -1,13 +1,12 @@
 /** Writes, deletes and reads the keys of a ledger for one workload, and judges what it reads. */
 import { Prng } from "../../base/prng.ts";
+import { SECOND_COORDINATOR_MS } from "../../checkers/history.ts";
 import type { PlannedFeature } from "../plan.ts";
 import { type Call, Caller, hasQuorum, type Reply } from "./caller.ts";
 import { Entry, type Ledger, type Shown } from "./ledger.ts";
 import type { Stage } from "./stage.ts";
 import { Findings } from "./workload-run.ts";
 
-/** A node waits longer than this for a coordinator before it tries another one. */
-const ONE_COORDINATOR_MS = 50;
 /** An expired value may remain visible for this long. */
 const EXPIRY_LAG_MS = 1000;
 /** After a touch, a key lives for this share of its TTL. */
@@ -96,7 +95,8 @@ export class LedgerClient {
   /** For a write that was sent at that time, and has just been acknowledged. */
   hadOneCoordinator(startMs: number): boolean {
     const { nowMs } = this.caller;
-    return nowMs - startMs < ONE_COORDINATOR_MS || !this.stage.wasTrouble(startMs, nowMs);
+    if (this.caller.cluster.hasEndBetween(startMs, nowMs)) return false;
+    return nowMs - startMs < SECOND_COORDINATOR_MS || !this.stage.wasTrouble(startMs, nowMs);
   }
 
   /** For a key that nothing else is deleting. */

@@ -107,7 +107,7 @@ export class Stage {
     const { olderNodes = [], olderProtocol = OLDER_PROTOCOL_DEFAULT } = plan;
     if (olderNodes.length > 0 && olderProtocol < CLAIMS_PROTOCOL) return true;
     if (cluster.layoutChangesMs.some(isWithin) && this.wasTrouble(fromMs, untilMs)) return true;
-    return cluster.endsMs.some(isWithin) && this.#wasWidespread(fromMs, untilMs);
+    return cluster.hasEndBetween(fromMs, untilMs) && this.#wasWidespread(fromMs, untilMs);
   }
 
   /** May a sloppy quorum have gone on through fallback nodes then, without a majority of the default replicas? */
