@@ -19,6 +19,46 @@ function bug(
 export const CLOCKS: readonly PlantedBug[] = [
   {
     ...bug(
+      "suspended-leader-decides",
+      "A leader wakes with a write whose retry the replicas have applied and forgotten, and applies it again.",
+      ["cluster/keys/strong/strong-write.ts", "isOverdue(this.node.clock, write)", "false"],
+      "suspends",
+    ),
+    scenario: "a strong write counts once if its leader sleeps",
+  },
+  {
+    ...bug(
+      "suspended-strong-forwarder-repeats",
+      "A forwarder repeats a strong write after the replicas have forgotten its first attempt.",
+      ["cluster/keys/strong/routed-write.ts", "isOverdue(clock, write)", "false"],
+      "suspends",
+    ),
+    scenario: "a strong write counts once if its forwarder sleeps",
+  },
+  {
+    ...bug(
+      "short-suspend-counts-twice",
+      "A short suspend is added to the time again with the next one, so values expire early.",
+      [TRUSTED, "this.lastMonoMs -= this.sleep", "this.lastMs += this.sleep"],
+      "suspends",
+    ),
+    scenario: "a short suspend counts once",
+  },
+  {
+    ...bug(
+      "suspended-forwarder-repeats",
+      "A forwarder that wakes after the deadline of a write offers it to a second coordinator.",
+      [
+        "cluster/keys/replicated/choose-coordinator.ts",
+        "isTooLateToMint(node.clock, this.#write)",
+        "false",
+      ],
+      "suspends",
+    ),
+    scenario: "no repeat after the deadline, siblings",
+  },
+  {
+    ...bug(
       "disputed-clock-serves",
       "A node serves before it has compared its disputed clock with the members that it hears by now.",
       [

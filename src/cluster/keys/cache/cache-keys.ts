@@ -35,6 +35,7 @@ import { ForwardedWrite } from "../request/forward-write.ts";
 import {
   type CoordinatedWrite,
   type PendingWrite,
+  isTooLateToMint,
   mayBeMintedTwice,
   pendingWrite,
 } from "../request/pending-write.ts";
@@ -123,6 +124,7 @@ export class CacheKeys implements KeyProtocol {
     const forwarded = { ...write, request: { ...request, consistency: CACHES_ONLY } };
     let doubt: HutchError | undefined;
     const ask = async (first: NodeId, leftMs: number): Promise<CoordinatedWrite> => {
+      if (doubt !== undefined && isTooLateToMint(this.node.clock, write)) throw doubt;
       if (first === this.node.id) return this.writeHere(write);
       try {
         return await promised((waiter) =>
@@ -230,7 +232,7 @@ export class CacheKeys implements KeyProtocol {
 
   private async writeLater(write: PendingWrite): Promise<CoordinatedWrite> {
     while (this.node.work.mustYield(write.request)) await this.node.work.turnWork.next(write);
-    if (this.node.clock.monoMs() < write.mintByMonoMs) return this.writeNow(write);
+    if (!isTooLateToMint(this.node.clock, write)) return this.writeNow(write);
     throw new HutchError(
       "unavailable",
       "Cannot run the command in time: others keep the node busy",

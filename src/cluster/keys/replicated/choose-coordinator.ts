@@ -48,6 +48,7 @@ import {
   mayBeMintedTwice,
   needsClaim,
   inTime,
+  isTooLateToMint,
 } from "../request/pending-write.ts";
 import type { ReplicaSet } from "../../local/view/replica-set.ts";
 import type { WriteCoordination } from "./coordinate-put.ts";
@@ -120,6 +121,8 @@ export class WriteRoute implements Waiter<CoordinatedWrite> {
     const leftMs = this.#leftMs;
     if (attemptsLeft === 0 || leftMs <= 0) return this.#insist();
     const node = this.#node;
+    // After a suspend, it would replace the writes that have followed its first version, or the client's retry.
+    if (isTooLateToMint(node.clock, this.#write)) return this.#fail(this.#refusal);
     const minter = this.#minters[this.#attempt]!;
     if (this.#wouldPassOn(minter)) return this.reject(standingAside("lossy"));
     const isLast = attemptsLeft === 1 || this.#isInsisting;

@@ -39,10 +39,14 @@ export function pendingWrite(
   return { place, key, request, deadlineMonoMs, mintByMonoMs, mintByWallMs };
 }
 
+/** Also true if the time has passed while this machine was suspended. */
+export function isTooLateToMint(clock: Clock, write: PendingWrite): boolean {
+  return clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs;
+}
+
 /** Throws if the forwarding node may have offered the write to another node by now. */
 export function expectMintInTime(clock: Clock, write: PendingWrite): void {
-  if (clock.monoMs() >= write.mintByMonoMs || clock.wallMs() > write.mintByWallMs)
-    throw unavailable("write", 0, write.request.consistency.w);
+  if (isTooLateToMint(clock, write)) throw unavailable("write", 0, write.request.consistency.w);
 }
 
 /** Bounds a wait before anything is written, so that a slow disk does not hold the client past its deadline. */

@@ -12,6 +12,8 @@ import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
 import { isHealing, isRefusal } from "../../local/replica/replica-rules.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { PendingWrite } from "../request/pending-write.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 
 /** The maximum number of nodes to which a request is offered. */
@@ -134,6 +136,14 @@ export class LeaderRoute {
     if (this.isInDoubt && this.request !== undefined) return notDecidedInTime();
     return this.refusal ?? noLeader();
   }
+}
+
+/**
+ * No deadline runs while the machine is suspended. Another attempt of the write may have been applied meanwhile, and so
+ * long ago that no replica would recognise this one.
+ */
+export function isOverdue(clock: Clock, { request, mintByWallMs }: PendingWrite): boolean {
+  return request.idempotencyKey !== "" && clock.wallMs() > mintByWallMs + LAST_WORD_MS;
 }
 
 export function notDecidedInTime(): HutchError {

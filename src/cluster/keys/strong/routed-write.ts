@@ -8,7 +8,13 @@ import type { Expiring } from "../../peers/pacing/deadlines.ts";
 import type { PeerReply } from "../../peers/peer-messages.ts";
 import { bodyOf } from "../../peers/topics.ts";
 import type { CoordinatedWrite, PendingWrite } from "../request/pending-write.ts";
-import { LAST_WORD_MS, LeaderRoute, type RequestSource, notDecidedInTime } from "./leader-route.ts";
+import {
+  LAST_WORD_MS,
+  LeaderRoute,
+  type RequestSource,
+  isOverdue,
+  notDecidedInTime,
+} from "./leader-route.ts";
 import { LeaderWrite } from "./leader-write.ts";
 import type { StrongCopy } from "./strong-copy.ts";
 import { COORDINATED, STRONG_QUESTION, type StrongQuestion } from "./strong-messages.ts";
@@ -70,11 +76,12 @@ export class RoutedWrite implements Waiter<CoordinatedWrite>, Expiring {
 
   #offer(route: LeaderRoute): void {
     const { copies } = this.#writes;
-    const { id, cluster } = copies.node;
+    const { id, clock, cluster } = copies.node;
     const { deciding } = copies.node.work;
     const write = this.#write;
     const leader = route.next();
     if (leader === undefined) return this.#giveUp(route);
+    if (isOverdue(clock, write)) return this.expire();
     if (leader === id) return deciding.add(new LeaderWrite(this.#writes, write, this));
     const { timeoutMs, isPassedOn } = route;
     const body = STRONG_QUESTION.encode(this.#questionWithin(Math.ceil(timeoutMs), isPassedOn));

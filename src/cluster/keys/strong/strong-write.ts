@@ -39,12 +39,13 @@ import type { Sessions } from "../request/sessions.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { ExactWrites, madeBy } from "../request/exact-write.ts";
 import type { Basis, Lead, Leader, LedKey, Proposal, Stored } from "./leader.ts";
+import { isOverdue, notDecidedInTime } from "./leader-route.ts";
 import type { StrongOwners } from "./owners.ts";
 import type { StrongReads } from "./strong-reads.ts";
 import { type StrongCopy, encodedSingle } from "./strong-copy.ts";
 import type { RetryArchive } from "./retry-archive.ts";
 
-type NodeParts = NodeWith<"logger" | "store" | "data" | "work" | "nowMs">;
+type NodeParts = NodeWith<"clock" | "logger" | "store" | "data" | "work" | "nowMs">;
 
 /** The maximum number of rounds for a write whose reason for rejection has disappeared a moment later. */
 const ROUNDS_MAX = 5;
@@ -128,6 +129,7 @@ export class StrongWrites {
   decide(write: StrongWrite, basis: Basis, recalled: Recalled | undefined): Decided | Obstacle {
     const { archive, leader } = this;
     const { lead, held } = basis;
+    if (isOverdue(this.node.clock, write)) throw notDecidedInTime();
     if (this.node.work.mustYield(write.request)) return { kind: "busy" };
     if (write.request.kind === "touch")
       return {

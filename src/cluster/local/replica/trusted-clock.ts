@@ -106,7 +106,8 @@ export class TrustedClock {
   nowMs(): number {
     const monoMs = this.clock.monoMs();
     const wallMs = this.clock.wallMs();
-    this.lastMs += this.sleep.since(wallMs, monoMs);
+    // A suspend only explains a gap. It may include shorter ones, which the time has followed already.
+    this.lastMonoMs -= this.sleep.since(wallMs, monoMs);
     const expectedMs = this.lastMs + (monoMs - this.lastMonoMs);
     if (this.isOutvoted) return Math.floor(expectedMs);
     const aheadMs = wallMs - expectedMs;
