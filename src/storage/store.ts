@@ -110,6 +110,8 @@ export class Store {
   /** No earlier process has written to it. */
   readonly isNew: boolean;
   private ageTimer: Timer | undefined;
+  /** By format. Each edit of the manifest has its own sync, so simultaneous callers share one. */
+  private readonly raises = new Map<number, Promise<void>>();
 
   private constructor(tables: TableSet, owner: StoreOwner, lastSequence: number) {
     this.isNew = lastSequence === 0;
@@ -304,7 +306,9 @@ export class Store {
     this.failStop.refuseStopped();
     if (format <= this.format) return;
     try {
-      await this.tables.manifest.append({ format });
+      await this.raises.getOrInsertComputed(format, () =>
+        this.tables.manifest.append({ format }).finally(() => this.raises.delete(format)),
+      );
     } catch (cause) {
       if (!isPassing(cause)) this.failStop.fail(cause);
       this.failStop.refuseStopped();

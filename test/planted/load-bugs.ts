@@ -1,5 +1,6 @@
 /** Mistakes under overload and beside slow nodes, as `bugs.ts` has others. */
 import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
 
 const ofCrowds = (
   name: string,
@@ -271,4 +272,10 @@ export const LOAD: readonly PlantedBug[] = [
       },
     ],
   },
+  bugOfTest(
+    "format-raised-by-each-write",
+    "Each of the first writes that need a later format syncs the manifest, one after another.",
+    ["storage/edges.test.ts", "simultaneous raises of the format share one sync"],
+    ["storage/store", "this.raises.getOrInsertComputed(", "new Map().getOrInsertComputed("],
+  ),
 ];
