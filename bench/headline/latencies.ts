@@ -1,4 +1,4 @@
-/** The headline's open loops between three zones, of which one loses packets. Each figure is one run of `bench network`. */
+/** The headline's open loops between three zones, of which one loses packets. Each round is one run of `bench network`. */
 import { join } from "node:path";
 import type { Plan } from "../network/plan.ts";
 import { runOnBadNetwork } from "../network/run.ts";
@@ -6,6 +6,8 @@ import { CHECKOUT } from "../support/clusters.ts";
 import type { Driver } from "../support/driver.ts";
 import type { Measured, RowResult } from "./results.ts";
 
+/** One stall of a few hundred milliseconds decides the p99 of a run. */
+const RUN_COUNT = 3;
 const ONSET_SECONDS = 10;
 const QUICK_WARMUP_CALLS = 100;
 
@@ -31,7 +33,7 @@ export const LATENCY_ROWS: readonly LatencyRow[] = [
 export class Latencies {
   readonly #driver: Driver;
   readonly #executable: string;
-  /** hutch has no leader, so one run serves both rows. */
+  /** hutch has no leader, so its runs serve both rows. */
   #ofHutch: Measured | undefined;
 
   constructor(driver: Driver, executable: string) {
@@ -40,8 +42,19 @@ export class Latencies {
   }
 
   async measure({ name, what, etcd }: LatencyRow): Promise<RowResult> {
-    const hutch = (this.#ofHutch ??= await this.#run("hutch"));
-    return { name, what, unit: "ms", hutch, etcd: await this.#run(etcd) };
+    const hutch = (this.#ofHutch ??= await this.#rounds("hutch"));
+    return { name, what, unit: "ms", hutch, etcd: await this.#rounds(etcd) };
+  }
+
+  async #rounds(store: Plan["store"]): Promise<Measured> {
+    const runs: Measured[] = [];
+    while (runs.length < Math.min(RUN_COUNT, this.#driver.roundCount))
+      runs.push(await this.#run(store));
+    return {
+      figures: runs.flatMap(({ figures }) => figures),
+      calls: runs.reduce((sum, { calls }) => sum + calls, 0),
+      failed: runs.reduce((sum, { failed }) => sum + failed, 0),
+    };
   }
 
   async #run(store: Plan["store"]): Promise<Measured> {
