@@ -110,6 +110,7 @@ export class DiskLosses {
     const askedMs = cluster.nowMs;
     const held = heldAtCrash ?? heldAt(cluster, index);
     const atRemoval = held && { held, known: knownWithout(cluster, index, this.#destroyed, held) };
+    if (!isAway) this.#troubles.forcedOutMs.set(index, askedMs);
     const isAccepted = await this.#remove(index, { force: !isAway });
     if (isAway) cluster.restart(index);
     await cluster.until(() => !cluster.isUp(index), FOLLOW_MS_MAX);

@@ -42,6 +42,8 @@ export class Troubles {
   readonly coverage = new Map<string, number>();
   /** Nodes that are down or must not be touched, because a fault or change is acting on them. */
   readonly held = new Set<number>();
+  /** By node, when the operator asked to remove it although it was running. */
+  readonly forcedOutMs = new Map<number, number>();
   /** The number of machines whose clock is hours off. */
   wrongClockCount = 0;
   private readonly cluster: SimCluster;
@@ -145,6 +147,11 @@ export class Troubles {
       own.fromMs <= untilMs && own.untilMs + NOTICE_MS >= fromMs;
     const lastMs = Math.max(...this.cuts.filter(overlaps).map((cut) => cut.untilMs + NOTICE_MS));
     return this.cluster.hasEndBetween(fromMs, lastMs);
+  }
+
+  /** Until such a node learns of its removal, it serves alone what needs only one replica. */
+  wasForcedOut(index: number, atMs: number): boolean {
+    return atMs >= (this.forcedOutMs.get(index) ?? Infinity);
   }
 
   /** Restarts the node, unless it is already up, is held, or has left. */

@@ -1,17 +1,21 @@
 /** Valid histories that look like violations. Each lies beside a similar one that the checkers must reject. */
 import { deepStrictEqual as same, ok } from "node:assert";
+import { Prng } from "../../src/base/prng.ts";
 import { actorAt } from "../../src/causality/actor.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
 import { recordOf } from "../../src/causality/record.ts";
 import { DotBook } from "../../src/checkers/dots.ts";
 import type { Seen } from "../../src/checkers/history.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
+import { DiskLosses } from "../../src/simulator/disk-losses.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { disputeDuring } from "../../src/simulator/features/disputes.ts";
 import { judgeHistory } from "../../src/simulator/features/judge-history.ts";
 import { LedgerClient } from "../../src/simulator/features/ledger-client.ts";
 import { Stage } from "../../src/simulator/features/stage.ts";
 import { SHARED } from "../../src/simulator/features/workload-run.ts";
+import { SimOperator } from "../../src/simulator/operator.ts";
+import { Troubles } from "../../src/simulator/troubles.ts";
 import type { Scenes } from "../planted/scenes.ts";
 import { A, B, PLAIN, Story, seen, version } from "../support/story.ts";
 
@@ -94,6 +98,17 @@ export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
     same(client.findings.violations, []);
     const quick = entries.filter(({ sentMs, storedMs }) => storedMs - sentMs < 50);
     ok(quick.some(({ path }) => client.caller.insist("GET", path).status === 300));
+  },
+
+  "a forced removal excuses only the removed node, and only from then on"() {
+    const cluster = new SimCluster("forced out", { nodes: 4 }).form();
+    const troubles = new Troubles(cluster);
+    const losses = new DiskLosses(cluster, troubles, new SimOperator(cluster));
+    const keepsRunning = Object.assign(new Prng(1), { chance: () => false });
+    const beforeMs = cluster.nowMs - 1;
+    ok(cluster.world.runUntil(losses.cause("fence", 1, keepsRunning)));
+    const excusedAt = (atMs: number) => [0, 1, 2, 3].filter((i) => troubles.wasForcedOut(i, atMs));
+    same([excusedAt(beforeMs), excusedAt(cluster.goneMs.get(1))], [[], [1]]);
   },
 
   "a scan may show such a key only if the process ended during its write"() {

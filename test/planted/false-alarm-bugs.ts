@@ -9,6 +9,13 @@ const DOTS = "checkers/dots";
 
 export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
   historyBug(
+    "forced-removal-unnoted",
+    "The cache writes of a node that was removed by force are expected at the others.",
+    "simulator/disk-losses",
+    "if (!isAway) this.#troubles.forcedOutMs.set(index, askedMs);",
+    "",
+  ),
+  historyBug(
     "quick-write-is-single",
     "A quick write is taken to have one coordinator, although a node has crashed during it.",
     "simulator/features/ledger-client",

@@ -97,9 +97,10 @@ export class CacheKeys implements WorkloadRun {
     return !this.#client.stage.wasTrouble(fromMs - AGREEMENT_MS, untilMs);
   }
 
-  /** The node that took it may have been cut off, and have died before it rejoined. */
-  #mayBeLostUnseen({ startMs, endMs }: Reply): boolean {
+  /** The node that took it may have been cut off or removed by force, and have died before it rejoined. */
+  #mayBeLostUnseen({ node, startMs, endMs }: Reply): boolean {
     const { troubles, isScripted } = this.#client.stage;
+    if (troubles.wasForcedOut(node, endMs)) return true;
     return isScripted || troubles.hasEndedWhileCut(startMs, endMs);
   }
 }
