@@ -77,6 +77,7 @@ export class SimDisk implements Disk {
   private openFiles = 0;
   private deathReason = "";
   private crashAt = Infinity;
+  private inspections = 0;
   private cache: SimPageCache | undefined;
 
   constructor(options: SimDiskOptions = {}) {
@@ -240,6 +241,12 @@ export class SimDisk implements Disk {
     this.crashAt = this.callCount + nth;
   }
 
+  /** Until this is disposed of, calls are a checker's and not the process's: they are not counted, and meet no fault. */
+  inspect(): Disposable {
+    this.inspections++;
+    return { [Symbol.dispose]: () => void this.inspections-- };
+  }
+
   get isDead(): boolean {
     return this.deathReason !== "";
   }
@@ -283,6 +290,10 @@ export class SimDisk implements Disk {
    */
   enter(kind: DiskCallKind, path: string): DiskFault | undefined {
     this.requireLife();
+    if (this.inspections > 0) {
+      assert(!changesSomething(kind), "an inspection only reads");
+      return undefined;
+    }
     const call = { kind, path };
     this.callCount++;
     if (this.calls.length < CALLS_KEPT_MAX) this.calls.push(call);

@@ -5,7 +5,6 @@
 import { utf8Text } from "../base/bytes.ts";
 import { attempt, CorruptionError } from "../base/errors.ts";
 import { decodeHint, HINTS } from "../cluster/local/hints/hint-format.ts";
-import type { Store } from "../storage/store.ts";
 import { NODE_ID_BYTES } from "../causality/actor.ts";
 import { HINT_KEY_MARK, deathOf } from "../causality/retention.ts";
 import { decodeRecord } from "../causality/record.ts";
@@ -176,7 +175,7 @@ function knownAt(
       for (const [key, record] of recordsAt(cluster, index, gone))
         if (!(covers(handedOver?.get(placeOf(key)), record) && isBeingDropped(cluster, index, key)))
           note(key, record);
-      forEachHint(cluster.node(index).inside.store, note, gone);
+      forEachHint(cluster, index, note, gone);
     };
     // The node's own reads end at the damage too.
     if (gone === undefined) read();
@@ -191,6 +190,7 @@ export function* recordsAt(
   index: number,
   gone?: ReadonlySet<string>,
 ): Generator<readonly [key: Uint8Array, record: Uint8Array]> {
+  using _inspection = cluster.machines[index]!.disk.inspect();
   using snapshot = cluster.node(index).inside.store.snapshot();
   const iterator = snapshot.iterator();
   for (iterator.seek(EVERYTHING); iterator.isValid; iterator.next()) {
@@ -204,11 +204,13 @@ export function* recordsAt(
 }
 
 function forEachHint(
-  store: Store,
+  cluster: SimCluster,
+  index: number,
   visit: (key: Uint8Array, record: Uint8Array) => void,
   gone?: ReadonlySet<string>,
 ): void {
-  using snapshot = store.snapshot();
+  using _inspection = cluster.machines[index]!.disk.inspect();
+  using snapshot = cluster.node(index).inside.store.snapshot();
   const iterator = snapshot.iterator();
   HINTS.visit(iterator, (rest, value) => {
     if (gone?.has(entryName(HINTS.key(rest), iterator.sequence))) return;

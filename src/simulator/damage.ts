@@ -42,6 +42,7 @@ export function entriesOf(
   index: number,
   paths: readonly string[],
 ): Set<string> {
+  using _inspection = cluster.machines[index]!.disk.inspect();
   const names = new Set<string>();
   for (const table of cluster.node(index).inside.store.openTables) {
     if (!paths.includes(fileName("table", table.metadata.id))) continue;

@@ -87,8 +87,10 @@ class Run {
     cluster.world.runUntil(clients, CLIENTS_END_MS);
     cluster.heal();
     let isChanged = false;
-    void changed.then(() => (isChanged = true));
+    void Promise.allSettled([changed]).then(() => (isChanged = true));
     cluster.waitFor("the last change ends", () => isChanged, CHANGES_END_MS);
+    // Throws the error of a change that has failed.
+    cluster.world.runUntil(changed);
     troubles.bringAllBack();
     cluster.quiesce();
     for (const workload of workloads) workload.atRest?.();

@@ -36,6 +36,20 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "stamped || told",
     "told",
   ),
+  bugsFoundBy("loss records")(
+    "inspection-meets-faults",
+    "A checker's read counts as a call of the node, so that a planned power loss strikes the checker.",
+    "simulated-world/disk",
+    "if (this.inspections > 0) {",
+    "if (false) {",
+  ),
+  recordBug(
+    "failed-change-is-ignored",
+    "A run goes on after one of its changes has thrown an error.",
+    "run",
+    "cluster.world.runUntil(changed);",
+    "",
+  ),
   recordBug(
     "waiting-joiner-is-replaced",
     "The operator replaces a node that is in no layout, and its successor exits.",

@@ -2,15 +2,18 @@
  * The simulator's record of a failed disk, from which the checkers decide which writes may be gone. A record that shows
  * too little blames a sound cluster, and one that shows too much hides a lost write.
  */
-import { deepStrictEqual as same, ok } from "node:assert";
+import { deepStrictEqual as same, ok, throws } from "node:assert";
 import { Prng } from "../../../src/base/prng.ts";
 import { DiskError } from "../../../src/ports/disk.ts";
+import { SimCrash } from "../../../src/simulated-world/crash.ts";
 import { Changes } from "../../../src/simulator/changes.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { recordsAt } from "../../../src/simulator/contents.ts";
-import { tablesOf } from "../../../src/simulator/damage.ts";
+import { knownWithout, recordsAt } from "../../../src/simulator/contents.ts";
+import { entriesOf, tablesOf } from "../../../src/simulator/damage.ts";
 import { DiskLosses, type Loss } from "../../../src/simulator/disk-losses.ts";
+import { drawPlan } from "../../../src/simulator/draw-plan.ts";
 import { SimOperator } from "../../../src/simulator/operator.ts";
+import { runPlan } from "../../../src/simulator/run.ts";
 import { Troubles } from "../../../src/simulator/troubles.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import type { Scenes } from "../../planted/scenes.ts";
@@ -113,6 +116,40 @@ export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
     cluster.world.runUntil(losses.cause("fence", 2, CHOICES));
     const { removedMs, atMs } = losses.all[0]!;
     same([removedMs, atMs > askedMs], [askedMs, true]);
+  },
+
+  "a checker's reads meet no fault that waits for a call of the node"() {
+    const flags = { ...FLAGS, blobValueBytes: "1KiB" };
+    const cluster = new SimCluster("inspected", { nodes: 3, flags }).form();
+    cluster.crash(2);
+    same(put(cluster, 0, "large", new Prng(1).bytes(4096).toHex()).status, 204);
+    cluster.waitFor("n1 has a hint", () => cluster.hintCount() > 0, WAIT_MS);
+    ok(post(cluster, 0, "/v1/admin/flush").status < 300);
+    cluster.waitFor("n1 has a table", () => tablesOf(cluster, 0).length > 0, WAIT_MS);
+    const { disk } = cluster.machines[0]!;
+    const { bytesRead } = disk;
+    disk.crashAtCall(1);
+    disk.faults.failNth("read", 1, "io");
+    same([...knownWithout(cluster, 1).keys()], ["b/large"]);
+    ok(entriesOf(cluster, 0, tablesOf(cluster, 0)).size > 0);
+    ok(disk.bytesRead > bytesRead && cluster.isUp(0));
+    throws(() => disk.create("next"), SimCrash);
+  },
+
+  "a change that throws is reported with its error"() {
+    const changes = [{ kind: "reweigh", pauseMs: 0, chance: "1" }] as const;
+    const { violations } = runPlan(
+      { ...drawPlan(1, { nodes: 3 }), faults: [], features: [], scans: [], clients: [], changes },
+      {
+        script(cluster, troubles) {
+          troubles.begins = () => {
+            throw new Error("no such change");
+          };
+          cluster.world.run(1000);
+        },
+      },
+    );
+    same(violations, [{ invariant: "no surprises", message: "no such change", key: "" }]);
   },
 
   "a node that waits for its join is not replaced"() {
