@@ -180,6 +180,7 @@ describe("bugs that are planted to see that they are found (test/planted/bugs.ts
             Request: "readonly",
             Response: "readonly",
             TextDecoder: "readonly",
+            TextEncoder: "readonly",
           },
         }),
       );

@@ -241,7 +241,7 @@ export class SimDisk implements Disk {
     this.crashAt = this.callCount + nth;
   }
 
-  /** Until this is disposed of, calls are a checker's and not the process's: they are not counted, and meet no fault. */
+  /** Until this is disposed of, all calls are a checker's: they are not counted, and meet no fault. */
   inspect(): Disposable {
     this.inspections++;
     return { [Symbol.dispose]: () => void this.inspections-- };
