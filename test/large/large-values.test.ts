@@ -6,6 +6,7 @@ import "../../src/bun/native-kernels.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { freshSeeds } from "../support/fresh-seeds.ts";
 import {
+  LONG_UPLOADS,
   LargeRun,
   chunksIn,
   lastChunks,
@@ -177,6 +178,8 @@ test("the room of an old value comes back, though deletions that came after it a
 test("a value is acknowledged when its last chunks are stored, and not before", () => {
   expect(lastChunks(1)).toBe("");
 });
+
+for (const [name, scene] of Object.entries(LONG_UPLOADS)) test(name, scene);
 
 test("chunks stay while an owner that may have the only key is cut off", () => {
   expect(onlyCopyOfKeys(1)).toBe("");

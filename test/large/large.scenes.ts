@@ -4,6 +4,7 @@
  * A reader that reads to the end has one value as somebody sent it, never a part and never two. When all is well again each key can be read, shows a write that
  * nothing later has replaced, and after `gc-delay` nothing is left of any other upload.
  */
+import { deepStrictEqual as same, throws } from "node:assert";
 import { HutchError, messageOf } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
 import { utf8, utf8Text } from "../../src/base/bytes.ts";
@@ -28,12 +29,15 @@ const CHUNKS = `~${BUCKET}`;
 const KEYS = ["a", "b", "c"];
 const CLIENTS = 4;
 const CHUNK_BYTES = 64;
+const HALF = "a".repeat(3 * CHUNK_BYTES);
 const SIZE_MAX = 20 * CHUNK_BYTES;
 const GIVE_UP_MS = 15_000;
 const CHANGES: DrawOptions["changes"] = ["join", "leave", "reweigh"];
 const GC_DELAY_MS = 20_000;
 /** Between two looks at all tickets. */
 const SWEEP_MS = 1000;
+/** Long enough for the sweep to delete an abandoned upload. */
+const SILENCE_MS = 2 * GC_DELAY_MS;
 /** To a node that is slow to hear, and to be heard. */
 const FAR_MS = 100;
 /** `gc-delay` has to be longer. */
@@ -293,17 +297,92 @@ function uploadHalves(cluster: SimCluster, half: string, pause: () => Promise<vo
   };
   const request = writeRequest("put", clients);
   const writing = clients.keys.writeLarge(BUCKET, utf8("film"), request, body(), CHUNK_BYTES);
-  cluster.world.runUntil(writing, GIVE_UP_MS);
+  cluster.world.runUntil(writing, GIVE_UP_MS + SILENCE_MS);
 }
 
 /** An upload pauses for several sweeps, during which no key refers to its chunks. */
 function slowUpload(seed: number | string): string {
   const cluster = withBucket(`slow/${seed}`);
-  const half = "a".repeat(3 * CHUNK_BYTES);
-  uploadHalves(cluster, half, () => cluster.sleep(4 * SWEEP_MS));
+  uploadHalves(cluster, HALF, () => cluster.sleep(4 * SWEEP_MS));
   const { text } = cluster.request(1, `/v1/kv/${BUCKET}/film`);
-  return text === half + half ? "" : "the value of a slow upload cannot be read";
+  return text === HALF + HALF ? "" : "the value of a slow upload cannot be read";
 }
+
+/** The client sends nothing for longer than `gc-delay`. */
+function silentClient(): void {
+  const cluster = withBucket("silent");
+  uploadHalves(cluster, HALF, () => cluster.sleep(SILENCE_MS));
+  same(cluster.request(1, `/v1/kv/${BUCKET}/film`).text, HALF + HALF);
+  cluster.request(0, `/v1/kv/${BUCKET}/film`, { method: "DELETE" });
+  cluster.world.run(SILENCE_MS);
+  same(chunksIn(cluster).size, 0);
+}
+
+/** The uploading node cannot renew the ticket. */
+function suspendedUploader(): void {
+  const uploadBeside = (sleepMs: number): SimCluster => {
+    const cluster = withBucket("suspended");
+    const upload = () =>
+      uploadHalves(cluster, HALF, async () => {
+        await cluster.sleep(100);
+        cluster.machines[0]!.sleep(sleepMs);
+        await cluster.sleep(sleepMs + 2 * SWEEP_MS);
+      });
+    if (sleepMs < GC_DELAY_MS) upload();
+    else throws(upload, { code: "unavailable", message: /upload it again/ });
+    return cluster;
+  };
+  same(uploadBeside(GC_DELAY_MS / 4).request(1, `/v1/kv/${BUCKET}/film`).text, HALF + HALF);
+  const cluster = uploadBeside(SILENCE_MS);
+  cluster.quiesce();
+  same([cluster.request(1, `/v1/kv/${BUCKET}/film`).status, chunksIn(cluster).size], [404, 0]);
+}
+
+/** Restores a key with two large siblings into a new cluster, and calls `pause` between them. */
+function restoreSiblings(pause: (cluster: SimCluster) => Promise<void>): SimCluster {
+  const [origin, cluster] = [withBucket("origin"), withBucket("restored")];
+  const init = { method: "PUT", body: `{"valueBytesMax":"1GiB","blindPut":"sibling"}` };
+  same(origin.request(0, `/v1/buckets/${BUCKET}`, init).status, 200);
+  for (const half of [HALF, `${HALF}a`]) uploadHalves(origin, half, async () => {});
+  const key = utf8("film");
+  const saved = origin.world.runUntil(origin.clusterOf(0).clients.backups.save(BUCKET, key))!;
+  same(saved.large.length, 2);
+  let count = 0;
+  const source = async function* (sizeBytes: number): AsyncGenerator<Uint8Array> {
+    if (count++ > 0) await pause(cluster);
+    yield utf8("a".repeat(sizeBytes));
+  };
+  const request = { mode: "merge", isDryRun: false, fromMs: 0, untilMs: 0 } as const;
+  const { backups } = cluster.clusterOf(0).clients;
+  cluster.world.runUntil(backups.restore(BUCKET, { key, record: saved.record }, request, source));
+  return cluster;
+}
+
+function slowSibling(): void {
+  const cluster = restoreSiblings((restored) => restored.sleep(SILENCE_MS));
+  const { status, headers } = cluster.request(1, `/v1/kv/${BUCKET}/film`);
+  same([status, chunksIn(cluster).size], [300, 2]);
+  const context = { "X-Causal-Context": headers.get("X-Causal-Context")! };
+  cluster.request(0, `/v1/kv/${BUCKET}/film`, { method: "DELETE", headers: context });
+  cluster.world.run(SILENCE_MS);
+  same(chunksIn(cluster).size, 0);
+}
+
+function suspendedRestore(): void {
+  const suspend = async (cluster: SimCluster): Promise<void> => {
+    await cluster.sleep(100);
+    cluster.machines[0]!.sleep(SILENCE_MS);
+    await cluster.sleep(SILENCE_MS + 2 * SWEEP_MS);
+  };
+  throws(() => restoreSiblings(suspend), { code: "unavailable", message: /upload it again/ });
+}
+
+export const LONG_UPLOADS: Readonly<Record<string, () => void>> = {
+  "an upload keeps its chunks while its client is silent for longer than gc-delay": silentClient,
+  "an upload fails if its node was suspended for gc-delay, and not after less": suspendedUploader,
+  "a restored sibling keeps its chunks while the next one arrives": slowSibling,
+  "a restore fails if its node was suspended for gc-delay between two siblings": suspendedRestore,
+};
 
 /** The node that sweeps keeps an early version of a ticket. A member runs a release, so no round repairs that. */
 export function staleTicket(seed: number | string): string {
@@ -519,4 +598,8 @@ function writeRequest(kind: "put" | "delete", clients: ClientRequests): WriteReq
 
 export const NAMED_SCENES: Scenes = {
   large: (seed) => runLarge(seed),
+  "long uploads": () => {
+    for (const scene of Object.values(LONG_UPLOADS)) scene();
+    return "";
+  },
 };

@@ -2,6 +2,7 @@
 import type { PlantedBug } from "./bugs.ts";
 
 const VALUES = "cluster/keys/large/large-values.ts";
+const TICKET = "cluster/keys/large/upload-ticket.ts";
 const SWEEP = "cluster/keys/large/chunk-sweep.ts";
 
 export const LARGE: readonly PlantedBug[] = [
@@ -78,12 +79,45 @@ export const LARGE: readonly PlantedBug[] = [
     edits: [
       {
         file: VALUES,
-        find: "if (this.count === this.countMax || this.isSilent())",
+        find: "if (this.count === this.countMax)",
         replace: "if (this.count === 0)",
       },
       {
         file: VALUES,
-        find: "    this.countMax = this.count;\n    await this.putTicket();\n",
+        find: "    await this.ticket.write(this.count);\n",
+        replace: "",
+      },
+    ],
+  },
+  {
+    name: "silent-upload-is-swept",
+    what: "A ticket is renewed only when chunks arrive, and an upload goes on however old it is.",
+    foundBy: "long uploads",
+    edits: [
+      { file: TICKET, find: "if (this.#isStopped) return;", replace: "return;" },
+      { file: TICKET, find: "if (this.#written === undefined) return;", replace: "return;" },
+    ],
+  },
+  {
+    name: "suspended-upload-goes-on",
+    what: "An upload is acknowledged although its ticket was not renewed for gc-delay.",
+    foundBy: "long uploads",
+    edits: [{ file: TICKET, find: "if (this.#written === undefined) return;", replace: "return;" }],
+  },
+  {
+    name: "ticket-renewed-forever",
+    what: "A finished upload goes on renewing its ticket, so that its chunks are never collected.",
+    foundBy: "long uploads",
+    edits: [{ file: VALUES, find: "void this.ticket.stop();", replace: "" }],
+  },
+  {
+    name: "earlier-sibling-unchecked",
+    what: "A restore writes its key although the ticket of an earlier sibling was not renewed for gc-delay.",
+    foundBy: "long uploads",
+    edits: [
+      {
+        file: "cluster/whole-buckets/imports/key-restore.ts",
+        find: "for (const upload of uploads) upload.expectKept();",
         replace: "",
       },
     ],

@@ -153,7 +153,8 @@ export class KeyRequests {
     this.#gate.admit();
     const { name } = this.#node.buckets.served(bucketName);
     await this.#parts.quota.expectRoom(this.#node.buckets.served(name));
-    const large = await new LargeUpload(this.#parts.chunkWrites, name, key, chunkBytes).store(body);
+    using upload = new LargeUpload(this.#parts.chunkWrites, name, key, chunkBytes);
+    const large = await upload.store(body);
     // If this fails, a replica may still have stored the manifest. The chunk sweep finds out.
     return this.write(bucketName, key, { ...request, ...manifestOf(large, request.meta) });
   }

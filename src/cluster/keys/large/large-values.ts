@@ -9,21 +9,20 @@ import { PLAIN_HEAD_BYTES } from "../../../causality/record.ts";
 import { stateDigest } from "../../../kernels/kernels.ts";
 import { unattended } from "../../../ports/logger.ts";
 import type { Upload } from "./chunks.ts";
-import { type ChunkWrites, SHORT_PATIENCE_MS, UNDER_WAY_MAX } from "./chunk-writes.ts";
+import { type ChunkWrites, UNDER_WAY_MAX } from "./chunk-writes.ts";
+import { UploadTicket } from "./upload-ticket.ts";
 
 export const CHUNK_BYTES = 256 * 1024;
 /** The chunk count of the first ticket. Each later ticket doubles it. */
 const FIRST_COUNT = 16;
-/** A running upload refreshes its ticket this many times within `gc-delay`. */
-const SIGNS_OF_LIFE = 8;
 /** Records that one upload keeps for reuse; a further one is left to the garbage collector. */
 const SPARES_MAX = 2 * UNDER_WAY_MAX;
 
-/** The upload of one large value. */
-export class LargeUpload {
+/** The upload of one large value. Its ticket is renewed until it fails or is disposed of. */
+export class LargeUpload implements Disposable {
   private readonly upload: Upload;
   private readonly writes: ChunkWrites;
-  private readonly key: Uint8Array;
+  private readonly ticket: UploadTicket;
   private readonly chunkBytes: number;
   private sizeBytes = 0;
   private digest: Uint8Array = EMPTY_BYTES;
@@ -34,12 +33,11 @@ export class LargeUpload {
   private failure: { readonly thrown: unknown } | undefined;
   /** The chunk count in the ticket. */
   private countMax = 0;
-  private ticketMonoMs = 0;
 
   constructor(writes: ChunkWrites, bucketName: string, key: Uint8Array, chunkBytes: number) {
     this.upload = { bucketName, uploadId: writes.node.ports.random.bytes(UPLOAD_ID_BYTES) };
     this.writes = writes;
-    this.key = key;
+    this.ticket = new UploadTicket(writes, this.upload, key);
     this.chunkBytes = chunkBytes;
   }
 
@@ -55,35 +53,31 @@ export class LargeUpload {
     return { uploadId: upload.uploadId, chunkBytes, digest, sizeBytes };
   }
 
+  /** For a key that is not written right after `store`. Throws if chunks may have been deleted meanwhile. */
+  expectKept(): void {
+    this.ticket.expectKept();
+  }
+
+  [Symbol.dispose](): void {
+    void this.ticket.stop();
+  }
+
   private async storeAll(body: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const bytes of this.chunksOf(body)) {
-      if (this.count === this.countMax || this.isSilent()) await this.writeTicket();
+      this.expectKept();
+      if (this.count === this.countMax) await this.raiseCount();
       this.send(this.count++, bytes);
       if (this.sending.size >= UNDER_WAY_MAX) await Promise.race(this.sending);
       if (this.failure !== undefined) break;
     }
     await Promise.all(this.sending);
     if (this.failure !== undefined) throw this.failure.thrown;
-    this.countMax = this.count;
-    await this.putTicket();
+    await this.ticket.write(this.count);
   }
 
-  private isSilent(): boolean {
-    const { clock, config } = this.writes.node;
-    return clock.monoMs() - this.ticketMonoMs > config.gcDelayMs / SIGNS_OF_LIFE;
-  }
-
-  private async writeTicket(): Promise<void> {
-    if (this.count === this.countMax) this.countMax = Math.max(FIRST_COUNT, 2 * this.countMax);
-    await this.putTicket();
-  }
-
-  private async putTicket(): Promise<void> {
-    const { upload, key, countMax: count } = this;
-    const ticket = { key, count, freeSinceMs: 0 };
-    const patienceMs = this.count === 0 ? SHORT_PATIENCE_MS : undefined;
-    await this.writes.putTicket(upload, ticket, patienceMs);
-    this.ticketMonoMs = this.writes.node.clock.monoMs();
+  private raiseCount(): Promise<void> {
+    this.countMax = Math.max(FIRST_COUNT, 2 * this.countMax);
+    return this.ticket.write(this.countMax);
   }
 
   private send(index: number, bytes: Uint8Array): void {
@@ -101,9 +95,9 @@ export class LargeUpload {
 
   /** Deletes the chunks in the background, once none is in flight. */
   private discard(): void {
-    const { writes, upload, sending } = this;
+    const { writes, upload, sending, ticket } = this;
     void unattended(writes.node.logger, "upload_not_discarded", async () => {
-      await Promise.all(sending);
+      await Promise.all([ticket.stop(), ...sending]);
       await writes.deleteAll(upload, this.count);
     });
   }

@@ -133,7 +133,14 @@ export class KeyRestore {
     if (request.isDryRun) return plan.outcome;
     if (!saved.hasLarge)
       return (await this.#write(bucket, key, plan.state, kind.name)) ? plan.outcome : "newer";
-    await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body));
+    const uploads: LargeUpload[] = [];
+    try {
+      await saved.upload(plan.state, source, (body) => this.#upload(bucket, key, body, uploads));
+      // The earlier siblings have waited for the later ones.
+      for (const upload of uploads) upload.expectKept();
+    } finally {
+      for (const upload of uploads) upload[Symbol.dispose]();
+    }
     const actor = plan.write === "rewrite" ? this.#actors.newRewriter() : this.#actors.newCopier();
     const state = withReplacedPayloads(plan.state, saved.uploadedAs, actor, () =>
       this.#node.tick(),
@@ -145,11 +152,14 @@ export class KeyRestore {
     bucket: string,
     key: Uint8Array,
     body: AsyncIterable<Uint8Array>,
+    uploads: LargeUpload[],
   ): Promise<LargeValue> {
     const { store } = this.#node;
     // The limit of the bucket may be low, so its properties have not raised the format.
     if (store.format < CHUNK_FORMAT) await store.raiseFormat(CHUNK_FORMAT);
-    return new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES).store(body);
+    const upload = new LargeUpload(this.#parts.chunkWrites, bucket, key, CHUNK_BYTES);
+    uploads.push(upload);
+    return upload.store(body);
   }
 
   /** Records that a whole backup was restored. An earlier backup must not resurrect the keys that this one lacks. */
