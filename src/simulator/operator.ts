@@ -90,12 +90,22 @@ export class SimOperator {
       const isForced = action === "remove" && cluster.nowMs > startMs + PATIENCE_MS;
       const answer = await this.post(path, isForced ? { ...body, force: true } : body, index);
       if (answer?.status === 202) return true;
-      // An earlier request, whose response was lost, has succeeded.
-      if (answer?.status === 404 || isOutside(answer)) return true;
+      // An earlier request, whose response was lost, has succeeded. Or the asked node has missed the join.
+      if ((answer?.status === 404 || isOutside(answer)) && !this.isInNewest(index)) return true;
       if (action === "leave" && cluster.gone.has(index)) return true;
       await cluster.sleep(RETRY_MS);
     }
     return false;
+  }
+
+  /** Is the node a member of the newest layout that any running node knows? */
+  private isInNewest(index: number): boolean {
+    const { cluster } = this;
+    const [newest] = cluster.present
+      .filter((i) => cluster.isStarted(i))
+      .map((i) => cluster.clusterOf(i).view.state.newest)
+      .sort((a, b) => b.version - a.version);
+    return newest?.members.some(({ name }) => name === cluster.names[index]) ?? false;
   }
 
   /** Through any node but `index`. */

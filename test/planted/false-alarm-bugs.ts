@@ -51,6 +51,13 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "",
   ),
   recordBug(
+    "unknown-node-counts-as-removed",
+    "The operator takes a node for removed because a member that has missed its join does not know it.",
+    "operator",
+    " && !this.isInNewest(index)",
+    "",
+  ),
+  recordBug(
     "waiting-joiner-is-replaced",
     "The operator replaces a node that is in no layout, and its successor exits.",
     "changes",

@@ -152,6 +152,28 @@ export const LOSS_RECORD_SCENES: Readonly<Record<string, () => void>> = {
     same(violations, [{ invariant: "no surprises", message: "no such change", key: "" }]);
   },
 
+  "a removal is repeated if the asked node has missed the join"() {
+    const { cluster } = formed(3);
+    cluster.cutOff([0]);
+    const joiner = cluster.add({ seeds: cluster.peerAddress(1) });
+    const isKnownAt = (index: number): boolean =>
+      cluster.clusterOf(index).view.state.newest.members.some(({ name }) => name === "n4");
+    cluster.waitFor("n4 is admitted", () => isKnownAt(1) && isKnownAt(2), WAIT_MS);
+    cluster.destroy(joiner);
+    const send = cluster.send.bind(cluster);
+    const statuses: unknown[] = [];
+    cluster.send = async (index, ...request) => {
+      const heard = await send(statuses.length === 0 ? 0 : index, ...request);
+      statuses.push(typeof heard === "string" ? heard : heard.status);
+      cluster.heal();
+      return heard;
+    };
+    ok(cluster.world.runUntil(new SimOperator(cluster).remove(joiner)));
+    same(statuses[0], 404);
+    cluster.quiesce(WAIT_MS);
+    same([0, 1, 2].filter(isKnownAt), []);
+  },
+
   "a node that waits for its join is not replaced"() {
     const { cluster } = formed(3);
     const changes = new Changes(cluster, new Troubles(cluster));
