@@ -583,7 +583,7 @@ export function readRequest(clients: ClientRequests): ReadRequest {
   return { consistency: levelConsistency("QUORUM", n, false), timeoutMs: 2000, session: "" };
 }
 
-function writeRequest(kind: "put" | "delete", clients: ClientRequests): WriteRequest {
+export function writeRequest(kind: "put" | "delete", clients: ClientRequests): WriteRequest {
   return {
     ...readRequest(clients),
     ...{ kind, value: new Uint8Array(0), contentType: "", contentEncoding: "", meta: [] },
