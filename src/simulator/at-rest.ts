@@ -107,13 +107,17 @@ export function checkLean(cluster: SimCluster): Violation[] {
     const files = [...filesOf(disk, "table"), ...filesOf(disk, "blob")];
     return files.reduce((sum, { name }) => sum + disk.sizeOf(name), 0);
   };
-  const hasWaste = (index: number): boolean =>
-    cluster.node(index).inside.store.stats().deadBytes >
-    DEAD_SHARE_MAX * usedAt(index) + tableBytes / 2;
+  const isAtRest = (index: number): boolean => {
+    const { store } = cluster.node(index).inside;
+    const deadBytes = cluster.world.runUntil(store.estimateDeadBytes());
+    // A running compaction has its inputs and its outputs on the disk.
+    if (store.stats().isCompacting) return false;
+    return deadBytes <= DEAD_SHARE_MAX * usedAt(index) + tableBytes / 2;
+  };
   const large = cluster.present.filter((index) => usedAt(index) > tableBytes);
   const endMs = cluster.nowMs + RECLAIM_MS_MAX;
-  while (large.some(hasWaste) && cluster.nowMs < endMs) cluster.world.run(LOOK_EVERY_MS);
   return large.flatMap((index) => {
+    while (!isAtRest(index) && cluster.nowMs < endMs) cluster.world.run(LOOK_EVERY_MS);
     const usedBytes = usedAt(index);
     cluster.world.runUntil(cluster.node(index).inside.store.compact());
     cluster.world.run(100);

@@ -438,6 +438,11 @@ export class Store {
     return isDone ? 0 : garbageBytes;
   }
 
+  /** A new estimate of the dead bytes. The one in `stats` is some seconds old. */
+  async estimateDeadBytes(): Promise<number> {
+    return sumOfDead(await this.dead.renew());
+  }
+
   /** The key ranges whose newest entries may be lost; disjoint, in key order. */
   get lostRanges(): readonly LostRange[] {
     return this.views.current.lostRanges;

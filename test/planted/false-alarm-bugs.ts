@@ -4,6 +4,7 @@ import { bugOfTest, bugsFoundBy } from "./one-edit.ts";
 
 const historyBug = bugsFoundBy("false alarms");
 const recordBug = bugsFoundBy("loss records", "simulator/");
+const spaceBug = bugsFoundBy("disk space", "simulator/");
 const AMNESTY = "checkers/amnesty";
 const DOTS = "checkers/dots";
 
@@ -164,5 +165,19 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "cluster",
     "this.failed(index, life, thrown, true);",
     "this.failures.push(`${this.names[index]}: ${messageOf(thrown)}`);",
+  ),
+  spaceBug(
+    "space-measured-in-compaction",
+    "A node's disk space is measured while a compaction has both its inputs and its outputs.",
+    "at-rest",
+    "if (store.stats().isCompacting) return false;",
+    "",
+  ),
+  spaceBug(
+    "space-by-old-estimate",
+    "The wait for disk space ends by an estimate from before the last deletes.",
+    "at-rest",
+    "cluster.world.runUntil(store.estimateDeadBytes())",
+    "store.stats().deadBytes",
   ),
 ];
