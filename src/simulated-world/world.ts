@@ -101,6 +101,8 @@ export class SimNode implements SimMachine {
   /** Called before each disk call takes effect. A process that is killed in here dies at that call. */
   onDiskCall: ((call: DiskCall) => void) | undefined;
   onJob: ((kind: string, stage: JobStage) => void) | undefined;
+  /** Called once for each process, at the instant of its death, whatever the cause. */
+  onDeath: (() => void) | undefined;
   private readonly world: SimWorld;
   private readonly prng: Prng;
   private readonly quartz: SimQuartz;
@@ -221,7 +223,10 @@ export class SimNode implements SimMachine {
         scheduler.noteCall(owner, `${call.kind} ${call.path}`);
         this.onDiskCall?.(call);
       },
-      onDeath: () => owner.die(),
+      onDeath: () => {
+        owner.die();
+        this.onDeath?.();
+      },
     });
     const workers = new SimWorkers({
       disk,

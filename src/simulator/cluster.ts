@@ -112,10 +112,12 @@ export class SimCluster {
 
   private equip(name: string, seeds: readonly string[], flags: Flags = {}): number {
     const index = this.names.push(name) - 1;
-    this.machines.push(this.world.node(name, this.options.clocks?.[index]));
+    const machine = this.world.node(name, this.options.clocks?.[index]);
+    machine.onDeath = () => this.endsMs.push(this.nowMs);
+    this.machines.push(machine);
     this.lives.push(undefined);
     this.configs.push(configOf(name, index, seeds, this.options, flags));
-    this.triggers.hear(this.machines[index]!, index, this.peerAddress(index));
+    this.triggers.hear(machine, index, this.peerAddress(index));
     return index;
   }
 
@@ -283,7 +285,6 @@ export class SimCluster {
   private end(index: number, kill: () => void): void {
     const life = this.lives[index];
     this.lives[index] = undefined;
-    this.endsMs.push(this.nowMs);
     kill();
     life?.ended.resolve("lost");
   }

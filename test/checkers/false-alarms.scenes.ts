@@ -1,11 +1,12 @@
 /** Valid histories that look like violations. Each lies beside a similar one that the checkers must reject. */
-import { deepStrictEqual as same, ok } from "node:assert";
+import { deepStrictEqual as same, ok, throws } from "node:assert";
 import { Prng } from "../../src/base/prng.ts";
 import { actorAt } from "../../src/causality/actor.ts";
 import { plainValue, tombstone } from "../../src/causality/payload.ts";
 import { recordOf } from "../../src/causality/record.ts";
 import { DotBook } from "../../src/checkers/dots.ts";
 import type { Seen } from "../../src/checkers/history.ts";
+import { SimCrash } from "../../src/simulated-world/crash.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { DiskLosses } from "../../src/simulator/disk-losses.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
@@ -75,29 +76,50 @@ function broughtBackFrom(source: string): Story {
   return story;
 }
 
+/** `kill` ends n1 while it coordinates writes that no other replica has. Their keys are deleted before it is back. */
+function returnAfter(kill: (cluster: SimCluster) => void): void {
+  const plan = drawPlan(1, { features: ["keys"], nodes: 4, faults: [], changes: [] });
+  const stage = new Stage({ ...plan, olderNodes: [], knobs: {}, distanceMs: 0 }, {}, true);
+  const cluster = stage.cluster.form();
+  const { world } = cluster;
+  stage.makeBuckets([SHARED]);
+  world.run(2000);
+  const client = LedgerClient.of(stage, { name: "keys", chance: "1" }, "written once");
+  const put = (key: string) => client.put(SHARED.name, key, { node: 3 });
+  ok(world.runUntil(put("calm")).isSingle);
+  for (const other of ["n2", "n3"]) world.network.block("n1", other);
+  cluster.after(10, () => kill(cluster));
+  const entries = world.runUntil(Promise.all(Array.from("abcdefghijklmnopqrstuvwxyz", put)));
+  for (const entry of entries) world.runUntil(client.delete(entry, { node: 3 }));
+  world.network.healAll();
+  cluster.crash(0);
+  cluster.restart(0);
+  world.run(5000);
+  client.checkAll();
+  client.checkReturned();
+  same(client.findings.violations, []);
+  const quick = entries.filter(({ sentMs, storedMs }) => storedMs - sentMs < 50);
+  ok(quick.some(({ path }) => client.caller.insist("GET", path).status === 300));
+}
+
 export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
   "a quick write has a second copy if its coordinator crashes, and its deleted key returns"() {
-    const plan = drawPlan(1, { features: ["keys"], nodes: 4, faults: [], changes: [] });
-    const stage = new Stage({ ...plan, olderNodes: [], knobs: {}, distanceMs: 0 }, {}, true);
-    const cluster = stage.cluster.form();
-    const { world } = cluster;
-    stage.makeBuckets([SHARED]);
-    world.run(2000);
-    const client = LedgerClient.of(stage, { name: "keys", chance: "1" }, "written once");
-    const put = (key: string) => client.put(SHARED.name, key, { node: 3 });
-    ok(world.runUntil(put("calm")).isSingle);
-    for (const other of ["n2", "n3"]) world.network.block("n1", other);
-    cluster.after(10, () => cluster.crash(0));
-    const entries = world.runUntil(Promise.all(Array.from("abcdefghijklmnopqrstuvwxyz", put)));
-    for (const entry of entries) world.runUntil(client.delete(entry, { node: 3 }));
-    world.network.healAll();
-    cluster.restart(0);
-    world.run(5000);
-    client.checkAll();
-    client.checkReturned();
-    same(client.findings.violations, []);
-    const quick = entries.filter(({ sentMs, storedMs }) => storedMs - sentMs < 50);
-    ok(quick.some(({ path }) => client.caller.insist("GET", path).status === 300));
+    returnAfter((cluster) => cluster.crash(0));
+  },
+
+  "so has a write whose coordinator dies in a disk call, long before the nemesis notices"() {
+    returnAfter((cluster) => cluster.machines[0]!.disk.die("the power went"));
+  },
+
+  "a process ends once: at its last disk call, and not again when its machine is switched off"() {
+    const cluster = new SimCluster("torn", { nodes: 1 }).form();
+    const { disk } = cluster.machines[0]!;
+    const diedMs = cluster.nowMs;
+    disk.crashAtCall(1);
+    throws(() => disk.enter("sync", "wal"), SimCrash);
+    cluster.world.run(40);
+    cluster.powerLoss(0);
+    same(cluster.endsMs, [diedMs]);
   },
 
   "a forced removal excuses only the removed node, and only from then on"() {

@@ -24,6 +24,13 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "",
   ),
   historyBug(
+    "death-in-disk-call-unnoted",
+    "The end of a process is recorded only if it is killed from outside, and not if it dies in a disk call.",
+    "simulator/cluster",
+    "machine.onDeath = () => this.endsMs.push(this.nowMs);",
+    "machine.onDeath = () => this.lives[index] ?? this.endsMs.push(this.nowMs);",
+  ),
+  historyBug(
     "dispute-within-a-command",
     "A suspicion is missed if it arises and is refuted while a Redis command waits.",
     "simulator/features/disputes",
