@@ -73,4 +73,16 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     "leave",
     [MOVED, "!former.includes(id) && 2 * staying.length > former.length", "true"],
   ),
+  {
+    name: "closed-gaps-outlast-layouts",
+    what: "A late watch relies on replicas that a later layout change takes away.",
+    foundBy: "stalled reader",
+    edits: [
+      {
+        file: "cluster/whole-buckets/watching/watching.ts",
+        find: "feed.restartCatchUps();",
+        replace: "void feed;",
+      },
+    ],
+  },
 ];

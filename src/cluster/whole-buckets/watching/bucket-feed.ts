@@ -143,6 +143,15 @@ export class BucketFeed implements FollowedFeed {
     else if (!watcher.hasEnded) this.join(watcher);
   }
 
+  /**
+   * Call this when reads move to another layout, which is before the former replicas drop their records. A gap that is
+   * closed may lack the records that its node has left to them (`moved-records.ts`), so all gaps begin anew.
+   */
+  restartCatchUps(): void {
+    for (const watcher of this.watchers)
+      if (!watcher.hasEnded && this.#hasGap(watcher, ({ isAway }) => !isAway)) this.join(watcher);
+  }
+
   /** Brings the positions of these watches up to date. */
   advance(watchers: readonly Watcher[]): void {
     if (this.isClosed) return;

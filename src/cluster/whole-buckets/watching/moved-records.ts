@@ -3,7 +3,7 @@
  *
  * Invariant: a record is left out only if most of its former replicas are still replicas and up, and the reader was at
  * most seconds behind when the change began. Those replicas get every write too, and report it. In any other case, and
- * after a restart, the record is reported.
+ * after a restart, the record is reported. A watch that has not fetched their reports by the next change asks again.
  */
 import type { Layout } from "../../../ring/layout.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";

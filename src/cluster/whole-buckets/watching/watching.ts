@@ -3,6 +3,7 @@ import { HutchError } from "../../../base/errors.ts";
 import { formatDurationMs } from "../../../base/text/spellings.ts";
 import type { WatchEvents, WatchRequest } from "../../../quorum/operation.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
+import type { NodeWith } from "../../local/node/local-node.ts";
 import type { Listing } from "../listing/listing.ts";
 import { BucketFeed } from "./bucket-feed.ts";
 import type { ChangeFeed } from "./change-feed.ts";
@@ -15,11 +16,25 @@ export class Watching {
   readonly #nodes: WatchedNodes;
   /** By bucket. The REST API bounds their number, and that of their watches. */
   readonly #feeds = new Map<string, BucketFeed>();
+  #readVersion: number;
   #isStopped = false;
 
-  constructor(node: NodeParts, feed: ChangeFeed, reads: KeyReads, listing: Listing) {
+  constructor(
+    node: NodeParts & NodeWith<"events">,
+    feed: ChangeFeed,
+    reads: KeyReads,
+    listing: Listing,
+  ) {
     this.#feed = feed;
     this.#nodes = new WatchedNodes(node, feed, reads, listing);
+    this.#readVersion = node.view.readLayout.version;
+    node.events.layoutsLearned.on(({ readLayout }) => this.#followReads(readLayout.version));
+  }
+
+  #followReads(version: number): void {
+    if (version === this.#readVersion) return;
+    this.#readVersion = version;
+    for (const feed of this.#feeds.values()) feed.restartCatchUps();
   }
 
   /** The watches that copy, catch up or wait for their client. */
