@@ -12,6 +12,7 @@ import { DiskLosses } from "../../src/simulator/disk-losses.ts";
 import { drawPlan } from "../../src/simulator/draw-plan.ts";
 import { disputeDuring } from "../../src/simulator/features/disputes.ts";
 import { judgeHistory } from "../../src/simulator/features/judge-history.ts";
+import { LargeValues } from "../../src/simulator/features/large-values.ts";
 import { LedgerClient } from "../../src/simulator/features/ledger-client.ts";
 import { Stage } from "../../src/simulator/features/stage.ts";
 import { SHARED } from "../../src/simulator/features/workload-run.ts";
@@ -102,7 +103,36 @@ function returnAfter(kill: (cluster: SimCluster) => void): void {
   ok(quick.some(({ path }) => client.caller.insist("GET", path).status === 300));
 }
 
+/** The complaints about large values while the join of n4 waits. Requests to `members` get its refusal too. */
+function besideWaitingJoin(members: readonly number[]): string[] {
+  const plan = drawPlan(1, { features: ["keys"], nodes: 3, faults: [], changes: [] });
+  const knobs = { joins: "stage" };
+  const stage = new Stage({ ...plan, olderNodes: [], knobs, distanceMs: 0 }, {}, false);
+  const cluster = stage.cluster.form();
+  const large = new LargeValues(stage, { name: "large", chance: "1", roundsMax: 30 });
+  stage.makeBuckets(large.buckets);
+  const joining = cluster.add();
+  cluster.world.run(2000);
+  same(cluster.request(joining, "/readyz").status, 503);
+  const send = cluster.send.bind(cluster);
+  let refusedCount = 0;
+  cluster.send = (index, path, init) => {
+    if (index === joining && init?.method === "GET") refusedCount++;
+    return send(members.includes(index) ? joining : index, path, init);
+  };
+  const clients = large.run();
+  cluster.world.run(4000);
+  stage.isOver = true;
+  cluster.world.runUntil(clients);
+  ok(refusedCount > 0);
+  return [...new Set(large.findings.violations.map(({ invariant }) => invariant))];
+}
+
 export const FALSE_ALARMS: Readonly<Record<string, () => void>> = {
+  "a node whose join waits may refuse the read of a large value, and a member may not"() {
+    same([besideWaitingJoin([]), besideWaitingJoin([0])], [[], ["whole value"]]);
+  },
+
   "a quick write has a second copy if its coordinator crashes, and its deleted key returns"() {
     returnAfter((cluster) => cluster.crash(0));
   },

@@ -17,6 +17,13 @@ export const FALSE_ALARM_BUGS: readonly PlantedBug[] = [
     "",
   ),
   historyBug(
+    "waiting-join-must-serve",
+    "A node whose join still waits is expected to return large values.",
+    "simulator/features/large-values",
+    'text.includes("not a member yet")',
+    "false",
+  ),
+  historyBug(
     "quick-write-is-single",
     "A quick write is taken to have one coordinator, although a node has crashed during it.",
     "simulator/features/ledger-client",

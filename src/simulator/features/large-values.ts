@@ -121,9 +121,11 @@ export class LargeValues implements WorkloadRun {
   }
 
   /** Only a fault or two lost disks explain a read that finds the key, but not its chunks. */
-  #expectBody(place: string, { outcome, startMs, endMs, told, text }: Reply): void {
+  #expectBody(place: string, { outcome, node, startMs, endMs, told, text }: Reply): void {
     const { stage } = this.#client;
     if (outcome === "ok" || text === "refused" || stage.wasTrouble(startMs, endMs)) return;
+    // A join can wait for any time, and its node takes no request meanwhile.
+    if (text.includes("not a member yet") && !stage.cluster.isMember(node)) return;
     if (stage.changes.losses.mayHaveTakenQuorum(0)) return;
     this.findings.blame("whole value", place, `${told} fails in a healthy cluster: ${text}`);
   }
