@@ -85,4 +85,16 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
       },
     ],
   },
+  {
+    name: "moved-news-left-out",
+    what: "A new replica leaves out a record that was written after the reader's position.",
+    foundBy: "resume after a new write",
+    edits: [{ file: MOVED, find: "changedMs < ms &&", replace: "" }],
+  },
+  {
+    name: "returning-reader-counts-as-live",
+    what: "A new replica leaves out its records for a reader that returns long after the change.",
+    foundBy: "resume after a hinted write",
+    edits: [{ file: MOVED, find: ": this.#clock.nowMs();", replace: ": move.startMs;" }],
+  },
 ];

@@ -204,7 +204,7 @@ export class ChangeFeed implements RecordObserver {
       this.#node,
       this.#node.store,
       since,
-      this.#moved.filterAt(position.ms),
+      this.#moved.filterAt(position),
     );
     for (const internalKey of keys) {
       const stored = this.#node.store.get(internalKey);
@@ -226,7 +226,7 @@ export class ChangeFeed implements RecordObserver {
     const endMs = clock.monoMs() + SCAN_MS_MAX;
     const slice = Turns.of(clock).begin();
     using scan = new ChangeScan(store, since, prefix, after);
-    const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position.ms));
+    const news = new ChangedKeys(this.#node, scan, since, this.#moved.filterAt(position));
     try {
       for (; await scan.hasEntry(); scan.next()) {
         const isFull = news.count >= KEYS_MAX || clock.monoMs() >= endMs;
@@ -293,12 +293,12 @@ class ChangedKeys {
 
   /** @param key a view, as is `value` */
   add(key: Uint8Array, value: Uint8Array, sequence: number): void {
-    if (this.#isMoved?.(key, sequence) === true) return;
     const record = decodeStored(value);
     const eventMs = eventAtMs((this.#bucket ??= this.#node.buckets.get(bucketNameOf(key))), value);
     const hasExpired = eventMs <= dueByMs(this.#node);
     const changedMs = Math.max(newestMs(record), hasExpired ? eventMs : 0);
     if (changedMs < this.#oldestMs && !this.#mayHaveArrivedLate(key, record)) return;
+    if (this.#isMoved?.(key, sequence, changedMs) === true) return;
     this.#sequenceMax = Math.max(this.#sequenceMax, sequence);
     const etag = etagOf(record);
     this.#keys.push({ internalKey: key.slice(), etag: hasExpired ? expiredEtag(etag) : etag });

@@ -1,16 +1,18 @@
 /**
  * Tells the records that this node has received as a new replica in the last layout change, which its feed leaves out.
  *
- * Invariant: a record is left out only if most of its former replicas are still replicas and up, and the reader was at
- * most seconds behind when the change began. Those replicas get every write too, and report it. In any other case, and
- * after a restart, the record is reported. A watch that has not fetched their reports by the next change asks again.
+ * Invariant: a record is left out only if it was written before the reader's position, most of its former replicas are
+ * still replicas and up, and the reader was at most seconds behind, both when the change began and when it connected.
+ * Those replicas get every write too, and report it. In any other case, and after a restart, the record is reported. A
+ * watch that has not fetched their reports by the next change asks again.
  */
 import type { Layout } from "../../../ring/layout.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { ownersIn } from "../../local/view/cluster-view.ts";
+import type { FeedPosition } from "./changes-message.ts";
 import type { SequenceClock } from "./sequence-clock.ts";
 
-type NodeParts = NodeWith<"id" | "config" | "store" | "events" | "buckets" | "view">;
+type NodeParts = NodeWith<"id" | "identity" | "config" | "store" | "events" | "buckets" | "view">;
 
 /** A live reader's position lags by a poll and a marker, besides the drift of two clocks. */
 const LAG_MS_MAX = 5000;
@@ -23,24 +25,29 @@ interface Move {
   endSequence: number;
 }
 
-export type IsMoved = (internalKey: Uint8Array, sequence: number) => boolean;
+export type IsMoved = (internalKey: Uint8Array, sequence: number, changedMs: number) => boolean;
 
 export class MovedRecords {
   readonly #node: NodeParts;
+  readonly #clock: SequenceClock;
   #move: Move | undefined;
 
   constructor(node: NodeParts, clock: SequenceClock) {
     this.#node = node;
+    this.#clock = clock;
     node.events.layoutsChanged.on(() => this.#follow(clock.nowMs()));
   }
 
-  /** Returns `undefined` if a reader at this time gets all records. */
-  filterAt(positionMs: number): IsMoved | undefined {
+  /** Returns `undefined` if a reader at this position gets all records. */
+  filterAt({ ms, generation }: FeedPosition): IsMoved | undefined {
     const move = this.#move;
-    const lagMs = 2 * this.#node.config.driftMaxMs + LAG_MS_MAX;
-    if (move === undefined || positionMs < move.startMs - lagMs) return undefined;
-    return (internalKey, sequence) =>
-      sequence <= move.endSequence && this.#isToldByOthers(move, internalKey);
+    if (move === undefined) return undefined;
+    const { config, identity } = this.#node;
+    const isConnected = generation === identity.generation;
+    const liveMs = isConnected ? move.startMs : this.#clock.nowMs();
+    if (ms < liveMs - 2 * config.driftMaxMs - LAG_MS_MAX) return undefined;
+    return (internalKey, sequence, changedMs) =>
+      changedMs < ms && sequence <= move.endSequence && this.#isToldByOthers(move, internalKey);
   }
 
   #follow(nowMs: number): void {
