@@ -8,6 +8,8 @@ const bug = (
   ...edits: PlantedBug["edits"]
 ): PlantedBug => ({ name, what, foundBy: "touch", scenario, edits });
 
+const slowReadBug: typeof bug = (...given) => ({ ...bug(...given), foundBy: "slow reads" });
+
 export const TOUCH: readonly PlantedBug[] = [
   bug(
     "touch-gets-a-new-edition",
@@ -104,6 +106,46 @@ export const TOUCH: readonly PlantedBug[] = [
       file: "cluster/keys/replicated/touch-state.ts",
       find: "first === node.id ||",
       replace: "true ||",
+    },
+  ),
+  slowReadBug(
+    "read-judges-expiry-at-its-end",
+    "A slow read takes a key for expired that a touch has extended meanwhile.",
+    "a touched key is found, siblings",
+    {
+      file: "cluster/keys/replicated/client-reads.ts",
+      find: "value, readAtMs);",
+      replace: "value);",
+    },
+  ),
+  slowReadBug(
+    "listing-judges-expiry-at-its-end",
+    "A slow listing omits a key that a touch has extended meanwhile.",
+    "a touched key is listed, strong",
+    {
+      file: "cluster/whole-buckets/listing/page-builder.ts",
+      find: "record, this.#readAtMs",
+      replace: "record",
+    },
+  ),
+  slowReadBug(
+    "touch-trusts-a-stale-expiry",
+    "A slow touch skips a key that another touch has kept alive.",
+    "a touch extends a key that another touch has kept alive",
+    {
+      file: "cluster/keys/replicated/touch-state.ts",
+      find: "ttlMs, readAtMs)",
+      replace: "ttlMs, nowMs)",
+    },
+  ),
+  slowReadBug(
+    "negative-ttl",
+    "PTTL returns a negative time for a key that expires during its read.",
+    "a key that expires during PTTL has no negative TTL",
+    {
+      file: "redis/commands/expiry.ts",
+      find: "Math.min(room.nowMs, entry.expiresAtMs)",
+      replace: "room.nowMs",
     },
   ),
 ];

@@ -78,7 +78,9 @@ function left(name: string, answer: (expiresAtMs: number, nowMs: number) => numb
   return reads(name, 1, 1, (room: Room, words: Words): Reply => {
     const entry = room.entry(words.text(0));
     if (entry === undefined) return NOT_THERE;
-    return entry.expiresAtMs === 0 ? NEVER : answer(entry.expiresAtMs, room.nowMs);
+    if (entry.expiresAtMs === 0) return NEVER;
+    // The value may have expired since it was read, and a negative reply has another meaning.
+    return answer(entry.expiresAtMs, Math.min(room.nowMs, entry.expiresAtMs));
   });
 }
 

@@ -188,11 +188,11 @@ class ClientRead implements Reader<ReadOutcome> {
     new RetriedRead(this.#shared, this, waiter).begin();
   }
 
-  resolve({ value, replies, readRepair }: ReadOutcome): void {
+  resolve({ value, readAtMs, replies, readRepair }: ReadOutcome): void {
     const { node, sessions } = this.#shared;
     let answer: KeyAnswer;
     try {
-      answer = node.data.answers.stored(this.place, value);
+      answer = node.data.answers.stored(this.place, value, readAtMs);
       answer.session = sessions.afterRead(this.#session, this.place, value);
     } catch (thrown) {
       return this.reject(thrown);

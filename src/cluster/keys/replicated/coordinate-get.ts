@@ -46,6 +46,8 @@ const HEDGE_SHARE = 0.05;
 export interface ReadOutcome {
   /** The encoded merged state, which the receiver may keep; `undefined` if no replica has one. */
   readonly value: Uint8Array | undefined;
+  /** The node's time before it asked the first replica. The state tells nothing about a later expiry. */
+  readonly readAtMs: number;
   readonly replies: ReadQuorum;
   readonly readRepair: "" | "done" | "incomplete";
 }
@@ -107,6 +109,7 @@ export class ReadOperation implements Expiring {
   private readonly replies: Reply[] = [];
   private readonly waiter: Waiter<ReadOutcome>;
   private readonly startedMs: number;
+  private readonly readAtMs: number;
   private nextCandidate = 0;
   private outstanding = 0;
   private merged: Uint8Array | undefined;
@@ -129,6 +132,7 @@ export class ReadOperation implements Expiring {
     this.place = place;
     this.waiter = waiter;
     this.startedMs = shared.node.clock.monoMs();
+    this.readAtMs = shared.node.nowMs();
     this.deadlineMonoMs = options.deadlineMonoMs;
     this.set = shared.node.cluster.replicaSets.of(place);
     const consistency = neededOf(options.consistency, this.set.owners.length, true);
@@ -417,7 +421,7 @@ export class ReadOperation implements Expiring {
   /** @param value the state that was written back, without later replies */
   private resolve(readRepair: "" | "done" | "incomplete", value = this.merged): void {
     assert(this.quorum.state === "reached", "a read responds only with its quorum");
-    this.waiter.resolve({ value, replies: this.quorum, readRepair });
+    this.waiter.resolve({ value, readAtMs: this.readAtMs, replies: this.quorum, readRepair });
   }
 
   private reject(thrown: unknown): void {

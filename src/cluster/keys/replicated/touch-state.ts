@@ -87,14 +87,20 @@ async function extended(
   sinceMs: number,
 ): Promise<Record> {
   const { place, request, deadlineMonoMs } = write;
-  const { consistency, timeoutMs } = request;
+  const options = {
+    consistency: request.consistency,
+    deadlineMonoMs,
+    timeoutMs: request.timeoutMs,
+  };
   for (let count = 0; count < EXTENSIONS_MAX; count++) {
-    const { value } = await gatherQuorum(shared, place, { consistency, deadlineMonoMs, timeoutMs });
+    const { value, readAtMs } = await gatherQuorum(shared, place, options);
     const before = value === undefined ? [] : decodeRecord(value.slice());
     const nowMs = shared.node.time.trusted.nowMsForWrite();
     // The TTL counts from the start, or a short one would be due again after each slow write.
     const ttlMs = ttlOfTouch(request) - (nowMs - sinceMs);
     const record = touchedRecord(before, ttlMs, nowMs);
+    // A value that has expired during the read is read again, because another touch may have extended it.
+    if (record === before && touchedRecord(before, ttlMs, readAtMs) !== before) continue;
     if (record === before) return record;
     await spreadState(shared, { place, record, write }, encodeState(record));
   }

@@ -176,19 +176,22 @@ export class KeyAnswers {
   /**
    * The current view of the stored bytes, which are `undefined` for an absent key. Throws `CorruptionError`, and
    * `clock-skew` if the view depends on a clock that awaits its verdict.
+   *
+   * @param readAtMs when the bytes were asked for. A later expiry does not count, because a touch or a write may have
+   * extended the life of the key since.
    */
-  stored(place: KeyPlace, value: Uint8Array | undefined): KeyAnswer {
+  stored(place: KeyPlace, value: Uint8Array | undefined, readAtMs = Infinity): KeyAnswer {
     if (value === undefined) return this.single(place, undefined, 0);
     try {
       const single = decodeSingle(value);
       if (single !== undefined) {
         const nowMs = single.payload.expiresAtMs === 0 ? 0 : this.trusted.nowMsForRead();
-        return this.single(place, single, nowMs);
+        return this.single(place, single, Math.min(readAtMs, nowMs));
       }
     } catch (thrown) {
       throw asCorruption(thrown);
     }
-    return this.record(place, decodeStored(value), this.trusted.nowMsForRead());
+    return this.record(place, decodeStored(value), Math.min(readAtMs, this.trusted.nowMsForRead()));
   }
 
   /** @param nowMs 0 if the value is known not to have expired */

@@ -92,6 +92,7 @@ export class Listing {
       const content = request.withValues ? "values" : "names";
       // The bucket's replication factor may have changed during the wait.
       const current = waiting === undefined ? bucket : node.buckets.get(bucket.name);
+      const readAtMs = node.nowMs();
       using scan = this.scan(
         current,
         range,
@@ -100,7 +101,7 @@ export class Listing {
         content,
         untilMs,
       );
-      const page = new PageBuilder(node, current, request, scan);
+      const page = new PageBuilder(node, current, request, scan, readAtMs);
       for (const slice = Turns.of(node.clock).begin(bucket.name); page.cursor === "";) {
         const settling = scan.settle();
         if (settling !== undefined) await settling;

@@ -28,15 +28,24 @@ export class PageBuilder {
   readonly #bucket: Bucket;
   readonly #request: ListRequest;
   readonly #scan: KeyScan;
+  readonly #readAtMs: number;
   readonly #keys: ListedKey[] = [];
   readonly #prefixes: Uint8Array[] = [];
   #scannedCount = 0;
 
-  constructor(node: NodeParts, bucket: Bucket, request: ListRequest, scan: KeyScan) {
+  /** @param readAtMs the node's time before the scan began */
+  constructor(
+    node: NodeParts,
+    bucket: Bucket,
+    request: ListRequest,
+    scan: KeyScan,
+    readAtMs: number,
+  ) {
     this.#node = node;
     this.#bucket = bucket;
     this.#request = request;
     this.#scan = scan;
+    this.#readAtMs = readAtMs;
   }
 
   /** Moves the scan past its key or that key's group, or ends the page. Returns the bytes that it has read. */
@@ -77,7 +86,7 @@ export class PageBuilder {
     const { buckets, data } = this.#node;
     const { withValues } = this.#request;
     const record = withValues && this.#scan instanceof BucketScan ? pooledCopy(value) : value;
-    const answer = data.answers.stored(buckets.placeOf(this.#bucket, key), record);
+    const answer = data.answers.stored(buckets.placeOf(this.#bucket, key), record, this.#readAtMs);
     // A key that came beside whole records would keep all of them in memory.
     return answer.isLive
       ? listedKey(withValues ? key : key.slice(), answer, withValues ? answer : undefined)
