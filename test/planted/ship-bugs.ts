@@ -379,6 +379,14 @@ const MOVING: readonly PlantedBug[] = [
     "if (!this.isStopped) leftOver.endAll();",
     "",
   ),
+  moving(
+    "a former replica hands over again if the only new one is lost",
+    "layout-retires-with-last-copies",
+    "A layout retires although the node that has taken over its keys was removed.",
+    "cluster/membership/layout/layout-manager.ts",
+    "sync < version && this.mayHoldLastCopies",
+    "false",
+  ),
 ];
 
 const withoutEntry = (scenario: string, ...row: Row): PlantedBug => ({

@@ -20,6 +20,7 @@ import {
   hasLosses,
   recordsAt,
 } from "../../../src/simulator/contents.ts";
+import { SimOperator } from "../../../src/simulator/operator.ts";
 import { WriteBatch } from "../../../src/storage/store.ts";
 import { SMALL_OPTIONS, openStore } from "../../harness/parts/open-store.ts";
 import { damageOf } from "../../support/disk-damage.ts";
@@ -508,6 +509,46 @@ function failedDropEnds(seed: number): void {
   same(differencesIn(cluster), []);
 }
 
+/** All others have pushed to the gaining node, whose own report is missing when its disk is lost. */
+function newReplicaIsLost(seed: number): void {
+  const [gaining, others] = [5, [0, 1, 2, 3, 4]];
+  const kinds = { plain: {}, latest: { conflicts: "lww" }, strong: { strong: true } };
+  for (const repair of ["remove", "replace"]) {
+    const cluster = formed(seed, 6, { partitions: "64" });
+    const operator = new SimOperator(cluster);
+    const kept = Object.entries(kinds).flatMap(([name, properties]) => {
+      setBucket(cluster, name, { ...properties, n: 1 });
+      write(cluster, `${name}/k`);
+      return Array.from({ length: KEYS }, (_, at) => `k${at}`)
+        .filter((key) => cluster.ownersOf(name, key)[0] !== gaining)
+        .map((key) => `${name}/${key}`);
+    });
+    cluster.clusterOf(gaining).layouts.handover.run = async () => false;
+    ok(cluster.world.runUntil(operator.reweigh(gaining, 3)));
+    const isAloneBehind = (at) =>
+      localOf(cluster, at).view.state.trackers.behind("sync", 2).length === 1;
+    cluster.waitFor("the others have pushed", () => others.every(isAloneBehind), WAIT_MS_MAX);
+    cluster.destroy(gaining);
+    untilDown(cluster);
+    // The acknowledgements of the next layout cross, and its handover waits for hints.
+    cluster.world.network.disturb({ delayMs: 50 });
+    const [ackMs, deliveredMs] = [cluster.nowMs + 8000, cluster.nowMs + 15_000];
+    for (const { work, data } of others.map((at) => localOf(cluster, at))) {
+      work.writes.olderEnded = () => cluster.sleep(Math.max(0, ackMs - cluster.nowMs));
+      data.hints.holdsUpTo = async () => cluster.nowMs < deliveredMs;
+    }
+    if (repair === "remove") ok(cluster.world.runUntil(operator.remove(gaining)));
+    else cluster.add({ replace: cluster.names[gaining] });
+    const hasEnded = (at) => localOf(cluster, at).view.layouts[0].version > 2;
+    cluster.waitFor("the change has ended", () => others.every(hasEnded), WAIT_MS_MAX);
+    cluster.quiesce();
+    same(
+      kept.filter((place) => cluster.request(0, `/v1/kv/${place}`).text !== VALUE),
+      [],
+    );
+  }
+}
+
 export const MOVING_SCENARIOS = {
   "old values that no sender vouches for are shipped without a vote on each": agedWithoutVotes,
   "an old value that only its sender has is not shipped past the vote": deletedStaysDeleted,
@@ -533,6 +574,7 @@ export const MOVING_SCENARIOS = {
   "a node with a damaged bucket table catches up on every factor": catchUpWaitsForBuckets,
   "a node with a damaged bucket table recalls no promises yet": recallWaitsForBuckets,
   "a bucket can return to a node on which its drop has failed": failedDropEnds,
+  "a former replica hands over again if the only new one is lost": newReplicaIsLost,
 };
 
 export const NAMED_SCENES: Scenes = {

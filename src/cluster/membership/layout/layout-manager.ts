@@ -361,12 +361,22 @@ export class LayoutManager {
     if (current.isStale(self)) return this.confirm(Math.max(known, current.readLayout.version));
     if (sync < version && current.trackers.ackedByAll() >= version) return this.handOver(version);
     if (known <= syncAck || this.isLingering()) return false;
+    if (sync < version && this.mayHoldLastCopies) return false;
     if (this.node.view.isDeparting && !(await this.handover.giveUpHints())) return false;
     return this.confirm(known);
   }
 
   private get isAbsent(): boolean {
     return this.current.absences.has(this.node.id);
+  }
+
+  /**
+   * Reads have moved to a layout with a removed member, so the former replicas may have the last copy of a key. They
+   * push only the partitions of active layouts, so theirs must not retire before the handover to the newest one.
+   */
+  private get mayHoldLastCopies(): boolean {
+    const { layouts, readLayout, removed } = this.current;
+    return readLayout !== layouts[0] && readLayout.members.some(({ id }) => removed.has(id));
   }
 
   /** Reports that this node knows that all have synced the version `known`. */
