@@ -146,4 +146,16 @@ export const POINT_BUGS: readonly PlantedBug[] = [
       "((await chain.intactPath()).at(-1) ?? chain.start).marker",
     ],
   ),
+  {
+    name: "point-skips-a-moving-key",
+    what: "A point leaves a key to the next one, which asks other replicas.",
+    foundBy: "point before a move",
+    edits: [{ file: STATES, find: " && !this.#isMoving(key)", replace: "" }],
+  },
+  {
+    name: "point-skips-a-new-write",
+    what: "A point leaves a key to replicas that a lower replication factor takes away.",
+    foundBy: "point before a lower n",
+    edits: [{ file: STATES, find: " && !this.#isNew(record)", replace: "" }],
+  },
 ];

@@ -9,10 +9,13 @@
  * Invariant: each state is the join of a quorum's records. A key is left out only if a quorum had its state before.
  */
 import { EMPTY_BYTES, compareBytes, equalBytes } from "../../../base/bytes.ts";
+import { wallMsOfHlc } from "../../../causality/hlc.ts";
+import { maxHlc } from "../../../causality/lww.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { Bucket } from "../../local/buckets/bucket-properties.ts";
 import { PartitionSet } from "../../local/keyspace/partition-set.ts";
+import { decodeStored } from "../../local/keyspace/replica-store.ts";
 import { joinStates } from "../../local/replica/join-states.ts";
 import { digestOf, isDigest } from "../listing/record-digest.ts";
 import { type ChangedQuestion, PAGE_KEYS_MAX, RECORDS, type Records } from "./point-messages.ts";
@@ -38,15 +41,18 @@ export class ChangedStates {
   end: Uint8Array = EMPTY_BYTES;
   readonly #round: PointRound;
   readonly #bucket: Bucket;
+  readonly #sinceMs: number;
   readonly #partitions = new Map<NodeId, PartitionSet>();
   readonly #copies: number;
   #heard: ReadonlyMap<NodeId, Records> = new Map();
 
-  constructor(round: PointRound, bucket: Bucket) {
+  /** @param sinceMs when the previous point began */
+  constructor(round: PointRound, bucket: Bucket, sinceMs: number) {
     const { view } = round;
     const { q } = view.layout;
     this.#round = round;
     this.#bucket = bucket;
+    this.#sinceMs = sinceMs;
     this.#copies = view.effectiveN(view.copiesOf(bucket));
     for (let partition = 0; partition < q; partition++)
       for (const owner of view.owners(partition, view.copiesOf(bucket)))
@@ -166,9 +172,24 @@ export class ChangedStates {
     }
   }
 
-  /** A replica that has joined or caught up sends much that the backup already has. */
-  #wasOnQuorum({ record, unchanged }: ChangedState): boolean {
-    return unchanged.filter((other) => equalBytes(other, record)).length >= quorumOf(this.#copies);
+  /**
+   * A replica that has joined or caught up sends much that the backup already has. But one that seems unchanged may
+   * have got the record after its scan, and be no replica at the next point. So a new or moving record is kept.
+   */
+  #wasOnQuorum({ key, record, unchanged }: ChangedState): boolean {
+    const count = unchanged.filter((other) => equalBytes(other, record)).length;
+    return count >= quorumOf(this.#copies) && !this.#isNew(record) && !this.#isMoving(key);
+  }
+
+  #isNew(record: Uint8Array): boolean {
+    return wallMsOfHlc(maxHlc(decodeStored(record))) > this.#sinceMs;
+  }
+
+  #isMoving(key: Uint8Array): boolean {
+    const { view, node } = this.#round;
+    if (view.readLayout === view.layout) return false;
+    const { partition } = node.buckets.placeOf(this.#bucket, key);
+    return view.ownerSets(partition, view.copiesOf(this.#bucket)).length > 1;
   }
 
   #join(state: ChangedState, record: Uint8Array): void {

@@ -101,7 +101,8 @@ export class RecoveryPoints implements RecoveryPointApi {
       point: `${positions.beganMs}/${known.get(node)?.until?.sequence ?? ""}`,
     });
     const reliable = new Set(positions.nodes.flatMap(({ node, until }) => (until ? node : [])));
-    const changes = new ChangedStates(new PointRound(this.#node, this.#answers), bucket);
+    const round = new PointRound(this.#node, this.#answers);
+    const changes = new ChangedStates(round, bucket, positions.sinceMs);
     const states = await changes.read(after, spanOf, reliable);
     // Checked after the read, because tombstones may have been collected until then.
     this.#expectRecent(positions.sinceMs);
