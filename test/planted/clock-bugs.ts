@@ -223,7 +223,7 @@ export const CLOCKS: readonly PlantedBug[] = [
     "",
   ]),
   bug("wrong-clock-not-reported", "The findings omit a node that reports its own clock.", [
-    "http/findings/findings.ts",
+    "http/findings/clock-findings.ts",
     "name === reporter || !checked.has(name)",
     "!checked.has(name)",
   ]),

@@ -1,7 +1,7 @@
 /** The findings about groups that are too large, and about buckets that lack them. */
 import type { Finding, LargeGroup } from "../../administration/findings.ts";
 import { GROUPED_SUFFIX } from "../../base/bucket-name.ts";
-import { type CheckedNode, listed } from "./findings.ts";
+import { type CheckedNode, listed } from "./rule-parts.ts";
 
 const LARGE_BYTES_MIN = 256 * 1024 * 1024;
 const LARGE_SHARE_MIN = 0.25;

@@ -3,7 +3,7 @@
  * loses packets, its target cannot be called at its address, or the pair is broken. Distance is no finding.
  */
 import type { Finding } from "../../administration/findings.ts";
-import { type CheckedNode, about, listed } from "./findings.ts";
+import { type CheckedNode, about, listed } from "./rule-parts.ts";
 
 export function networkFindings(nodes: readonly CheckedNode[]): Finding[] {
   const lossy = new Set(nodes.flatMap(({ network }) => network?.lossy ?? []));

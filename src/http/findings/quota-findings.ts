@@ -1,6 +1,6 @@
 /** The findings about buckets that are near or above their quotas. */
 import type { Finding } from "../../administration/findings.ts";
-import { listed } from "./findings.ts";
+import { listed } from "./rule-parts.ts";
 
 /** This agrees with the alert in `ops/prometheus/rules.yml`. */
 const NEARLY_FULL_SHARE = 0.9;

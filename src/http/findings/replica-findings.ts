@@ -2,7 +2,7 @@
 import type { Finding } from "../../administration/findings.ts";
 import type { ClusterSummary } from "../../administration/reports.ts";
 import { fewNames } from "../../base/text/uncounted.ts";
-import type { CheckedNode } from "./findings.ts";
+import type { CheckedNode } from "./rule-parts.ts";
 
 export function replicaFindings(
   recovering: readonly string[],

@@ -1,0 +1,52 @@
+/** The findings about nodes that could not be checked. */
+import type { Finding } from "../../administration/findings.ts";
+import { about } from "./rule-parts.ts";
+
+export interface UncheckedNode {
+  readonly name: string;
+  readonly outcome: "down" | "silent" | "too-old";
+  /** A clause with the command that replaces the node. */
+  readonly replacement?: string | undefined;
+}
+
+export function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
+  const having = (wanted: UncheckedNode["outcome"]): UncheckedNode[] =>
+    nodes.filter(({ outcome }) => outcome === wanted);
+  const down = having("down");
+  const lost = down.find(({ replacement }) => replacement !== undefined);
+  return [
+    ...about(
+      down,
+      {
+        code: "node-down",
+        severity: "problem",
+        remedy:
+          "Start each such node, or read in its log why it cannot connect. " +
+          (lost === undefined
+            ? "Run `hutch remove` for one that is lost for good."
+            : `If ${lost.name} is lost for good, ${lost.replacement}. ` +
+              `Or run \`hutch remove ${lost.name}\` if enough nodes remain.`),
+      },
+      (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
+    ),
+    ...about(
+      having("silent"),
+      {
+        code: "node-not-checked",
+        severity: "warning",
+        remedy: "Try again. If this persists, check the load, the log and the network there.",
+      },
+      (names) => `${names} could not be checked: no valid report arrived in time.`,
+    ),
+    ...about(
+      having("too-old"),
+      {
+        code: "node-too-old",
+        severity: "warning",
+        remedy: "Finish the rolling upgrade.",
+      },
+      (names) =>
+        `${names} could not be checked: an earlier release without this report runs there.`,
+    ),
+  ];
+}

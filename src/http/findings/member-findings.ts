@@ -1,0 +1,69 @@
+/** The findings about who is a member: joins that wait, and automatic removals. */
+import type { Finding } from "../../administration/findings.ts";
+import { type CheckedNode, about, countdownText } from "./rule-parts.ts";
+
+export function joinFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const waiting = nodes.flatMap(({ waitingJoins = [] }) => waitingJoins);
+  return about(
+    waiting,
+    { code: "join-waits", severity: "problem", remedy: `To let it in, ${waiting[0]?.remedy}.` },
+    (names, { reason }) => `${names} cannot join yet. ${reason}.`,
+  );
+}
+
+export function removalFindings(nodes: readonly CheckedNode[]): Finding[] {
+  const down = nodes.flatMap(
+    ({ removal }) => removal?.nodes.map((name) => ({ ...removal, name })) ?? [],
+  );
+  const without = nodes.filter(({ removeDeadAfterMs }) => removeDeadAfterMs === undefined);
+  return [
+    ...about(
+      down.filter(({ obstacle }) => obstacle === ""),
+      {
+        code: "removal-pending",
+        severity: "warning",
+        remedy: "To keep a node, start it before then.",
+      },
+      (names, { leftMs }) => `${names} will be removed in ${countdownText(leftMs)}.`,
+    ),
+    ...about(
+      down.filter(({ obstacle }) => obstacle !== ""),
+      {
+        code: "removal-blocked",
+        severity: "problem",
+        remedy: "Resolve that, or start, replace or remove each node yourself.",
+      },
+      (names, { obstacle }) => `${names} cannot be removed automatically: ${obstacle}.`,
+    ),
+    ...about(
+      without.length < nodes.length ? without : [],
+      {
+        code: "removal-setting-missing",
+        severity: "warning",
+        remedy: "Set `remove-dead-after` on every node, or on none.",
+      },
+      (names) => `Automatic removal needs all nodes, but is off on ${names}.`,
+    ),
+  ];
+}
+
+/** One finding for each removal, which may have taken several nodes of a host. */
+export function pastRemovalFindings(nodes: readonly CheckedNode[], nowMs: number): Finding[] {
+  const all = nodes.flatMap(({ pastRemovals = [] }) => pastRemovals);
+  const distinct = new Map(all.map((removal) => [removal.name, removal])).values();
+  return [...Map.groupBy(distinct, ({ atMs }) => atMs)].flatMap(([atMs, removed]) =>
+    about(
+      removed,
+      {
+        code: "removed-automatically",
+        severity: "warning",
+        remedy:
+          "Check that the remaining nodes have enough capacity. " +
+          "This is reported for a week, or until a node of the same name has joined.",
+      },
+      (names) =>
+        `${names} ${removed.length === 1 ? "was" : "were"} removed automatically ` +
+        `${countdownText(Math.max(0, nowMs - atMs))} ago.`,
+    ),
+  );
+}
