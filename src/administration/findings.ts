@@ -8,6 +8,7 @@ export const FINDING_CODES = [
   "pair-broken",
   "node-not-checked",
   "node-too-old",
+  "name-shared",
   "removal-pending",
   "removal-blocked",
   "join-waits",
@@ -40,6 +41,7 @@ export const FINDING_CODES = [
   "large-memos",
   "kind-change-in-doubt",
   "strong-votes-blocked",
+  "strong-votes-missing",
   "collection-held-up",
   "values-quarantined",
   "too-few-partitions",
@@ -63,6 +65,24 @@ export interface Finding {
   readonly remedy: string;
 }
 
+export const NOTE_CODES = ["setting-differs"] as const;
+
+/** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */
+export interface Note extends Omit<Finding, "code" | "severity"> {
+  readonly code: (typeof NOTE_CODES)[number];
+}
+
+/** Members of the newest layout that run under one name. */
+export interface Namesakes {
+  readonly name: string;
+  readonly members: readonly {
+    readonly id: string;
+    readonly peerAddress: string;
+    /** The name to which the member should change; absent for the one that keeps the name. */
+    readonly newName?: string;
+  }[];
+}
+
 /** The main group of a partition that is much larger than the others of its node. */
 export interface LargeGroup {
   readonly node: string;
@@ -81,6 +101,8 @@ export interface FindingsReport {
   readonly farNodes?: readonly string[];
   /** Problems come first. The list is empty only if every node was checked. */
   readonly findings: readonly Finding[];
+  /** An earlier release omits them. */
+  readonly notes?: readonly Note[];
   /** The nodes that were checked, by version; the most common version is first. */
   readonly versions: readonly { readonly version: string; readonly nodes: readonly string[] }[];
   /** The age of the newest recovery point, if a checked node has recorded one. */
@@ -91,9 +113,10 @@ export interface FindingsReport {
  * The outcome of a survey for one other node. A `silent` node is not known to be down, but its response did not arrive
  * in time. A `too-old` node does not know the request.
  */
-export type SurveyedNode =
-  | { readonly name: string; readonly outcome: "responded"; readonly body: Uint8Array }
-  | { readonly name: string; readonly outcome: "down" | "silent" | "too-old" };
+export type SurveyedNode = { readonly id: string; readonly name: string } & (
+  | { readonly outcome: "responded"; readonly body: Uint8Array }
+  | { readonly outcome: "down" | "silent" | "too-old" }
+);
 
 /** A node that is heard by gossip, while no link can be opened to its advertised address. */
 export interface UncallableNode {

@@ -15,6 +15,8 @@ export interface ReplicaHealth {
   readonly serves: boolean;
   /** It may vote on strong keys. */
   readonly votes: boolean;
+  /** It runs with `fsync=os`, so waiting does not give it a vote. */
+  readonly neverVotes?: boolean | undefined;
   /** The other replicas that it cannot call. An earlier release does not report them. */
   readonly unreached?: readonly string[] | undefined;
 }
@@ -54,6 +56,8 @@ export interface StopVerdict {
   readonly partitions: number;
   /** The other replicas of those partitions that do not count now. */
   readonly waitingFor: readonly string[];
+  /** Those of them that cannot vote on strong keys, because they run with `fsync=os`. */
+  readonly neverVoting?: readonly string[];
   /** The replicas that serve, but reach too few of each other. */
   readonly disconnected?: readonly string[];
   /** The buckets that are affected however long one waits, because they need all replicas or are caches. */

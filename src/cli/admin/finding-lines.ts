@@ -1,12 +1,12 @@
 /** Findings as text, for `hutch doctor` and `hutch status`. */
 import { HutchError } from "../../base/errors.ts";
 import type { Client } from "../../client/client.ts";
-import type { Finding, FindingsReport } from "../../administration/findings.ts";
+import type { Finding, FindingsReport, Note } from "../../administration/findings.ts";
 import { ask } from "../console/answers.ts";
 import { counted } from "../console/table.ts";
 import { styled, visible } from "../console/terminal.ts";
 
-const SEVERITY_STYLES = { problem: "red", warning: "yellow" } as const;
+const SEVERITY_STYLES = { problem: "red", warning: "yellow", note: "dim" } as const;
 /** The width of the labels of `hutch status`. */
 const STATUS_INDENT = 12;
 const DOCTOR_INDENT = 9;
@@ -67,19 +67,29 @@ function readOnlyLines(report: FindingsReport): string[] {
   ];
 }
 
-function findingLines({ findings, versions }: FindingsReport, width: number): string[] {
+function findingLines({ findings, notes = [], versions }: FindingsReport, width: number): string[] {
   const checked = versions.length === 0 ? "" : ` Checked ${versionsText(versions)}.`;
-  if (findings.length === 0) return [styled("green", "No findings.") + visible(checked)];
+  const noted = notes.length === 0 ? "" : ` ${counted(notes.length, "note")}.`;
   const problems = findings.filter(({ severity }) => severity === "problem").length;
   const total = `${counted(problems, "problem")}, ${counted(findings.length - problems, "warning")}.`;
   return [
-    ...findings.flatMap(({ code, severity, message, remedy }) => [
-      `${styled(SEVERITY_STYLES[severity], severity)}  ${styled("bold", visible(code))}`,
-      ...labelled("", message, DOCTOR_INDENT, width),
-      ...labelled("", `Remedy: ${remedy}`, DOCTOR_INDENT, width),
-      "",
-    ]),
-    total + visible(checked),
+    ...findings.flatMap((finding) => entryLines(finding.severity, finding, width)),
+    ...notes.flatMap((note) => entryLines("note", note, width)),
+    (findings.length === 0 ? styled("green", "No findings.") : total) + noted + visible(checked),
+  ];
+}
+
+function entryLines(
+  label: keyof typeof SEVERITY_STYLES,
+  { code, message, remedy }: Finding | Note,
+  width: number,
+): string[] {
+  const gap = " ".repeat(DOCTOR_INDENT - label.length);
+  return [
+    styled(SEVERITY_STYLES[label], label) + gap + styled("bold", visible(code)),
+    ...labelled("", message, DOCTOR_INDENT, width),
+    ...labelled("", `Remedy: ${remedy}`, DOCTOR_INDENT, width),
+    "",
   ];
 }
 

@@ -37,7 +37,12 @@ function report(verdict: StopVerdict): void {
     print(`these buckets can never spare a replica: ${visible(bucketsWithoutSpare.join(", "))}`);
 }
 
-function remedyOf({ waitingFor, disconnected }: StopVerdict): string {
+function remedyOf({ waitingFor, disconnected, neverVoting }: StopVerdict): string {
+  if (neverVoting !== undefined)
+    return (
+      `${fewNames(neverVoting)} cannot vote on strong keys with fsync=os, so first ` +
+      `restart ${neverVoting[0]} with \`--fsync group\``
+    );
   if (disconnected !== undefined)
     return `${fewNames(disconnected)} cannot reach each other, so check the network between them`;
   return waitingFor.length > 0

@@ -30,6 +30,7 @@ const PROGRESS = z.object({ done: z.number(), total: z.number(), perSecond: z.nu
 const NODE_TRANSFER = z.object({
   serves: z.boolean(),
   votes: z.boolean(),
+  neverVotes: z.boolean().optional(),
   limitBytesPerSecond: z.number(),
   handover: z.object({ version: z.number(), bytes: PROGRESS, exchanges: PROGRESS }).optional(),
   catchUp: PROGRESS.optional(),
@@ -202,13 +203,17 @@ async function verdictOf(exchange: Exchange): Promise<StopVerdict> {
   const { services } = exchange;
   const names = stoppingIn(exchange);
   const check = services.admin.transfers.stopCheck(names);
-  const askNeighbours = async (target: string): Promise<readonly SurveyedNode[]> =>
+  const askNeighbours = async (
+    target: string,
+    further: readonly string[] = [],
+  ): Promise<readonly SurveyedNode[]> =>
     services.others?.sendToEach(
       { method: "GET", target, headers: [], body: EMPTY_BYTES },
-      check.neighbours(),
+      check.neighbours().union(new Set(further)),
     ) ?? [];
   const [surveyed, probed, unreached] = await Promise.all([
-    askNeighbours(OF_NODE),
+    // A stopping node that never votes takes no vote away.
+    askNeighbours(OF_NODE, names),
     askNeighbours(`${REACH_PATH}?nodes=${[...new Set(names)].map(encodeURIComponent).join()}`),
     check.unreached(),
   ]);

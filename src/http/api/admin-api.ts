@@ -32,6 +32,7 @@ import type {
   SurveyedNode,
   UncallableNode,
   LargeGroup,
+  Namesakes,
 } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
 import type { NodeTransfer, ReplicaHealth, StopVerdict } from "../../administration/transfers.ts";
@@ -76,8 +77,11 @@ export interface TransferApi {
   limit(bytesPerSecond: number): void;
   /** The members that are catching up, and the lost ones whose replicas are still being rebuilt. */
   recovering(): readonly string[];
-  /** A clause with the command that replaces this member; `undefined` if it is none. */
-  replacementAdvice(name: string): string | undefined;
+  /** Sentences with the commands for the case that this member is lost for good; `undefined` if it is none. */
+  lossAdvice(id: string): string | undefined;
+  namesakes(): readonly Namesakes[];
+  /** The number of partitions whose strong keys have no majority of votes without these nodes. */
+  partitionsShortOfVotes(neverVoting: readonly string[]): number;
   /** Sentences on the changes of the layout that would give these nodes disk space now, or "". */
   spaceAdvice?(full: readonly string[]): string;
   /** The verdict needs the health of the `neighbours`, by name. Throws `bad-request` for an unknown name. */

@@ -26,7 +26,13 @@ import type {
   TransferSummary,
 } from "../../administration/reports.ts";
 import { RepairTotals } from "../../administration/reports.ts";
-import { FINDING_CODES, type Finding, type FindingsReport } from "../../administration/findings.ts";
+import {
+  FINDING_CODES,
+  type Finding,
+  type FindingsReport,
+  NOTE_CODES,
+  type Note,
+} from "../../administration/findings.ts";
 import type { ScaleSummary } from "../../administration/scaling.ts";
 import {
   BOOLEAN,
@@ -191,6 +197,7 @@ export const ADMIN_SCHEMAS = {
   NodeTransfer: objectOf<NodeTransfer>({
     serves: BOOLEAN,
     votes: BOOLEAN,
+    neverVotes: optional(BOOLEAN),
     limitBytesPerSecond: INTEGER,
     handover: optional(
       object({ version: INTEGER, bytes: named("Progress"), exchanges: named("Progress") }),
@@ -209,6 +216,7 @@ export const ADMIN_SCHEMAS = {
     disconnected: optional(list(TEXT)),
     partitions: about("The number of partitions that would lack a quorum.", INTEGER),
     waitingFor: about("Their other replicas that do not count now.", TEXTS),
+    neverVoting: optional(about("Those of them that run with `fsync=os`.", TEXTS)),
     bucketsWithoutSpare: about("Caches, and the buckets that need all replicas.", TEXTS),
   }),
   ScaleAdvice: objectOf<ScaleSummary>({
@@ -227,8 +235,10 @@ export const ADMIN_SCHEMAS = {
     message: TEXT,
     remedy: TEXT,
   }),
+  Note: objectOf<Note>({ code: word(...NOTE_CODES), nodes: TEXTS, message: TEXT, remedy: TEXT }),
   Findings: objectOf<FindingsReport>({
     findings: list(named("Finding")),
+    notes: optional(about("What may be deliberate, and is no finding.", list(named("Note")))),
     farNodes: optional(TEXTS),
     readOnlyBuckets: optional(TEXTS),
     versions: list(object({ version: TEXT, nodes: TEXTS })),

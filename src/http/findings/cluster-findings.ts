@@ -10,6 +10,8 @@ import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
 import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
+import { nameFindings } from "./member-findings.ts";
+import { voteFindings } from "./setting-notes.ts";
 import { farNodesOf, networkFindings } from "./network-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
@@ -24,16 +26,10 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     visibleGroups(exchange),
   ]);
   for (const node of surveyed) {
-    const { name, outcome } = node;
+    const { id, name, outcome } = node;
     const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;
     if (facts !== undefined) checked.push({ ...facts, name });
-    else if (outcome === "down")
-      unchecked.push({
-        name,
-        outcome,
-        replacement: services.admin.transfers.replacementAdvice(name),
-      });
-    else unchecked.push({ name, outcome: outcome === "responded" ? "silent" : outcome });
+    else unchecked.push({ id, name, outcome: outcome === "responded" ? "silent" : outcome });
   }
   // A token with scopes learns nothing about other buckets.
   const visible = checked.map((node) => ({
@@ -55,7 +51,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   visible.sort(byName);
   const farNodes = farNodesOf(visible);
   const further = [
+    ...nameFindings(transfers.namesakes()),
     ...networkFindings(visible),
+    ...voteFindings(visible, (names) => transfers.partitionsShortOfVotes(names)),
     ...missing,
     ...quotaFindings(uses),
     ...largeGroupFindings(groups),
@@ -64,7 +62,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const spaceAdvice = (full: readonly string[]): string => transfers.spaceAdvice?.(full) ?? "";
   const readOnlyBuckets = readOnlyBucketsOf(exchange);
   return {
-    ...findingsOf(visible, unchecked, nowMs, nodes, further, spaceAdvice),
+    ...findingsOf(visible, unchecked, nowMs, nodes, further, spaceAdvice, (id) =>
+      transfers.lossAdvice(id),
+    ),
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };

@@ -56,12 +56,12 @@ export function groupsOf(
 }
 
 /** The nodes outside of the largest group, or all nodes if no group is the largest. */
-function outliersOf(groups: Groups): CheckedNode[] {
+export function outliersOf(groups: Groups): CheckedNode[] {
   const isTie = groups[0]?.[1].length === groups[1]?.[1].length;
   return groups.slice(isTie ? 0 : 1).flatMap(([, nodes]) => nodes);
 }
 
-function groupsText(groups: Groups, labelOf: (value: string) => string): string {
+export function groupsText(groups: Groups, labelOf: (value: string) => string): string {
   const shown = groups.slice(0, NAMES_SHOWN).map(([value, nodes]) => {
     const label = labelOf(value);
     return listed(namesOf(nodes)) + (label === "" ? "" : ` (${label})`);

@@ -5,15 +5,23 @@ import { about } from "./rule-parts.ts";
 export interface UncheckedNode {
   readonly name: string;
   readonly outcome: "down" | "silent" | "too-old";
-  /** A clause with the command that replaces the node. */
-  readonly replacement?: string | undefined;
+  readonly id: string;
 }
 
-export function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
+/** Sentences for the case that the node with this id is lost for good; `undefined` if it is no member. */
+export type LossAdvice = (id: string) => string | undefined;
+
+export function uncheckedFindings(
+  nodes: readonly UncheckedNode[],
+  lossAdvice: LossAdvice,
+): Finding[] {
   const having = (wanted: UncheckedNode["outcome"]): UncheckedNode[] =>
     nodes.filter(({ outcome }) => outcome === wanted);
   const down = having("down");
-  const lost = down.find(({ replacement }) => replacement !== undefined);
+  const advice = down
+    .values()
+    .map(({ id }) => lossAdvice(id))
+    .find(Boolean);
   return [
     ...about(
       down,
@@ -22,10 +30,7 @@ export function uncheckedFindings(nodes: readonly UncheckedNode[]): Finding[] {
         severity: "problem",
         remedy:
           "Start each such node, or read in its log why it cannot connect. " +
-          (lost === undefined
-            ? "Run `hutch remove` for one that is lost for good."
-            : `If ${lost.name} is lost for good, ${lost.replacement}. ` +
-              `Or run \`hutch remove ${lost.name}\` if enough nodes remain.`),
+          (advice ?? "Run `hutch remove` for one that is lost for good."),
       },
       (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
     ),

@@ -7,9 +7,10 @@
  */
 import type { Finding, FindingsReport } from "../../administration/findings.ts";
 import { thinNodeFindings } from "../../administration/thin-nodes.ts";
+import { settingNotes } from "./setting-notes.ts";
 import { pointFindings } from "./point-findings.ts";
 import { type CheckedNode, namesOf } from "./rule-parts.ts";
-import { type UncheckedNode, uncheckedFindings } from "./down-findings.ts";
+import { type LossAdvice, type UncheckedNode, uncheckedFindings } from "./down-findings.ts";
 import { joinFindings, pastRemovalFindings, removalFindings } from "./member-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { differenceFindings, groupsOf } from "./difference-findings.ts";
@@ -39,9 +40,10 @@ export function findingsOf(
   layoutNodes: Parameters<typeof thinNodeFindings>[0] = [],
   further: readonly Finding[] = [],
   spaceAdvice: SpaceAdvice = () => "",
+  lossAdvice: LossAdvice = () => undefined,
 ): FindingsReport {
   const findings = [
-    ...uncheckedFindings(unchecked),
+    ...uncheckedFindings(unchecked, lossAdvice),
     ...removalFindings(checked),
     ...pastRemovalFindings(checked, nowMs),
     ...clockFindings(checked),
@@ -69,5 +71,10 @@ export function findingsOf(
     nodes: namesOf(nodes),
   }));
   const pointMs = Math.max(0, ...checked.map(({ lastPointMs = 0 }) => lastPointMs));
-  return { findings, versions, ...(pointMs > 0 && { pointAgeMs: Math.max(0, nowMs - pointMs) }) };
+  return {
+    findings,
+    notes: settingNotes(checked),
+    versions,
+    ...(pointMs > 0 && { pointAgeMs: Math.max(0, nowMs - pointMs) }),
+  };
 }

@@ -1,6 +1,20 @@
-/** The findings about who is a member: joins that wait, and automatic removals. */
-import type { Finding } from "../../administration/findings.ts";
-import { type CheckedNode, about, countdownText } from "./rule-parts.ts";
+/** The findings about who is a member: shared names, joins that wait, and automatic removals. */
+import type { Finding, Namesakes } from "../../administration/findings.ts";
+import { type CheckedNode, about, listed, countdownText } from "./rule-parts.ts";
+
+export function nameFindings(shared: readonly Namesakes[]): Finding[] {
+  const members = shared[0]?.members ?? [];
+  const renamed = members.find(({ newName }) => newName !== undefined);
+  const remedy =
+    `Restart the node at ${renamed?.peerAddress} with \`--node-id ${renamed?.newName}\` ` +
+    "and its present data directory. Until then, commands that change the layout need the id in place of the name.";
+  const ids = listed(members.map(({ id, peerAddress }) => `${id} at ${peerAddress}`));
+  return about(
+    shared,
+    { code: "name-shared", severity: "problem", remedy },
+    (_names, { name }) => `${members.length} members are called ${name}: ${ids}.`,
+  );
+}
 
 export function joinFindings(nodes: readonly CheckedNode[]): Finding[] {
   const waiting = nodes.flatMap(({ waitingJoins = [] }) => waitingJoins);

@@ -6,9 +6,11 @@
  * secret, so it cannot confirm a guessed token. Cluster keys appear by the names that are sent in the clear anyway.
  */
 import { z } from "zod";
+import { utf8 } from "../../base/bytes.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { SelfApi } from "../api/admin-api.ts";
 import type { HttpServices } from "../exchange/services.ts";
+import { sharedSettingsOf } from "./shared-settings.ts";
 
 /** A node reports this many of its failing links. The others show once these are fixed. */
 export const FAILING_LINKS_MAX = 256;
@@ -19,6 +21,7 @@ const FULL_CACHES_MAX = 64;
 const WORKING_LINK_STATES: readonly string[] = ["up", "copying"];
 /** No bucket has this name, so no logged hash of a key equals a fingerprint. */
 const TOKENS_DOMAIN = "#tokens";
+const SETTINGS_DOMAIN = "#settings";
 
 export const NODE_FACTS = z.object({
   version: z.string(),
@@ -26,6 +29,10 @@ export const NODE_FACTS = z.object({
   preset: z.string(),
   isLoopbackOnly: z.boolean().describe("only clients on the same machine can connect"),
   tokens: z.string().nullable().describe("a keyed hash of all tokens; null without authentication"),
+  settings: z
+    .record(z.string(), z.string())
+    .optional()
+    .describe("what all nodes should have alike, in the form in which it is compared"),
   clusterKeys: z.array(z.string()).describe("names of the keys; the first one encrypts"),
   certificates: z.array(z.object({ setting: z.string(), expiresAtMs: z.number() })),
   memoryShortage: z
@@ -154,6 +161,9 @@ export function ownFacts(services: HttpServices): NodeFacts {
     ...(uncallable.length > 0 && { uncallable }),
     ...(missingLinks.length > 0 && { missingLinks }),
     tokens: access === undefined ? null : keyHash(TOKENS_DOMAIN, access.tableDigest),
+    settings: sharedSettingsOf(selfOf(services).settings(), (text) =>
+      keyHash(SETTINGS_DOMAIN, utf8(text)),
+    ),
     failingLinks: failing.slice(0, FAILING_LINKS_MAX).map(({ bucket, cluster, state, why }) => ({
       bucket,
       cluster,

@@ -1,4 +1,4 @@
-/** The findings of `hutch doctor`, each with its remedy. Renders nothing if there are none. */
+/** The findings and notes of `hutch doctor`, each with its remedy. Renders nothing if there are none. */
 
 import { Card } from "../parts/card.tsx";
 import { listed } from "../parts/format.ts";
@@ -8,8 +8,11 @@ import type { Finding } from "./health.ts";
 /** Each request makes the node query all other nodes. */
 const EVERY_MS = 60_000;
 
+const TAG_CLASSES = { problem: "is-bad", warning: "is-warn", note: undefined } as const;
+
 type LoadedFindings = Loaded<{
   readonly findings: readonly Finding[];
+  readonly notes?: readonly Omit<Finding, "severity">[];
   readonly pointAgeMs?: number;
 }>;
 
@@ -24,15 +27,17 @@ const withCode = (text: string) =>
 
 export function Findings({ loaded: { value, error } }: { readonly loaded: LoadedFindings }) {
   const findings = value?.findings ?? [];
-  if (findings.length === 0 && error === "") return null;
+  const notes = (value?.notes ?? []).map((note) => ({ ...note, severity: "note" as const }));
+  const title = findings.length === 0 && error === "" ? "Notes" : "Findings";
+  if (findings.length + notes.length === 0 && error === "") return null;
   return (
-    <Card title="Findings" beside={<span>Checked once a minute</span>}>
+    <Card title={title} beside={<span>Checked once a minute</span>}>
       {error !== "" && <p class="soft">The last check failed: {error}</p>}
       <ul class="plain findings">
-        {findings.map(({ code, severity, nodes, message, remedy }) => (
+        {[...findings, ...notes].map(({ code, severity, nodes, message, remedy }) => (
           <li key={`${code} ${message}`}>
             <span class="tags">
-              <span class={severity === "problem" ? "is-bad" : "is-warn"}>{severity}</span>
+              <span class={TAG_CLASSES[severity]}>{severity}</span>
               {nodes.length > 0 && <span>{listed(nodes)}</span>}
             </span>
             <p>{message}</p>

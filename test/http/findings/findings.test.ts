@@ -18,6 +18,8 @@ import { bearer, entry, tokenOf } from "../../attacks/closed-node.ts";
 import { SimRedis } from "../../support/sim-redis.ts";
 import { replicaFindings } from "../../../src/http/findings/replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
+import { nameFindings } from "../../../src/http/findings/member-findings.ts";
+import { voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 
 const HOUR = 3_600_000;
@@ -127,6 +129,7 @@ describe("rules", () => {
       node(`n${at}`, {
         ...FAULTS[at % FAULTS.length]![1],
         tokens: `t${at}`,
+        settings: { fsync: "os" },
         groupableBuckets: [`b${at}`],
         ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,
@@ -158,6 +161,8 @@ describe("rules", () => {
     }));
     const report = findingsOf(checked, unchecked, NOW, thin, [
       ...missing,
+      ...nameFindings([{ name: "n1", members: thin.map(({ id }) => ({ id, peerAddress: id })) }]),
+      ...voteFindings(checked, () => 4096),
       ...networkFindings(checked),
       ...quotaFindings(uses),
       ...largeGroupFindings(groups),
@@ -188,7 +193,8 @@ describe("rules", () => {
     const facts = ownFacts({
       kv: { buckets: {} },
       admission: { heavy: { times: { groupable: () => [] } } },
-      self: { facts: () => node("a") },
+      self: { facts: () => node("a"), settings: () => ({}) },
+      keyHash: () => "",
       links: { summaries },
     } as never);
     expect(facts.failingLinks).toEqual(link("incomplete").failingLinks);

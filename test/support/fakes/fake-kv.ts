@@ -587,7 +587,9 @@ export class FakeAdmin implements AdminApi {
     own: () => ({ serves: true, votes: true, limitBytesPerSecond: 0 }),
     limit: () => {},
     recovering: () => [],
-    replacementAdvice: () => undefined,
+    lossAdvice: () => undefined,
+    namesakes: () => [],
+    partitionsShortOfVotes: () => 0,
     stopCheck: (nodes) => ({
       neighbours: () => new Set(),
       unreached: async () => [],

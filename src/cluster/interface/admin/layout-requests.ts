@@ -11,7 +11,8 @@ import type { Layout, LayoutMember } from "../../../ring/layout.ts";
 import { lostBy } from "../../../ring/next-layout.ts";
 import type { LayoutChange } from "../../../ring/staged-changes.ts";
 import type { ClusterView } from "../../local/view/cluster-view.ts";
-import { replacementAdvice } from "../../membership/layout/replacement-advice.ts";
+import { expectNoNamesakes } from "../../membership/layout/namesakes.ts";
+import { isMajorityUp, replacementAdvice } from "../../membership/layout/replacement-advice.ts";
 import { byName } from "./cluster-report.ts";
 
 /** The context in which a request is resolved. */
@@ -94,7 +95,7 @@ function newcomer(name: string, context: RequestContext, advice?: string): Layou
 const NAMES_SHOWN_MAX = 16;
 
 /**
- * Resolves a node name to its id.
+ * Resolves a node name to its id. Throws `layout-conflict` for a name that several members have.
  *
  * @param wanted selects among nodes with one name (a dead one and its successor on the same machine). A `member` must
  * be in the newest layout. A `holder` may also be leaving: if it dies meanwhile, all other nodes wait for it
@@ -105,6 +106,7 @@ function findNode(
   wanted: "member" | "holder" | "newcomer" | "any",
   advice?: string,
 ): NodeId {
+  if (wanted !== "newcomer") expectNoNamesakes(view, name, "layout-conflict");
   const known = new Set([
     ...view.layout.members.map(({ id }) => id),
     ...view.state.members.keys(),
@@ -152,20 +154,26 @@ export function objectionsTo(
 ): Objection[] {
   return [
     ...changes.flatMap((change) => objectionTo(change, view) ?? []),
-    ...underreplication(
-      move,
-      lostBy(changes).map((id) => replacementAdvice(view, id)),
-    ),
+    ...underreplication(move, lostBy(changes)[0], view),
   ];
 }
 
-function underreplication({ current, next, n }: Move, [advice]: readonly string[]): Objection[] {
+function underreplication(
+  { current, next, n }: Move,
+  lost: NodeId | undefined,
+  view: ClusterView,
+): Objection[] {
   const [before, after] = [current.members.length, next.members.length];
   if (after >= n || after >= before) return [];
   const nodes = after === 1 ? "1 node" : `${after} nodes`;
+  // No node can join without a majority.
+  const remedies = [
+    ...(lost === undefined || isMajorityUp(view) ? ["add a node first"] : []),
+    ...(lost === undefined ? [] : [replacementAdvice(view, lost)]),
+  ];
   const detail =
-    `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; add a node first` +
-    (advice === undefined ? "" : `, or ${advice}`);
+    `Cannot go from ${before} to ${nodes}: ${n} replicas of each key need ${n} nodes; ` +
+    remedies.join(", or ");
   return [{ code: "would-underreplicate", detail }];
 }
 

@@ -41,17 +41,17 @@ export function surveyNodes(
   const deadlineMs = clock.monoMs() + SURVEY_MS_MAX;
   const turns = new Semaphore(SURVEY_REQUESTS_MAX);
   const askOne = async ({ id, name, isDown }: SurveyTarget): Promise<SurveyedNode> => {
-    if (isDown) return { name, outcome: "down" };
+    if (isDown) return { id, name, outcome: "down" };
     const timeoutMs = Math.min(NODE_TIMEOUT_MS, Math.floor(deadlineMs - clock.monoMs()));
-    if (timeoutMs <= 0) return { name, outcome: "silent" };
+    if (timeoutMs <= 0) return { id, name, outcome: "silent" };
     try {
       const { status, body } = await send(id, request, timeoutMs);
-      if (status === 200) return { name, outcome: "responded", body };
-      return { name, outcome: status === NOT_IMPLEMENTED ? "too-old" : "silent" };
+      if (status === 200) return { id, name, outcome: "responded", body };
+      return { id, name, outcome: status === NOT_IMPLEMENTED ? "too-old" : "silent" };
     } catch (thrown) {
       if (!isExpected(thrown)) throw thrown;
       const isOld = thrown instanceof HutchError && thrown.code === "not-implemented";
-      return { name, outcome: isOld ? "too-old" : "silent" };
+      return { id, name, outcome: isOld ? "too-old" : "silent" };
     }
   };
   return Promise.all(nodes.map((node) => turns.run(() => askOne(node))));

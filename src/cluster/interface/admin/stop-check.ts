@@ -4,7 +4,8 @@
  * Rule: each replica set of these nodes, in every active layout, keeps a majority and the counts of each bucket's
  * default consistency. Reads use the old layout until a handover is complete, so a replacement does not stand in for a
  * lost replica before then. Fallback nodes do not count, because they lack the data. The remaining replicas
- * must also reach each other, because gossip keeps two nodes up for as long as a third one reaches both.
+ * must also reach each other, because gossip keeps two nodes up for as long as a third one reaches both. For a strong
+ * bucket they must be able to vote, unless the stopping nodes never vote themselves.
  *
  * A count that needs all replicas even in the newest layout is left out, because waiting would not help.
  */
@@ -106,6 +107,8 @@ export class StopCheck {
     const disconnected = new Set<string>();
     const reaches = (from: string, to: string): boolean =>
       heard.get(from)?.unreached?.includes(to) !== true;
+    const neverVotes = (name: string): boolean => heard.get(name)?.neverVotes === true;
+    const losesVotes = !this.#names.every(neverVotes);
     for (const demand of this.#demands.values())
       for (const [partition, owners] of this.#setsOf(demand)) {
         const others = owners.filter((id) => !this.#stopping.has(id));
@@ -113,7 +116,7 @@ export class StopCheck {
           const health = heard.get(view.nameOf(id));
           if (health?.serves !== true || !isCompleteReplica(id, view)) return true;
           // A member that was passed over counts only when it has completed the layout change.
-          return view.state.absences.has(id) || (demand.isStrong && !health.votes);
+          return view.state.absences.has(id) || (demand.isStrong && losesVotes && !health.votes);
         });
         const serving = others.filter((id) => !missing.includes(id)).map((id) => view.nameOf(id));
         const apart = serving.filter(
@@ -126,11 +129,15 @@ export class StopCheck {
         if (serving.length >= demand.needed) for (const name of apart) disconnected.add(name);
         for (const id of missing) waitingFor.add(nameInLayouts(id, view));
       }
+    const hasStrong = this.#demands.values().some(({ isStrong }) => isStrong);
+    const neverVoting =
+      hasStrong && losesVotes ? [...waitingFor].filter(neverVotes).sort(byName) : [];
     return {
       nodes: this.#names,
       canStop: partitions.size === 0,
       partitions: partitions.size,
       waitingFor: [...waitingFor].sort(byName),
+      ...(neverVoting.length > 0 && { neverVoting }),
       ...(disconnected.size > 0 && { disconnected: [...disconnected].sort(byName) }),
       bucketsWithoutSpare: this.#withoutSpare,
     };

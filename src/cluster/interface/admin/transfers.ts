@@ -1,7 +1,12 @@
 /** What this node knows about incomplete replicas without asking others. `http/admin/transfer-routes.ts` sums it up. */
+import type { Namesakes } from "../../../administration/findings.ts";
 import type { NodeTransfer } from "../../../administration/transfers.ts";
+import type { NodeId } from "../../../gossip/member.ts";
+import { quorumOf } from "../../../quorum/parse-consistency.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
-import { replacementAdvice } from "../../membership/layout/replacement-advice.ts";
+import { ownersIn } from "../../local/view/cluster-view.ts";
+import { namesakesIn } from "../../membership/layout/namesakes.ts";
+import { lossAdvice } from "../../membership/layout/replacement-advice.ts";
 import { spaceAdvice } from "../../membership/layout/space-advice.ts";
 import type { TransferMeter } from "../../membership/layout/transfer-meter.ts";
 import { type ClusterReport, byName, isCompleteReplica, nameInLayouts } from "./cluster-report.ts";
@@ -24,13 +29,14 @@ export class Transfers {
   }
 
   own(): NodeTransfer {
-    const { data, store, time, work } = this.#node;
+    const { config, data, store, time, work } = this.#node;
     const isSound =
       store.failure === undefined && store.refusal === "" && store.stats().lostRanges === 0;
     const isInService = !this.#report.isDraining && !time.trusted.isOutvoted;
     return {
       serves: data.state.phase === "serving" && isSound && isInService,
-      votes: !data.terms.isSilent,
+      votes: config.isDurable && !data.terms.isSilent,
+      ...(!config.isDurable && { neverVotes: true }),
       limitBytesPerSecond: work.transfers.bytesPerSecond,
       handover: this.#meter?.handover,
       catchUp: this.#meter?.catchUp,
@@ -51,10 +57,30 @@ export class Transfers {
       .sort(byName);
   }
 
-  replacementAdvice(name: string): string | undefined {
-    const { view } = this.#node;
-    const lost = view.layout.members.find((member) => member.name === name);
-    return lost && replacementAdvice(view, lost.id);
+  lossAdvice(id: NodeId): string | undefined {
+    const { view, config } = this.#node;
+    return view.isStaying(id) ? lossAdvice(view, id, config.n) : undefined;
+  }
+
+  namesakes(): readonly Namesakes[] {
+    return namesakesIn(this.#node.view);
+  }
+
+  /** A partition counts only if one of these nodes is among its replicas. */
+  partitionsShortOfVotes(neverVoting: readonly string[]): number {
+    const { view, buckets } = this.#node;
+    const names = new Set(neverVoting);
+    const neverVotes = (id: NodeId): boolean => names.has(view.nameOf(id));
+    const all = buckets.names().map((name) => buckets.get(name));
+    const strong = all.filter(({ properties }) => properties.strong);
+    const sizes = [...new Set(strong.map((bucket) => view.effectiveN(view.copiesOf(bucket))))];
+    const isShort = (owners: readonly NodeId[]): boolean =>
+      owners.some(neverVotes) &&
+      owners.filter((id) => view.isUp(id) && !neverVotes(id)).length < quorumOf(owners.length);
+    let count = 0;
+    for (let partition = 0; partition < view.readLayout.q; partition++)
+      if (sizes.some((size) => isShort(ownersIn(view.readLayout, partition, size)))) count++;
+    return count;
   }
 
   spaceAdvice(full: readonly string[]): string {

@@ -21,6 +21,8 @@ import { ask } from "../../peers/topics.ts";
 import { type Join, JoinAdmission } from "./join-admission.ts";
 import type { LayoutManager } from "./layout-manager.ts";
 import { aggregatorOf } from "./layout-spread.ts";
+import { expectNoNamesakes, membersCalled, selectorOf } from "./namesakes.ts";
+import { PARTITION_WARNING, isMajorityUp } from "./replacement-advice.ts";
 import {
   type Message,
   type ValueOf,
@@ -46,7 +48,7 @@ const TAKEN = new Uint8Array([1]);
 /** A joining node's description of itself. */
 export const newcomer = {
   member: MEMBER,
-  /** The name of the member that it replaces, or "". */
+  /** The name or the id of the member that it replaces, or "". */
   replaces: text(MEMBER_TEXT_BYTES_MAX),
 };
 /** `isApplied`: the join is to be applied, not only staged. */
@@ -175,7 +177,21 @@ export class LayoutJoin {
     if (!isStaged && replaced !== undefined && this.node.view.down.length === 1)
       void this.applyStaged();
     else this.applyLater();
+    if (replaced !== undefined) this.expectMajority(member, replaced);
     return TAKEN;
+  }
+
+  /** The join stays staged. The error only tells the waiting node what to log. */
+  private expectMajority({ name }: LayoutMember, replaced: NodeId): void {
+    const { view } = this.node;
+    if (isMajorityUp(view)) return;
+    const selector = selectorOf(view, replaced);
+    throw new HutchError(
+      "layout-conflict",
+      `Cannot replace node "${selector}" yet: no majority of the members is up to agree; start the others, or ` +
+        `${PARTITION_WARNING}; then run \`hutch replace ${selector} --with ${name} --force\``,
+      { retry: "safe", data: { isPostponed: true } },
+    );
   }
 
   /** Throws `layout-conflict` for a join that waits. */
@@ -193,7 +209,12 @@ export class LayoutJoin {
   private placeOf(member: LayoutMember, replaces: string): NodeId | undefined {
     const { view } = this.node;
     const { newest } = view.state;
-    const old = newest.members.find(({ name }) => name === replaces);
+    expectNoNamesakes(view, replaces, "bad-request");
+    // A member that has changed its name is known by the new one, and in the layout by the old one.
+    const [selected = replaces] = membersCalled(view, replaces);
+    const old =
+      newest.members.find(({ id }) => id === selected) ??
+      newest.members.find(({ name }) => name === replaces);
     const namesake = newest.members.find(({ name }) => name === member.name);
     if (namesake !== undefined && namesake.id !== old?.id)
       throw nameTaken({ member, replaces }, namesake.id, view);
@@ -201,7 +222,7 @@ export class LayoutJoin {
     if (old === undefined)
       throw new HutchError(
         "bad-request",
-        `Cannot replace node "${replaces}": no member is called that`,
+        `Cannot replace node "${replaces}": no member is called that; if it was removed, start without --replace`,
       );
     if (view.isUp(old.id))
       throw new HutchError(
