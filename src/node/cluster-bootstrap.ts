@@ -30,6 +30,7 @@ import type {
 } from "../cluster/peers/peer-messages.ts";
 import { CAPABILITIES } from "../cluster/peers/capabilities.ts";
 import { type Hello, VERSIONS } from "../cluster/peers/peer-protocol.ts";
+import { NO_CLUSTER } from "../cluster/peers/peer-refusal.ts";
 import { PeerServer } from "../cluster/peers/peer-server.ts";
 import { traceAnswer } from "../cluster/peers/peer-trace.ts";
 import { MERGING_FORMAT } from "../cluster/local/replica/merging-format.ts";
@@ -47,8 +48,6 @@ import { lastAliveMs } from "../storage/alive-mark.ts";
 import type { DataDirectory } from "../storage/data-directory.ts";
 import type { Store } from "../storage/store.ts";
 import { GROUPED_FORMAT } from "../cluster/local/buckets/grouped-format.ts";
-
-const NO_CLUSTER = new Uint8Array(16);
 
 export class ClusterBootstrap implements PeerHandler {
   readonly #ports: NodePorts;

@@ -21,6 +21,7 @@ import type { ClockCheck } from "../local/clocks/clock-check.ts";
 import type { LocalNode } from "../local/node/local-node.ts";
 import { LINKS_KEPT, type PeerClient } from "../peers/peer-client.ts";
 import { has } from "../peers/capabilities.ts";
+import { AddressSurvey } from "./address-survey.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
 import { MemberLives } from "./member-lives.ts";
@@ -49,6 +50,7 @@ export class NodeMembership implements Mechanism {
   readonly gossip: GossipService;
   readonly syncing: Syncing;
   readonly duplicates: DuplicateNodeGuard;
+  readonly addresses: AddressSurvey;
   readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
   readonly lives: MemberLives;
@@ -82,6 +84,7 @@ export class NodeMembership implements Mechanism {
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.syncing = new Syncing(node, peers, antiEntropy, this.gossip, clocks);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
+    this.addresses = new AddressSurvey(node, peers.options);
     this.lives = new MemberLives(node);
     events.staleState.on(({ holder, topic }) =>
       topic === "buckets" ? buckets.differs(holder) : layouts.differs(holder),

@@ -19,7 +19,7 @@ import type { NodeId } from "../../gossip/member.ts";
 import type { PeerAddress } from "../../ports/transport.ts";
 import type { NodeConfig } from "../local/node/node-config.ts";
 import type { ConnectionPorts } from "../peers/peer-connection.ts";
-import { EMPTY_KNOCK, knock } from "../peers/peer-knock.ts";
+import { ANONYMOUS, EMPTY_KNOCK, knock } from "../peers/peer-knock.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
 import { isDuplicateRefusal } from "./duplicate-node-guard.ts";
 
@@ -28,8 +28,6 @@ const ASK_TIMEOUT_MS = 1000;
 const WAIT_INTERVALS_MAX = 30;
 const WAIT_MS_MIN = 10_000;
 const PAUSE_MS_MAX = 250;
-/** Node ids are random, so no member has this one and no member refuses it as a duplicate. */
-const ANONYMOUS: NodeId = "0000000000000000";
 
 /** The evidence about the original from the process at one address. */
 type Evidence = "is-original" | "sees-original" | "none";

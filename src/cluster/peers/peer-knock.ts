@@ -4,6 +4,7 @@
  * request (`formation.ts`).
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
+import type { NodeId } from "../../gossip/member.ts";
 import type { Link, PeerAddress } from "../../ports/transport.ts";
 import type { ConnectionPorts } from "./peer-connection.ts";
 import type { FailedReply, KnockMessage, KnockReply } from "./peer-messages.ts";
@@ -18,11 +19,14 @@ import {
   setBudget,
   writeRequestFrame,
 } from "./peer-protocol.ts";
-import { objection } from "./peer-refusal.ts";
+import { NO_CLUSTER, objection } from "./peer-refusal.ts";
 
 const REQUEST_ID = 1;
 /** Requests nothing. The returned hello identifies the node. */
 export const EMPTY_KNOCK: KnockMessage = { kind: "knock", body: new Uint8Array(0) };
+
+/** Node ids are random, so no member has this one and no member refuses it as a duplicate. */
+export const ANONYMOUS: NodeId = "0000000000000000";
 
 export interface KnockAnswer {
   /** The hello of the responding node. */
@@ -58,6 +62,21 @@ export async function knock(
     timer.cancel();
     link?.close();
   }
+}
+
+/**
+ * Knocks as a node without an id and without a cluster. A node of any cluster with this one's name responds. A knock
+ * under this node's own id could end a copy of it.
+ */
+export function knockAnonymously(
+  ports: ConnectionPorts,
+  address: PeerAddress,
+  timeoutMs: number,
+  message: KnockMessage = EMPTY_KNOCK,
+): Promise<KnockAnswer> {
+  const nobody = { nodeId: ANONYMOUS, incarnation: 0, clusterId: NO_CLUSTER };
+  const hello = (): Hello => ({ ...ports.hello(), ...nobody });
+  return knock({ ...ports, hello }, address, message, timeoutMs);
 }
 
 /** Returns the protocol version of the link. */

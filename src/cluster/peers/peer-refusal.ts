@@ -62,8 +62,8 @@ export function objection(ours: Hello, theirs: Hello): Refusal | undefined {
   if (commonVersion(ours.versions, theirs.versions) === undefined) return VERSION_MISMATCH;
   if (ours.clusterName !== theirs.clusterName) return WRONG_CLUSTER;
   const isKnock = theirs.purpose === "knock" || ours.purpose === "knock";
-  if (isKnock && (isZero(ours.clusterId) || isZero(theirs.clusterId))) return undefined;
-  if (isZero(ours.clusterId)) return NOT_NOW;
+  if (isKnock && !(hasCluster(ours) && hasCluster(theirs))) return undefined;
+  if (!hasCluster(ours)) return NOT_NOW;
   return equalBytes(ours.clusterId, theirs.clusterId) ? undefined : WRONG_CLUSTER;
 }
 
@@ -82,8 +82,11 @@ export function uncertified(
   return certified.includes(name) ? undefined : UNCERTIFIED;
 }
 
-function isZero(id: Uint8Array): boolean {
-  return id.every((byte) => byte === 0);
+/** The cluster id of a node that has none yet. */
+export const NO_CLUSTER: Uint8Array = new Uint8Array(16);
+
+export function hasCluster({ clusterId }: Hello): boolean {
+  return !equalBytes(clusterId, NO_CLUSTER);
 }
 
 export function refusedLink(

@@ -69,7 +69,10 @@ const OF_A_NODE: readonly Route[] = [
   adminView(
     FACTS_PATH,
     "Show the facts about this node that findings are based on",
-    ({ services }) => ownFacts(services),
+    async ({ services }) => {
+      await services.others?.knock?.(true);
+      return ownFacts(services);
+    },
   ),
   adminView(
     "/v1/admin/settings",

@@ -2,6 +2,7 @@
  * The interface that the REST API needs from a node apart from keys: its views of the cluster, its
  * storage, its jobs.
  */
+import type { KnockResult } from "../../administration/knocks.ts";
 import type { NodeTrouble } from "../../base/node-trouble.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import type {
@@ -109,6 +110,10 @@ export interface OtherNodesApi {
   sendToEach(request: PassedRequest, names?: ReadonlySet<string>): Promise<readonly SurveyedNode[]>;
   /** The nodes that this one hears by gossip, and cannot call. */
   uncallable(): UncallableNode[];
+  /** Knocks at the seeds and at the members that are down. It is paced, and waits half a second at most. */
+  knock?(isSurveyed: boolean): Promise<void>;
+  /** The results of those knocks, and the number of seeds besides this node. */
+  knockFacts?(): { knocks: KnockResult[]; seedCount: number };
   network?(): NetworkFacts;
   /** Registers the handler for requests that other nodes forward to this one. */
   onPassed(answer: (request: PassedRequest) => Promise<PassedAnswer>): void;

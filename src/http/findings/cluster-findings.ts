@@ -18,13 +18,14 @@ export const FACTS_PATH = "/v1/admin/facts";
 
 export async function clusterFindings(exchange: Exchange): Promise<FindingsReport> {
   const { services, grant } = exchange;
-  const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
   const unchecked: UncheckedNode[] = [];
   const [surveyed = [], uses, groups] = await Promise.all([
     services.others?.survey(FACTS_PATH),
     quotaUses(exchange),
     visibleGroups(exchange),
+    services.others?.knock?.(false),
   ]);
+  const checked: CheckedNode[] = [{ ...ownFacts(services), name: services.kv.nodeId }];
   for (const node of surveyed) {
     const { id, name, outcome } = node;
     const facts = node.outcome === "responded" ? factsIn(node.body) : undefined;

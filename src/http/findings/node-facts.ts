@@ -109,6 +109,18 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), address: z.string() }))
     .optional()
     .describe("nodes that are heard by gossip, but cannot be called at their advertised address"),
+  seedCount: z.number().optional().describe("the seeds besides the node's own address"),
+  knocks: z
+    .array(
+      z.object({
+        address: z.string(),
+        member: z.object({ id: z.string(), name: z.string() }).optional(),
+        outcome: z.string(),
+        responderId: z.string().optional(),
+      }),
+    )
+    .optional()
+    .describe("what responds at the seeds, and at the addresses of members that are down"),
   network: z
     .object({ lossy: z.array(z.string()), far: z.array(z.string()), failing: z.array(z.string()) })
     .optional()
@@ -154,6 +166,7 @@ export function ownFacts(services: HttpServices): NodeFacts {
   return {
     ...selfOf(services).facts(),
     ...(groupableBuckets.length > 0 && { groupableBuckets }),
+    ...services.others?.knockFacts?.(),
     ...(network && { network }),
     ...(memoryShortage && { memoryShortage }),
     ...(fullCaches.length > 0 && { fullCaches }),

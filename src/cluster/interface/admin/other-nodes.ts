@@ -25,16 +25,18 @@ import type {
   SurveyedNode,
   UncallableNode,
 } from "../../../administration/findings.ts";
+import type { KnockResult } from "../../../administration/knocks.ts";
+import type { AddressSurvey } from "../../membership/address-survey.ts";
 import type { GossipService } from "../../membership/gossip-service.ts";
 import type { NodeWith } from "../../local/node/local-node.ts";
 import { PeerError } from "../../peers/peer-messages.ts";
 import { type Topics, ask } from "../../peers/topics.ts";
 import { otherNodesOf } from "./cluster-report.ts";
 import { surveyNodes } from "./node-survey.ts";
-import { PacedSurvey } from "./paced-survey.ts";
+import { PacedSurvey, SURVEYED_PER_SECOND_MAX } from "./paced-survey.ts";
 import { networkFacts } from "./network-report.ts";
 
-type NodeParts = NodeWith<"id" | "clock" | "peers" | "cluster" | "view">;
+type NodeParts = NodeWith<"id" | "config" | "clock" | "peers" | "cluster" | "view">;
 
 /** Some requests survey all other nodes, or measure for a second. */
 const ANSWER_TIMEOUT_MS = 10_000;
@@ -60,6 +62,7 @@ export class OtherNodes {
   };
   readonly #node: NodeParts;
   readonly #gossip: GossipService;
+  readonly #addresses: AddressSurvey;
   /** The running surveys by target, which concurrent callers share. */
   readonly #surveys = new Map<string, Promise<readonly SurveyedNode[]>>();
   /** By target. The targets are constants of the program. */
@@ -68,7 +71,8 @@ export class OtherNodes {
     throw new HutchError("unavailable", "Cannot respond yet: the node is starting");
   };
 
-  constructor(node: NodeParts, gossip: GossipService) {
+  constructor(node: NodeParts, gossip: GossipService, addresses: AddressSurvey) {
+    this.#addresses = addresses;
     this.#node = node;
     this.#gossip = gossip;
   }
@@ -77,6 +81,18 @@ export class OtherNodes {
   uncallable(): UncallableNode[] {
     const records = this.#gossip.membership.uncallable();
     return records.map(({ name, peerAddress }) => ({ name, address: peerAddress }));
+  }
+
+  /** The survey of a large cluster has no time for its nodes to wait, so they report their previous knocks. */
+  knock(isSurveyed: boolean): Promise<void> {
+    const isLarge = this.#node.view.members.size > SURVEYED_PER_SECOND_MAX;
+    return isSurveyed && isLarge ? this.#addresses.refresh(0) : this.#addresses.refresh();
+  }
+
+  knockFacts(): { knocks: KnockResult[]; seedCount: number } {
+    const { seeds, self } = this.#node.config;
+    const others = seeds.filter((seed) => seed !== self.peerAddress);
+    return { knocks: this.#addresses.results(), seedCount: others.length };
   }
 
   network(): NetworkFacts {

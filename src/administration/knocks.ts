@@ -1,0 +1,43 @@
+/** What a node finds at the addresses of its seeds and of the members that are down. */
+
+/**
+ *   silent          nothing that speaks the peer protocol has responded in time
+ *   starting        a node that has no cluster yet, or takes no links now
+ *   member          the member that is expected there; at a seed, any other node of this cluster
+ *   other-member    another node of this cluster than the expected one
+ *   this-node       the address leads to the knocking node itself
+ *   other-cluster   a node of another cluster with the same name
+ *   other-name      a node with another `cluster` setting
+ *   other-key       a node with another cluster key, or only one side has a key. A key also covers the name of the
+ *                   cluster and the address that was called, so those may differ instead
+ *   other-clock     a node with the same cluster key, whose clock is too far from this one's
+ *   other-version   a node without a common version of the peer protocol
+ *
+ * Refusals are not authenticated, so an outcome may change only advice.
+ */
+export type KnockOutcome =
+  | "silent"
+  | "starting"
+  | "member"
+  | "other-member"
+  | "this-node"
+  | "other-cluster"
+  | "other-name"
+  | "other-key"
+  | "other-clock"
+  | "other-version";
+
+export interface KnockResult {
+  readonly address: string;
+  /** The member that is expected at the address; absent for a seed. */
+  readonly member?: { readonly id: string; readonly name: string };
+  readonly outcome: KnockOutcome;
+  /** The id of the node of this cluster that has responded. */
+  readonly responderId?: string;
+}
+
+/** How a node that is a cluster of its own joins another one with its keys. The start, the log and a finding say it. */
+export const JOIN_WITH_KEYS =
+  "Clusters never merge. Keep the one of the first seed. On each node of another one, stop the " +
+  "writers and run `hutch snapshot save DIRECTORY`, stop the node, move its data directory " +
+  "away, start it again, and run `hutch snapshot restore DIRECTORY`.";
