@@ -2,6 +2,7 @@
 import type { PlantedBug } from "./bugs.ts";
 
 const FEED = "cluster/whole-buckets/watching/change-feed.ts";
+const COLLECTED = "cluster/whole-buckets/watching/collected-history.ts";
 const MOVED = "cluster/whole-buckets/watching/moved-records.ts";
 
 function bug(
@@ -96,5 +97,19 @@ export const WATCH_BUGS: readonly PlantedBug[] = [
     what: "A new replica leaves out its records for a reader that returns long after the change.",
     foundBy: "resume after a hinted write",
     edits: [{ file: MOVED, find: ": this.#clock.nowMs();", replace: ": move.startMs;" }],
+  },
+  {
+    name: "resumes-behind-collection",
+    what: "A node accepts a position from before a tombstone that it has collected.",
+    foundBy: "watch after a long outage",
+    scenario: "an only replica has collected a deleted key",
+    edits: [{ file: FEED, find: "this.#expectUncollected(question);", replace: "" }],
+  },
+  {
+    name: "collected-expiry-overlooked",
+    what: "An only replica judges a collected value by the time of its write, and not of its expiry.",
+    foundBy: "watch after a long outage",
+    scenario: "an only replica has collected an expired key",
+    edits: [{ file: COLLECTED, find: " && !mayHideExpiry", replace: "" }],
   },
 ];

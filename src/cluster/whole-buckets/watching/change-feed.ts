@@ -37,6 +37,7 @@ import {
 } from "./changes-message.ts";
 import { ChangeNotes } from "./change-notes.ts";
 import { ChangeScan } from "./change-scan.ts";
+import { expectUncollected, isCollectable } from "./collected-history.ts";
 import { dueByMs, eventAtMs, expiredEtag } from "../../local/node/expiry-events.ts";
 import { type IsMoved, MovedRecords } from "./moved-records.ts";
 import { LostHistory } from "./lost-history.ts";
@@ -110,8 +111,8 @@ export class ChangeFeed implements RecordObserver {
   }
 
   /**
-   * Throws `too-old` after a loss, and `shutting-down`, because a caller that got an immediate response would poll
-   * again immediately.
+   * Throws `too-old` after a loss or a collection, and `shutting-down`, because a caller that got an immediate response
+   * would poll again immediately.
    */
   async answer(question: ChangesQuestion): Promise<Changes> {
     const { clock } = this.#node;
@@ -129,6 +130,8 @@ export class ChangeFeed implements RecordObserver {
       const next = this.#nextChange(question.prefix, leftMs);
       try {
         const changes = await this.#look(question, since);
+        // Checked after the lookup, during which a tombstone may go.
+        this.#expectUncollected(question);
         const isPiece = question.after.length > 0 || changes.after.length > 0;
         const isNews = changes.keys.length > 0 || isPiece;
         if (isNews || leftMs <= 0 || this.#isStopped) return changes;
@@ -150,8 +153,13 @@ export class ChangeFeed implements RecordObserver {
   }
 
   #expectNothingLost({ prefix, since }: ChangesQuestion): Promise<void> {
-    const bucket = bucketNameOf(internalKeyOf(0, prefix, EMPTY_BYTES));
-    return this.losses.expectHeldElsewhere(bucket, exposedSinceMs(since));
+    return this.losses.expectHeldElsewhere(bucketOf(prefix), exposedSinceMs(since));
+  }
+
+  #expectUncollected({ prefix, since }: ChangesQuestion): void {
+    const sinceMs = exposedSinceMs(since);
+    if (isCollectable(this.#node, sinceMs))
+      expectUncollected(this.#node, bucketOf(prefix), sinceMs);
   }
 
   #asked(): void {
@@ -319,6 +327,10 @@ class ChangedKeys {
     await this.#source.whenDurable(this.#sequenceMax);
     return this.#keys;
   }
+}
+
+function bucketOf(prefix: Uint8Array): string {
+  return bucketNameOf(internalKeyOf(0, prefix, EMPTY_BYTES));
 }
 
 /** The time of the record's latest write. */
