@@ -52,6 +52,7 @@ import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { TOUCH } from "./touch-bugs.ts";
 import { TRIMMING } from "./trimming-bugs.ts";
+import { REFUSAL_BUGS } from "./refusal-bugs.ts";
 import { WATCH_BUGS } from "./watch-bugs.ts";
 import { WENT_BACK } from "./went-back-bugs.ts";
 import { CHANNEL_BUGS } from "./channel-bugs.ts";
@@ -752,6 +753,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...STRONG,
   ...WENT_BACK,
   ...WATCH_BUGS,
+  ...REFUSAL_BUGS,
   ...SUMMARIES,
   ...TREES,
   ...LOAD,

@@ -5,7 +5,7 @@
  * A request whose budget has expired is dropped before its handler runs, and so is an expired reply. Bounds: at most
  * `LINK_WORK_MAX` requests of one link and `NODE_WORK_MAX` in total are in progress. At most `LINK_REPLY_BYTES_MAX` and
  * `NODE_REPLY_BYTES_MAX` of replies wait for peers that do not read. Beyond these bounds the reply is `overloaded`, and
- * a peer that keeps sending without reading loses the link.
+ * a peer that keeps sending without reading loses the link. A write that has run gets `write-indeterminate` instead.
  */
 import { DecodeError } from "../../base/encoding/byte-reader.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
@@ -16,6 +16,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Logger } from "../../ports/logger.ts";
 import type { Link, LinkEvents } from "../../ports/transport.ts";
 import type { Compression } from "../../storage/store.ts";
+import { isForwardedWrite, resultLost } from "./forwarded-writes.ts";
 import { LinkAge } from "./link-age.ts";
 import { failedReply, failedReplyOf } from "./peer-failure.ts";
 import { BACKED_UP_BYTES, BATCH_BYTES_MAX, type Flushable, type FlushTurn } from "./peer-flush.ts";
@@ -55,6 +56,7 @@ const ONLY_KNOCKS = failedReply(
   "Cannot respond: a node that is not a member may only ask to join",
 );
 const OVERLOADED = failedReply("overloaded", "Cannot respond: too many requests are in progress");
+const WRITE_UNANSWERED = failedReplyOf(resultLost(OVERLOADED.message));
 
 /** For metrics; only grow, except the last two. */
 export class ServerCounters {
@@ -90,6 +92,7 @@ export interface ServerLinkContext {
 /** A request that its handler has not finished. */
 class ServedRequest implements Waiter<PeerReply> {
   readonly kind: PeerRequest["kind"];
+  readonly isWrite: boolean;
   readonly id: number;
   readonly startMs: number;
   readonly deadlineMs: number;
@@ -97,12 +100,13 @@ class ServedRequest implements Waiter<PeerReply> {
 
   constructor(
     link: ServerLink,
-    kind: PeerRequest["kind"],
+    request: PeerRequest,
     id: number,
     startMs: number,
     deadlineMs: number,
   ) {
-    this.kind = kind;
+    this.kind = request.kind;
+    this.isWrite = isForwardedWrite(request);
     this.id = id;
     this.startMs = startMs;
     this.deadlineMs = deadlineMs;
@@ -194,8 +198,8 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
     if (nowMs >= deadlineMs) counters.expired++;
     else if (request === undefined) this.reply(id, deadlineMs, NOT_IMPLEMENTED);
     else if (this.mayOnlyKnock && request.kind !== "knock") this.reply(id, deadlineMs, ONLY_KNOCKS);
-    else if (this.isFull()) this.refuse(id, deadlineMs);
-    else this.serve(request, new ServedRequest(this, request.kind, id, nowMs, deadlineMs));
+    else if (this.isFull()) this.refuse(id, deadlineMs, OVERLOADED);
+    else this.serve(request, new ServedRequest(this, request, id, nowMs, deadlineMs));
   }
 
   private isFull(): boolean {
@@ -209,9 +213,9 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
     return this.accountedBytes >= LINK_REPLY_BYTES_MAX || replyBytes >= NODE_REPLY_BYTES_MAX;
   }
 
-  private refuse(id: number, deadlineMs: number): void {
+  private refuse(id: number, deadlineMs: number, refusal: PeerReply): void {
     this.context.counters.overloaded++;
-    this.reply(id, deadlineMs, OVERLOADED);
+    this.reply(id, deadlineMs, refusal);
     if (this.replies.bytes > LINK_REPLY_BYTES_MAX + EXCESS_BYTES_MAX) this.close();
   }
 
@@ -232,17 +236,17 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
     this.finish(served, failedReplyOf(error));
   }
 
-  finish({ kind, id, startMs, deadlineMs }: ServedRequest, reply: PeerReply): void {
+  finish({ kind, isWrite, id, startMs, deadlineMs }: ServedRequest, reply: PeerReply): void {
     this.context.times[kind].record(this.context.clock.monoMs() - startMs);
     this.inWork--;
     this.context.counters.inWork--;
     if (this.isEnded) return;
     // An earlier reply may have filled the queue since this request was accepted.
-    if (this.isCrowded()) this.refuse(id, deadlineMs);
-    else this.reply(id, deadlineMs, reply);
+    if (this.isCrowded()) this.refuse(id, deadlineMs, isWrite ? WRITE_UNANSWERED : OVERLOADED);
+    else this.reply(id, deadlineMs, reply, isWrite);
   }
 
-  private reply(id: number, deadlineMs: number, reply: PeerReply): void {
+  private reply(id: number, deadlineMs: number, reply: PeerReply, isWrite = false): void {
     const { writer } = this.replies;
     const start = writer.length;
     try {
@@ -255,7 +259,7 @@ export class ServerLink implements LinkEvents, Flushable, Sender {
         kind: reply.kind,
         reason: messageOf(error),
       });
-      writeReplyFrame(writer, id, failedReplyOf(error));
+      writeReplyFrame(writer, id, failedReplyOf(isWrite ? resultLost(error) : error));
     }
     this.replies.push(deadlineMs, start);
     this.account();

@@ -14,6 +14,9 @@ import {
   VERSIONS,
   writeRequestFrame,
 } from "../../../src/cluster/peers/peer-protocol.ts";
+import { STRONG_QUESTION } from "../../../src/cluster/keys/strong/strong-messages.ts";
+import { emptyWrite } from "../../../src/quorum/operation.ts";
+import { levelConsistency } from "../../../src/quorum/parse-consistency.ts";
 import { LINKS_MAX } from "../../../src/cluster/peers/peer-server.ts";
 import {
   LINK_REPLY_BYTES_MAX,
@@ -33,6 +36,17 @@ import {
 } from "../../support/peer-pair.ts";
 
 const knock: PeerRequest = { kind: "knock", body: utf8("let me in") };
+
+const forwarded = {
+  bucket: "b",
+  key: utf8("k"),
+  request: emptyWrite("put", levelConsistency("QUORUM", 3, true), 500),
+};
+const strong = (question) => ({ kind: "strong", body: STRONG_QUESTION.encode(question).slice() });
+const WRITES = [
+  ...["coordinate", "first", "insist"].map((kind) => ({ kind, ...forwarded })),
+  ...["write", "restore"].map((kind) => strong({ kind, ...forwarded, savedHlc: 1 })),
+];
 
 /** A peer that is under the test's own hand. */
 class RawPeer {
@@ -308,6 +322,31 @@ describe("peer server: requests", () => {
     }
     expect(peer.ended).toBe("closed");
     expect(counters.replyBytes).toBe(0);
+  });
+
+  test("a write whose reply finds the queue full is indeterminate", async () => {
+    const [pair, peer] = await connected();
+    const large = { ...absent, state: "present", record: new Uint8Array(LINK_REPLY_BYTES_MAX / 8) };
+    const running = Promise.withResolvers();
+    pair.handle = () => running.promise;
+    const look = strong({ kind: "look", internalKey: utf8("k"), knownDigest: utf8("") });
+    peer.ask([...Array(8).fill(read), ...WRITES, look, read]);
+    await settle();
+    running.resolve(large);
+    await settle();
+    pair.clock.advance(10);
+    await settle();
+    const unknown = WRITES.map(() => "write-indeterminate");
+    expect(peer.said.slice(8)).toEqual([...unknown, "overloaded", "overloaded"]);
+  });
+
+  test("a write whose reply is too long is indeterminate", async () => {
+    const [pair, peer] = await connected();
+    const large = { kind: "strong", body: new Uint8Array(FRAME_BYTES_MAX) };
+    pair.handle = () => large;
+    peer.ask([WRITES.at(-1), read]);
+    await settle();
+    expect(peer.said).toEqual(["write-indeterminate", "value-too-large"]);
   });
 
   test("a reply that only its seal makes too long is refused as well", async () => {

@@ -17,6 +17,7 @@ import {
 } from "../../../quorum/operation.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { expectMembers } from "../../local/node/member-versions.ts";
+import { resultLost } from "../../peers/forwarded-writes.ts";
 import type { ReplicatedKeys } from "../../keys/replicated/replicated-keys.ts";
 import { expectWritable } from "../../keys/request/impossible-write.ts";
 import { inTime, pendingWrite } from "../../keys/request/pending-write.ts";
@@ -58,10 +59,9 @@ export class Touches {
       );
     } catch (thrown) {
       if (!(thrown instanceof HutchError) || thrown.code === "bad-ttl") throw thrown;
-      const state = await this.#keys.read(bucketName, key, {
-        ...read,
-        timeoutMs: this.#leftMs(deadlineMonoMs),
-      });
+      const readNow = (): ReadResult | Promise<ReadResult> =>
+        this.#keys.read(bucketName, key, { ...read, timeoutMs: this.#leftMs(deadlineMonoMs) });
+      const state = await (thrown.code === "write-indeterminate" ? afterWrite(readNow) : readNow());
       const nowMs = this.#node.nowMs();
       if (
         state.siblings.some((each) => !each.isDeleted && isTouchDue(each.expiresAtMs, ttlMs, nowMs))
@@ -117,7 +117,7 @@ export class Touches {
     });
     this.#writing.set(name, ended);
     await writing;
-    return readNow();
+    return afterWrite(readNow);
   }
 
   #leftMs(deadlineMonoMs: number): number {
@@ -132,6 +132,15 @@ export class Touches {
     if (!takesUpdates && expiring.some(({ isMerged }) => isMerged))
       throw refusal("it is a CRDT beside a plain value, or in an lww bucket");
     return expiring.some(({ expiresAtMs }) => isTouchDue(expiresAtMs, ttlMs, this.#node.nowMs()));
+  }
+}
+
+/** The failure of this read must not pass for a refusal of the write before it (certain refusals). */
+async function afterWrite(read: () => ReadResult | Promise<ReadResult>): Promise<ReadResult> {
+  try {
+    return await read();
+  } catch (thrown) {
+    throw thrown instanceof HutchError ? resultLost(thrown) : thrown;
   }
 }
 

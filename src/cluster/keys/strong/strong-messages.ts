@@ -35,6 +35,7 @@ import {
   type Retry,
 } from "../../../causality/timeline.ts";
 import type { WriteRequest } from "../../../quorum/operation.ts";
+import { STRONG_WRITE_CODES } from "../../peers/forwarded-writes.ts";
 import type { CoordinatedReply } from "../../peers/peer-messages.ts";
 import {
   type Field,
@@ -59,7 +60,7 @@ const BUCKET_BYTES_MAX = 63;
 /** The maximum number of promises in one message. */
 export const TERMS_MAX = 4096;
 /** Frozen, like the codes in the table of the other requests. */
-const CODES = { accept: 2, look: 3, write: 4 } as const;
+const CODES = { accept: 2, look: 3, write: STRONG_WRITE_CODES.write } as const;
 /** The usual size of a message without its keys, values and records. A longer message outgrows its buffer. */
 const HEAD_BYTES = 32;
 const WRITE_HEAD_BYTES = 160;
@@ -89,7 +90,7 @@ const RARE_QUESTION = variants(
     promise: [1, struct({ term: varint, internalKey: bytes })],
     settle: [5, struct({ isPassedOn: flag, internalKey: bytes })],
     terms: [6, struct({ given: list(GIVEN_PROMISE, TERMS_MAX) })],
-    restore: [7, struct({ ...FORWARDED, savedHlc: varint })],
+    restore: [STRONG_WRITE_CODES.restore, struct({ ...FORWARDED, savedHlc: varint })],
     archive: [8, struct({ internalKey: bytes, retries: list(RETRY, RETRIES_MAX) })],
   },
   "question about a strong key",
