@@ -9,6 +9,7 @@ export const FINDING_CODES = [
   "node-not-checked",
   "node-too-old",
   "name-shared",
+  "foreign-seed",
   "removal-pending",
   "removal-blocked",
   "join-waits",
@@ -65,11 +66,22 @@ export interface Finding {
   readonly remedy: string;
 }
 
-export const NOTE_CODES = ["setting-differs"] as const;
+export const NOTE_CODES = [
+  "seeds-missing",
+  "foreign-seed",
+  "seed-refuses",
+  "setting-differs",
+] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */
 export interface Note extends Omit<Finding, "code" | "severity"> {
   readonly code: (typeof NOTE_CODES)[number];
+}
+
+/** A member of the newest layout. */
+export interface MemberAddress {
+  readonly name: string;
+  readonly peerAddress: string;
 }
 
 /** Members of the newest layout that run under one name. */

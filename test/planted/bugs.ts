@@ -48,6 +48,7 @@ import { STAGES } from "./stage-bugs.ts";
 import { STALENESS } from "./staleness-bugs.ts";
 import { RESTART_BUGS } from "./restart-bugs.ts";
 import { STOP_CHECKS } from "./stop-bugs.ts";
+import { ADVICE } from "./advice-bugs.ts";
 import { STRONG } from "./strong-bugs.ts";
 import { TREES } from "./tree-bugs.ts";
 import { TOUCH } from "./touch-bugs.ts";
@@ -773,6 +774,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...SPREAD,
   ...REMOVALS,
   ...STOP_CHECKS,
+  ...ADVICE,
   ...RESTART_BUGS,
   ...POINT_BUGS,
   ...RESTORES,

@@ -33,6 +33,7 @@ import type {
   SurveyedNode,
   UncallableNode,
   LargeGroup,
+  MemberAddress,
   Namesakes,
 } from "../../administration/findings.ts";
 import type { ScaleQuestion, ScaleSummary } from "../../administration/scaling.ts";
@@ -80,6 +81,7 @@ export interface TransferApi {
   recovering(): readonly string[];
   /** Sentences with the commands for the case that this member is lost for good; `undefined` if it is none. */
   lossAdvice(id: string): string | undefined;
+  members(): readonly MemberAddress[];
   namesakes(): readonly Namesakes[];
   /** The number of partitions whose strong keys have no majority of votes without these nodes. */
   partitionsShortOfVotes(neverVoting: readonly string[]): number;

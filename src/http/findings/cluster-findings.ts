@@ -5,13 +5,14 @@ import type { FindingsReport, LargeGroup } from "../../administration/findings.t
 import type { Exchange } from "../exchange/exchange.ts";
 import type { UncheckedNode } from "./down-findings.ts";
 import { findingsOf } from "./findings.ts";
-import type { CheckedNode } from "./rule-parts.ts";
+import type { CheckedNode, Named } from "./rule-parts.ts";
 import { NODE_FACTS, type NodeFacts, ownFacts } from "./node-facts.ts";
 import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
 import { nameFindings } from "./member-findings.ts";
-import { voteFindings } from "./setting-notes.ts";
+import { seedFindings, seedNotes } from "./seed-findings.ts";
+import { settingNotes, voteFindings } from "./setting-notes.ts";
 import { farNodesOf, networkFindings } from "./network-findings.ts";
 
 export const FACTS_PATH = "/v1/admin/facts";
@@ -51,7 +52,9 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
   const missing = replicaFindings(transfers.recovering(), report.cluster(), checked);
   visible.sort(byName);
   const farNodes = farNodesOf(visible);
+  const members = transfers.members().toSorted(byName);
   const further = [
+    ...seedFindings(visible, members),
     ...nameFindings(transfers.namesakes()),
     ...networkFindings(visible),
     ...voteFindings(visible, (names) => transfers.partitionsShortOfVotes(names)),
@@ -66,6 +69,7 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     ...findingsOf(visible, unchecked, nowMs, nodes, further, spaceAdvice, (id) =>
       transfers.lossAdvice(id),
     ),
+    notes: [...seedNotes(visible, members), ...settingNotes(visible)],
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };
@@ -109,6 +113,6 @@ function factsIn(body: Uint8Array): NodeFacts | undefined {
 }
 
 /** The order is the same on every node, with n2 before n10. */
-function byName({ name: a }: CheckedNode, { name: b }: CheckedNode): number {
+function byName({ name: a }: Named, { name: b }: Named): number {
   return a.length - b.length || Number(a > b) - Number(a < b);
 }

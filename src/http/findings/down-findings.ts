@@ -1,6 +1,7 @@
 /** The findings about nodes that could not be checked. */
 import type { Finding } from "../../administration/findings.ts";
-import { about } from "./rule-parts.ts";
+import { type LossAdvice, downRemedy } from "./down-causes.ts";
+import { type CheckedNode, about } from "./rule-parts.ts";
 
 export interface UncheckedNode {
   readonly name: string;
@@ -8,29 +9,21 @@ export interface UncheckedNode {
   readonly id: string;
 }
 
-/** Sentences for the case that the node with this id is lost for good; `undefined` if it is no member. */
-export type LossAdvice = (id: string) => string | undefined;
-
 export function uncheckedFindings(
   nodes: readonly UncheckedNode[],
+  checked: readonly CheckedNode[],
   lossAdvice: LossAdvice,
 ): Finding[] {
   const having = (wanted: UncheckedNode["outcome"]): UncheckedNode[] =>
     nodes.filter(({ outcome }) => outcome === wanted);
   const down = having("down");
-  const advice = down
-    .values()
-    .map(({ id }) => lossAdvice(id))
-    .find(Boolean);
   return [
     ...about(
       down,
       {
         code: "node-down",
         severity: "problem",
-        remedy:
-          "Start each such node, or read in its log why it cannot connect. " +
-          (advice ?? "Run `hutch remove` for one that is lost for good."),
+        remedy: downRemedy(down, checked, lossAdvice),
       },
       (names) => `${names} ${down.length === 1 ? "is" : "are"} down, and could not be checked.`,
     ),

@@ -7,10 +7,10 @@
  */
 import type { Finding, FindingsReport } from "../../administration/findings.ts";
 import { thinNodeFindings } from "../../administration/thin-nodes.ts";
-import { settingNotes } from "./setting-notes.ts";
 import { pointFindings } from "./point-findings.ts";
 import { type CheckedNode, namesOf } from "./rule-parts.ts";
-import { type LossAdvice, type UncheckedNode, uncheckedFindings } from "./down-findings.ts";
+import type { LossAdvice } from "./down-causes.ts";
+import { type UncheckedNode, uncheckedFindings } from "./down-findings.ts";
 import { joinFindings, pastRemovalFindings, removalFindings } from "./member-findings.ts";
 import { clockFindings } from "./clock-findings.ts";
 import { differenceFindings, groupsOf } from "./difference-findings.ts";
@@ -43,7 +43,7 @@ export function findingsOf(
   lossAdvice: LossAdvice = () => undefined,
 ): FindingsReport {
   const findings = [
-    ...uncheckedFindings(unchecked, lossAdvice),
+    ...uncheckedFindings(unchecked, checked, lossAdvice),
     ...removalFindings(checked),
     ...pastRemovalFindings(checked, nowMs),
     ...clockFindings(checked),
@@ -73,7 +73,7 @@ export function findingsOf(
   const pointMs = Math.max(0, ...checked.map(({ lastPointMs = 0 }) => lastPointMs));
   return {
     findings,
-    notes: settingNotes(checked),
+
     versions,
     ...(pointMs > 0 && { pointAgeMs: Math.max(0, nowMs - pointMs) }),
   };

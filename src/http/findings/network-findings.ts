@@ -44,7 +44,8 @@ function unreachableFindings(nodes: readonly CheckedNode[], lossy: ReadonlySet<s
       severity: "problem",
       remedy:
         "Check that `advertise` of each such node resolves to its current address on the other nodes, " +
-        "and that firewalls let TCP and UDP through on the peer port, in both directions.",
+        "that firewalls let TCP and UDP through on the peer port, in both directions, " +
+        "and that all nodes have the same `cluster`.",
     },
     () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
   );

@@ -11,7 +11,7 @@ export const LOST_NODE_REMEDY =
 
 export type CheckedNode = NodeFacts & { readonly name: string };
 
-type Named = { readonly name: string };
+export type Named = { readonly name: string };
 
 /** One finding about these nodes, or none if there are none. */
 export function about<Node extends Named>(

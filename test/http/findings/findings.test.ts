@@ -19,6 +19,7 @@ import { SimRedis } from "../../support/sim-redis.ts";
 import { replicaFindings } from "../../../src/http/findings/replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "../../../src/http/findings/group-findings.ts";
 import { nameFindings } from "../../../src/http/findings/member-findings.ts";
+import { seedFindings } from "../../../src/http/findings/seed-findings.ts";
 import { voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { networkFindings } from "../../../src/http/findings/network-findings.ts";
 
@@ -130,6 +131,7 @@ describe("rules", () => {
         ...FAULTS[at % FAULTS.length]![1],
         tokens: `t${at}`,
         settings: { fsync: "os" },
+        knocks: [{ address: `10.0.0.2:${at}`, outcome: "other-cluster" }],
         groupableBuckets: [`b${at}`],
         ...(at === 0 && { removeDeadAfterMs: HOUR }),
         lastBackupMs: 0,
@@ -161,6 +163,7 @@ describe("rules", () => {
     }));
     const report = findingsOf(checked, unchecked, NOW, thin, [
       ...missing,
+      ...seedFindings(checked, []),
       ...nameFindings([{ name: "n1", members: thin.map(({ id }) => ({ id, peerAddress: id })) }]),
       ...voteFindings(checked, () => 4096),
       ...networkFindings(checked),

@@ -588,6 +588,7 @@ export class FakeAdmin implements AdminApi {
     limit: () => {},
     recovering: () => [],
     lossAdvice: () => undefined,
+    members: () => [],
     namesakes: () => [],
     partitionsShortOfVotes: () => 0,
     stopCheck: (nodes) => ({

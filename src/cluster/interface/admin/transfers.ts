@@ -1,5 +1,5 @@
 /** What this node knows about incomplete replicas without asking others. `http/admin/transfer-routes.ts` sums it up. */
-import type { Namesakes } from "../../../administration/findings.ts";
+import type { MemberAddress, Namesakes } from "../../../administration/findings.ts";
 import type { NodeTransfer } from "../../../administration/transfers.ts";
 import type { NodeId } from "../../../gossip/member.ts";
 import { quorumOf } from "../../../quorum/parse-consistency.ts";
@@ -60,6 +60,14 @@ export class Transfers {
   lossAdvice(id: NodeId): string | undefined {
     const { view, config } = this.#node;
     return view.isStaying(id) ? lossAdvice(view, id, config.n) : undefined;
+  }
+
+  members(): readonly MemberAddress[] {
+    const { view } = this.#node;
+    return view.layout.members.map(({ id, peerAddress }) => ({
+      name: view.nameOf(id),
+      peerAddress: view.addressOf(id) ?? peerAddress,
+    }));
   }
 
   namesakes(): readonly Namesakes[] {

@@ -189,7 +189,7 @@ export class LayoutJoin {
     throw new HutchError(
       "layout-conflict",
       `Cannot replace node "${selector}" yet: no majority of the members is up to agree; start the others, or ` +
-        `${PARTITION_WARNING}; then run \`hutch replace ${selector} --with ${name} --force\``,
+        `${PARTITION_WARNING}; only then run \`hutch replace ${selector} --with ${name} --force\``,
       { retry: "safe", data: { isPostponed: true } },
     );
   }

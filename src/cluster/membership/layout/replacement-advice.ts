@@ -47,8 +47,8 @@ export function replacementAdvice(view: ClusterView, lost: NodeId): string {
       ? `\`hutch remove ${selector} --force --no-wait\`, and the same for each other lost member`
       : `\`hutch remove ${selector} --force\``;
   return (
-    `${PARTITION_WARNING}; as no majority is left to agree, then run ${removal}, ` +
-    `which gives up the writes that no remaining node has; then ${start()}`
+    `${PARTITION_WARNING}; only then run ${removal}, which does without a majority, ` +
+    `and gives up the writes that no remaining node has; afterwards ${start()}`
   );
 }
 

@@ -1,0 +1,93 @@
+/**
+ * What the seeds of the nodes show. A single node that lists a seed of another cluster was meant to be a part of it, so
+ * that is a finding. A cluster of several nodes may just list an address that has found another use, so it gets a note.
+ * So does a refusal, which is not authenticated. A seed that is only silent gets nothing.
+ */
+import type { Finding, MemberAddress, Note } from "../../administration/findings.ts";
+import { JOIN_WITH_KEYS, type KnockOutcome } from "../../administration/knocks.ts";
+import { type CheckedNode, about, listed, namesOf } from "./rule-parts.ts";
+
+/** Advice lists this many other members as seeds. */
+const SEEDS_ADVISED_MAX = 2;
+
+interface Seed {
+  /** The node that lists it. */
+  readonly name: string;
+  readonly address: string;
+}
+
+export function seedFindings(
+  nodes: readonly CheckedNode[],
+  members: readonly MemberAddress[],
+): Finding[] {
+  const foreign = members.length > 1 ? [] : seedsWith(["other-cluster"], nodes);
+  const finding = { code: "foreign-seed", severity: "problem", remedy: JOIN_WITH_KEYS } as const;
+  return about(foreign, finding, () => foreignText(foreign));
+}
+
+export function seedNotes(
+  nodes: readonly CheckedNode[],
+  members: readonly MemberAddress[],
+): Note[] {
+  const refusals = refusalNotes(seedsWith(["other-name", "other-key"], nodes));
+  if (members.length <= 1) return refusals;
+  return [
+    ...missingNotes(nodes, members),
+    ...foreignNotes(seedsWith(["other-cluster"], nodes), members),
+    ...refusals,
+  ];
+}
+
+/** The address of a member that is down is left to the finding `node-down`. */
+function seedsWith(outcomes: readonly KnockOutcome[], nodes: readonly CheckedNode[]): Seed[] {
+  return nodes.flatMap(({ name, knocks = [] }) =>
+    knocks
+      .filter(({ outcome }) => outcomes.some((wanted) => wanted === outcome))
+      .filter(({ address }) => !knocks.some((each) => each.member && each.address === address))
+      .map(({ address }) => ({ name, address })),
+  );
+}
+
+function addressesOf(seeds: readonly Seed[]): string {
+  return listed(seeds.map(({ address }) => address));
+}
+
+function foreignText(seeds: readonly Seed[]): string {
+  return `Another cluster responds at ${addressesOf(seeds)}, among the seeds of ${listed(namesOf(seeds))}.`;
+}
+
+function foreignNotes(seeds: readonly Seed[], members: readonly MemberAddress[]): Note[] {
+  if (seeds.length === 0) return [];
+  const own = members.slice(0, SEEDS_ADVISED_MAX).map(({ peerAddress }) => peerAddress);
+  const remedy =
+    "If that cluster is meant to be separate, remove its addresses from `seeds`. To make a node of it a member of " +
+    "this one, stop its writers and run `hutch snapshot save DIRECTORY` on it, stop it, move its data directory " +
+    `away, start it with \`--seeds ${own.join()}\`, and run \`hutch snapshot restore DIRECTORY\`.`;
+  return [{ code: "foreign-seed", nodes: namesOf(seeds), message: foreignText(seeds), remedy }];
+}
+
+function refusalNotes(seeds: readonly Seed[]): Note[] {
+  if (seeds.length === 0) return [];
+  const nodes = namesOf(seeds);
+  const message =
+    `A seed of ${listed(nodes)} refuses it, as with another cluster key or cluster name, ` +
+    `and is no member (${addressesOf(seeds)}).`;
+  const remedy =
+    "If that is not the peer address of an intended member, remove it from `seeds`. Otherwise give both nodes the " +
+    "same `cluster` and the same keys in `cluster-key-file`, restart the changed one, and run `hutch doctor` again.";
+  return [{ code: "seed-refuses", nodes, message, remedy }];
+}
+
+/** The node stays its own first seed, so that it can still found the cluster if all nodes start empty. */
+function missingNotes(nodes: readonly CheckedNode[], members: readonly MemberAddress[]): Note[] {
+  const names = namesOf(nodes.filter(({ seedCount }) => seedCount === 0));
+  const first = members.find(({ name }) => name === names[0]);
+  if (first === undefined) return [];
+  const others = members.filter((member) => member !== first).slice(0, SEEDS_ADVISED_MAX);
+  const seeds = [first, ...others].map(({ peerAddress }) => peerAddress);
+  const message =
+    `No other node is among the seeds of ${listed(names)}. ` +
+    "On an empty data directory, as after an unmounted volume, such a node founds a second cluster.";
+  const remedy = `Give ${first.name} \`--seeds ${seeds.join()}\`. The next start is early enough.`;
+  return [{ code: "seeds-missing", nodes: names, message, remedy }];
+}

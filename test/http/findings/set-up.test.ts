@@ -1,0 +1,144 @@
+/** The findings and notes about mistakes in the set-up. `test/e2e/set-up` follows their remedies on real nodes. */
+import { describe, expect, test } from "bun:test";
+import { type FindingsReport, NOTE_CODES } from "../../../src/administration/findings.ts";
+import { downRemedy } from "../../../src/http/findings/down-causes.ts";
+import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
+import { settingNotes, voteFindings } from "../../../src/http/findings/setting-notes.ts";
+import { sharedSettingsOf } from "../../../src/http/findings/shared-settings.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+
+const node = (name: string, facts = {}): any => ({ name, ...facts });
+const members = (count: number) =>
+  Array.from({ length: count }, (_, at) => ({
+    name: `n${at + 1}`,
+    peerAddress: `m${at + 1}:7101`,
+  }));
+
+describe("the remedy of node-down", () => {
+  const knock = (id: string, outcome: string, address = "m:7101") => ({
+    address,
+    outcome,
+    member: { id, name: id },
+  });
+  const remedyOf = (down: string[], ...knocks: object[]) =>
+    downRemedy(
+      down.map((id) => ({ id })),
+      [node("n1", { knocks }), node("old")],
+      (id) => `Replace ${id}.`,
+    );
+
+  test.each([
+    ["member", "m:7101", "UDP", false],
+    ["other-name", "m:7101", "same `cluster`", false],
+    ["other-key", "m:7101", "`cluster-key-file`", false],
+    ["other-clock", "m:7101", "NTP", false],
+    ["other-version", "m:7101", "Upgrade", false],
+    ["this-node", "0.0.0.0:7101", "--advertise", false],
+    ["silent", "[::]:7101", "--advertise", false],
+    ["other-member", "m:7101", "--advertise", true],
+    ["other-cluster", "m:7101", "own data directory", true],
+    ["silent", "m:7101", "Start each such node", true],
+    ["of-a-later-release", "m:7101", "Start each such node", true],
+  ])("%s at %s names %s", (outcome, address, cause, mayBeLost) => {
+    const remedy = remedyOf(["n2"], knock("n2", outcome, address));
+    expect(remedy).toContain(cause);
+    expect(remedy.includes("Replace n2")).toBe(mayBeLost);
+  });
+
+  test("no node is to be replaced while one that is down still runs", () => {
+    expect(remedyOf(["n2", "n3"], knock("n3", "member"))).toMatch(/UDP.*each other node[^.]*\.$/);
+    expect(remedyOf(["n2"], knock("n3", "member"))).toContain("Replace n2");
+  });
+});
+
+describe("notes", () => {
+  const withSettings = (name: string, all: Record<string, string>) =>
+    node(name, { settings: sharedSettingsOf(all, (text) => `${Bun.hash(text)}`) });
+
+  test("the facts of an earlier release cause nothing", () => {
+    const nodes = [withSettings("n1", {}), node("n2")];
+    expect([...settingNotes(nodes), ...seedNotes(nodes, members(2))]).toEqual([]);
+    expect([...voteFindings(nodes, () => 1), ...seedFindings(nodes, members(1))]).toEqual([]);
+  });
+
+  test("redis-buckets is compared among the nodes with a Redis port, and no bucket is named", () => {
+    const notes = settingNotes([
+      ...["n1", "n2"].map((name) => withSettings(name, { "redis-buckets": "private" })),
+      withSettings("n3", { "redis-buckets": "" }),
+      withSettings("n4", { "redis-buckets": "", "redis-port": "0" }),
+    ]);
+    expect(notes).toMatchObject([
+      { nodes: ["n3"], message: expect.stringMatching(/redis-buckets/) },
+    ]);
+    expect(JSON.stringify(notes)).not.toContain("private");
+  });
+
+  test("a refusal is no finding, and the seed of a member that is down gets no note", () => {
+    const seed = { address: "x:1", outcome: "other-key" };
+    const nodes = [node("n1", { knocks: [seed] })];
+    expect(seedFindings(nodes, members(1))).toEqual([]);
+    expect(seedNotes(nodes, members(1))).toMatchObject([{ code: "seed-refuses" }]);
+    const knocks = [seed, { ...seed, member: { id: "2", name: "n2" } }];
+    expect(seedNotes([node("n1", { knocks })], members(2))).toEqual([]);
+  });
+
+  test("1,000 nodes give one short note for each code", () => {
+    const nodes = members(1000).map(({ name }) => ({
+      ...withSettings(name, { "key-bytes-max": name }),
+      seedCount: 0,
+      knocks: ["other-cluster", "other-name"].map((outcome) => ({ address: name, outcome })),
+    }));
+    const notes = [...seedNotes(nodes, members(1000)), ...settingNotes(nodes)];
+    expect(notes.map(({ code }) => code)).toEqual([...NOTE_CODES]);
+    for (const { message } of notes) expect(message.length).toBeLessThan(240);
+  });
+});
+
+describe("in a cluster", () => {
+  const remedyOfDown = (cluster: SimCluster) =>
+    cluster
+      .json<FindingsReport>(0, "/v1/cluster/findings")
+      .findings.find(({ code }) => code === "node-down")?.remedy;
+
+  test("a shared name removes no member", () => {
+    const cluster = new SimCluster("namesakes", { nodes: 4 }).form();
+    const remove = (name: string) =>
+      cluster.request(2, `/v1/cluster/nodes/${name}/remove`, {
+        method: "POST",
+        body: '{"force":true}',
+      }).status;
+    const { id } = cluster.clusterOf(1).local;
+    cluster.crash(1);
+    cluster.restart(1, { nodeId: "n1" });
+    cluster.world.run(10_000);
+    cluster.crash(1);
+    cluster.world.run(30_000);
+    expect(remedyOfDown(cluster)).toContain(`hutch remove ${id}`);
+    expect([remove("n1"), remove(id)]).toEqual([409, 202]);
+  });
+
+  test("a node with fsync=os has no vote in the stop check", () => {
+    const cluster = new SimCluster("votes", { nodes: 3 }).form();
+    const verdict = (name: string) => cluster.json(0, `/v1/cluster/can-stop?nodes=${name}`);
+    cluster.world.runUntil(cluster.stop(2));
+    cluster.restart(2, { fsync: "os" });
+    cluster.quiesce();
+    expect(verdict("n2")).toMatchObject({ canStop: true });
+    cluster.request(0, "/v1/buckets/locks", { method: "PATCH", body: '{"strong":true}' });
+    expect(verdict("n2")).toMatchObject({ canStop: false, neverVoting: ["n3"] });
+    expect(verdict("n3")).toMatchObject({ canStop: true });
+  });
+
+  test("force is advised only without a majority, and a removal only if it is accepted", () => {
+    const [ofTwo, ofThree] = [2, 3].map((nodes) => {
+      const cluster = new SimCluster("a loss", { nodes }).form();
+      cluster.crash(1);
+      cluster.world.run(30_000);
+      return remedyOfDown(cluster);
+    });
+    expect(ofTwo).toMatch(/network partition.*`hutch remove n2 --force`/);
+    expect(ofTwo).not.toContain("--replace");
+    expect(ofThree).toContain("--replace n2");
+    expect(ofThree).not.toMatch(/--force|hutch remove/);
+  });
+});
