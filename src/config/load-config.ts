@@ -16,6 +16,7 @@ import { withoutSecrets } from "../base/text/secrets.ts";
 import type { AnySetting, Config, SettingKey } from "../config.ts";
 import { SETTING_KEYS, settingName, SETTINGS, PRESETS, variableName } from "../config.ts";
 import { Complaint } from "./setting-kinds.ts";
+import { isApplicationVariable, isLinkVariable } from "./foreign-variables.ts";
 import { breachesOf } from "./relations.ts";
 import { parseVariable } from "../base/text/spellings.ts";
 import { nearest } from "../base/text/nearest.ts";
@@ -164,10 +165,7 @@ function meantName(file: ConfigFile, name: string, findings: Findings): void {
     );
 }
 
-/**
- * An unknown variable is a warning unless it looks like a typing error: Kubernetes sets `HUTCH_PORT_...` for a service
- * named hutch, and that must not keep a node from starting.
- */
+/** An unknown variable is a warning unless it looks like a typing error. */
 function variableSettings(
   environment: ConfigSources["environment"],
   findings: Findings,
@@ -179,7 +177,11 @@ function variableSettings(
     // An empty one is how Compose files and .env say that there is none.
     if (raw === "") continue;
     const key = keyByVariable.get(name);
-    if (key !== undefined) settings.push({ key, raw, origin: name });
+    if (isLinkVariable(name, raw))
+      findings.warnings.push(
+        `${name}: ignored, because it describes a Kubernetes Service or a Docker link`,
+      );
+    else if (key !== undefined) settings.push({ key, raw, origin: name });
     else reportVariable(name, findings);
   }
   return settings;
@@ -192,9 +194,12 @@ function reportVariable(name: string, findings: Findings): void {
     return;
   }
   const meant = nearest(name.slice("HUTCH_".length), keyByName.keys());
-  const hint = meant === undefined ? "" : `; did you mean ${variableName(keyByName.get(meant)!)}?`;
-  if (hint !== "") findings.errors.push(`${name}: unknown variable${hint}`);
-  else findings.warnings.push(`${name}: unknown variable, ignored`);
+  if (meant === undefined || isApplicationVariable(name, meant))
+    findings.warnings.push(`${name}: unknown variable, ignored`);
+  else
+    findings.errors.push(
+      `${name}: unknown variable; did you mean ${variableName(keyByName.get(meant)!)}?`,
+    );
 }
 
 function flagSettings(flags: ConfigSources["flags"]): GivenSetting[] {

@@ -259,6 +259,39 @@ describe("loadConfig()", () => {
     expect(load({ environment: kubernetes }).warnings).toHaveLength(2);
   });
 
+  test.each([
+    ["HUTCH_SERVICE_PORT", "7001"],
+    ["HUTCH_SERVICE_PORT_REDIS", "6379"],
+    ["HUTCH_REDIS_PORT", "tcp://10.96.0.7:6379"],
+    ["HUTCH_REDIS_PORT", "tcp://[fd00::7]:6379"],
+    ["HUTCH_REDIS_PORT_6379_TCP", "tcp://10.96.0.7:6379"],
+    ["HUTCH_PEER_PORT", "udp://10.96.0.7:7101"],
+    ["HUTCH_PEER_NAME", "/web/hutch-peer"],
+    ["HUTCH_ENV_LOG_FORMAT", "json"],
+    ["HUTCH_BUCKET", "links"],
+    ["HUTCH_REDIS_URL", "redis://hutch"],
+    ["HUTCH_REDIS_HOST", "hutch"],
+    ["HUTCH_READ_TIMEOUT", "5"],
+  ])("%s=%s is not meant for a node, and changes nothing", (name, value) => {
+    const { config, warnings } = load({ environment: { [name]: value } });
+    expect([config, warnings]).toEqual([load({}).config, [expect.stringContaining(name)]]);
+  });
+
+  test.each([
+    ["HUTCH_REDIS_PORT", "tcp://0.0.0.0:6379"],
+    ["HUTCH_REDIS_PORT", "tcp://127.0.0.1:6379"],
+    ["HUTCH_REDIS_PROT", "6379"],
+    ["HUTCH_PEER_PORT", "7101"],
+    ["HUTCH_REDIS_BUCKET", "app"],
+    ["HUTCH_SOCKT", "hutch.sock"],
+    ["HUTCH_HOSTS", "a"],
+    ["HUTCH_TRACE_URL", "http://collector"],
+    ["HUTCH_ADVERTISE_CLIENTS", "a:7001"],
+    ["HUTCH_AUTH_TOKENS_FILE", "tokens.json"],
+  ])("%s=%s is still a typing error", (name, value) => {
+    expect(errorsOf({ environment: { [name]: value } })).toEqual([expect.stringContaining(name)]);
+  });
+
   test("a variable that asks for authentication is refused rather than ignored", () => {
     expect(errorsOf({ environment: { HUTCH_AUTH_FILE: "tokens" } })[0]).toContain(
       "use auth-tokens",

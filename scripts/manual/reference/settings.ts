@@ -21,6 +21,8 @@ const FORMS = `Each setting has three forms. The first one that is present wins,
 
 \`hutch config print --origin\` shows each value and its source. A node with an invalid value, or with settings that contradict each other, exits with [code 78](exit-codes.md) before it opens its data.
 
+A misspelt variable is refused too. Other unknown variables are ignored with a warning, among them those of Kubernetes Services and Docker links, and an application's own, such as \`HUTCH_BUCKET\`.
+
 Durations are written as \`500ms\`, \`10s\`, \`5m\`, \`1h30m\` or \`7d\`. Sizes are written as \`4096\`, \`64KiB\` or \`1GB\`, and every unit is a power of 1,024.`;
 
 /** The page begins with these, and leaves them out of their groups. */

@@ -13,6 +13,7 @@ import {
   settingName,
   variableName,
 } from "../../config.ts";
+import { isLinkVariable } from "../../config/foreign-variables.ts";
 import { type ConfigFile, type LoadedConfig, loadConfig } from "../../config/load-config.ts";
 import { readConfigFile } from "./config-file.ts";
 import { homeFolder } from "./home-folder.ts";
@@ -89,7 +90,9 @@ export function configFrom(options: Options): LoadedConfig {
 
 /** Returns the raw value of a setting from its flag, variable or file; "" if it is not set. */
 export function settingText(options: Options, key: SettingKey): string {
-  const said = settingFlags(options)[key] ?? (ownVariable(variableName(key)) || undefined);
+  const value = ownVariable(variableName(key));
+  const isSet = value !== "" && !isLinkVariable(variableName(key), value);
+  const said = settingFlags(options)[key] ?? (isSet ? value : undefined);
   return String(said ?? configFileOf(options)?.content[settingName(key)] ?? "");
 }
 
