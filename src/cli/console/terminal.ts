@@ -7,6 +7,7 @@ import { styleText } from "node:util";
 import { type ErrorCode, HutchError } from "../../base/errors.ts";
 import { withoutSecrets } from "../../base/text/secrets.ts";
 import { visible } from "../../base/text/visible.ts";
+import { ownerAdvice } from "./owner-advice.ts";
 import { NoAnswer, failureText } from "./no-answer.ts";
 
 export { visible };
@@ -164,11 +165,11 @@ const ADVICE: Readonly<Partial<Record<ErrorCode, string>>> = {
 
 function adviceFor(thrown: unknown): string {
   if (thrown instanceof TypingMistake) return thrown.advice;
-  if (!(thrown instanceof HutchError)) return "";
+  if (!(thrown instanceof HutchError)) return ownerAdvice(thrown);
   const { cause } = thrown;
   if (cause instanceof NoAnswer && cause.advice !== "") return cause.advice;
   // The usual advice is about a node, and does not fit a place of backups.
-  return "place" in thrown.data ? "" : (ADVICE[thrown.code] ?? "");
+  return "place" in thrown.data ? "" : ownerAdvice(cause) || (ADVICE[thrown.code] ?? "");
 }
 
 /** The script `hutch` says how it was called: `./hutch` in a checkout, `npx hutch` beside an application. */
