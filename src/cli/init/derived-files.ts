@@ -53,12 +53,14 @@ function urlsOf(machines: readonly Machine[], port: number): string {
 }
 
 /**
- * The founders are each other's seeds, and a later machine has all earlier ones as its seeds. Adding
- * a machine therefore changes no existing configuration, and the new one can never found a cluster.
- * After a removal no machine is its own seed, so none can found a second cluster on an empty disk.
+ * The founders are each other's seeds, and a later machine has all earlier ones as its seeds, so it can
+ * never found a cluster. A sole founder gets the later machines too, or it would found a second cluster
+ * on an empty disk. No other configuration changes when a machine is added. After a removal no machine
+ * is its own seed.
  */
 function seedsOf({ machines, founders, removed }: Deployment, index: number): readonly Machine[] {
-  const seeds = machines.slice(0, Math.max(founders, index));
+  const isSoleFounder = founders === 1 && index === 0;
+  const seeds = isSoleFounder ? machines : machines.slice(0, Math.max(founders, index));
   return removed.length === 0 ? seeds : seeds.filter((seed) => seed !== machines[index]);
 }
 

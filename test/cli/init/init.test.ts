@@ -303,6 +303,15 @@ test("a replacement takes the lost machine's place, and the backup moves with it
   expect(changedBy(replace)).toEqual([]);
 });
 
+test("a sole founder gets the later machines as seeds, also one that a removal has left", () => {
+  run({ machines: "a=10.0.0.1" });
+  expect(run({ add: "b=10.0.0.2" })).toMatch(/b\/install.sh[^]*a\/install.sh/);
+  expect(["a", "b"].map(seedsOf)).toEqual([["10.0.0.1", "10.0.0.2"], ["10.0.0.1"]]);
+  run({ remove: "a" });
+  run({ add: "c=10.0.0.3" });
+  expect(["b", "c"].map(seedsOf)).toEqual([["10.0.0.3"], ["10.0.0.2"]]);
+});
+
 test("after a removal no machine is its own seed, so none can found a second cluster", () => {
   run({ machines });
   run({ add: "d=10.0.0.4" });
