@@ -1426,6 +1426,24 @@ function noteOutage(outages, name, nowMs) {
   return sinceMs;
 }
 
+// src/base/cluster-tag.ts
+var CLUSTER_HEADER = "X-Cluster";
+var STARTING_TAG = "starting";
+var TAG_DIGITS = 8;
+function clusterTagOf(id) {
+  return id.slice(0, TAG_DIGITS);
+}
+function clusterTagIn(response) {
+  const tag = response?.headers.get(CLUSTER_HEADER);
+  return tag && tag !== STARTING_TAG ? tag : undefined;
+}
+function differentClusters(urls, tags) {
+  const clusters = [...new Set(tags)].filter((tag) => tag !== undefined);
+  if (clusters.length < 2)
+    return "";
+  return clusters.map((tag) => `${urls[tags.indexOf(tag)]} is in cluster ${tag}`).join(", ");
+}
+
 // src/base/node-trouble.ts
 var TROUBLE_HEADER = "X-Peer-Links";
 
@@ -1522,11 +1540,13 @@ function probe(platform, url) {
   };
   return inTime(platform, ask(), PROBE_MS).catch(() => void controller.abort());
 }
-async function probeHealth(platform, { url, health, path }) {
+async function probeHealth(platform, pool, node) {
+  const { url, health, path } = node;
   const { heardMs } = health;
   const startMs = platform.nowMs();
   const response = await probe(platform, `${url}/readyz`);
   const nowMs = platform.nowMs();
+  pool.probed(node, clusterTagIn(response));
   if (response !== undefined && response.status < 500) {
     health.responded(nowMs);
     path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);
@@ -1631,7 +1651,7 @@ class GetOrSet {
     if (!node.health.takeTrial(platform.nowMs()))
       return true;
     if (!IS_WORKERD)
-      probeHealth(platform, node);
+      probeHealth(platform, pool, node);
     return !IS_WORKERD;
   }
   async #readBriefly(options) {
@@ -2946,6 +2966,37 @@ class Bucket {
     return pagesOf(options, (page) => this.#page(page, withValues, true));
   }
 }
+// src/client/transport/address-check.ts
+var ROUND_EVERY_MS = 30000;
+var ROUND_URLS_MAX = 16;
+
+class AddressCheck {
+  #platform;
+  #urls;
+  #dueMs = -Infinity;
+  constructor(platform, urls) {
+    this.#platform = platform;
+    this.#urls = [...urls];
+  }
+  runIfDue(nowMs) {
+    if (nowMs < this.#dueMs)
+      return;
+    this.#dueMs = nowMs + ROUND_EVERY_MS;
+    this.#run();
+  }
+  async #run() {
+    const urls = this.#urls.slice(0, ROUND_URLS_MAX);
+    if (urls.length < this.#urls.length)
+      this.#urls.push(...this.#urls.splice(0, urls.length - 1));
+    const responses = await Promise.all(urls.map((url) => probe(this.#platform, `${url}/healthz`)));
+    const clusters = differentClusters(urls.map(shownUrl), responses.map(clusterTagIn));
+    if (clusters === "")
+      return;
+    this.#dueMs = Infinity;
+    this.#platform.warn?.(`the urls are of different clusters, so keys are split between them: ${clusters}; ` + "list the addresses of only one cluster");
+  }
+}
+
 // src/base/machine/home.ts
 function atHome(path, home) {
   return /^~(?:\/|$)/.test(path) ? `${home}${path.slice(1)}` : path;
@@ -4464,6 +4515,8 @@ class Attempts {
     pool.answered(node, response.headers.get("X-Node"), nowMs);
     pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
+    if (node.takesBatches)
+      this.#options.addressCheck?.runIfDue(nowMs);
     if (call.isSmall) {
       node.path.called(nowMs - startMs);
       if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite])
@@ -4804,6 +4857,8 @@ class RingView {
   #ring;
   #dueMs = -Infinity;
   #turn = 0;
+  #cluster = "";
+  #addresses = new Map;
   #unprobed = new Map;
   #probes = 0;
   constructor(transport, pool, platform, protocol) {
@@ -4833,8 +4888,13 @@ class RingView {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
       const cluster = await this.#read("/v1/cluster");
-      if (cluster.layoutVersion !== this.layoutVersion)
+      const tag = clusterTagOf(cluster.id ?? "");
+      if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster)
         await this.#readRing();
+      this.#cluster = tag;
+      this.#unprobed = new Map(this.#addresses);
+      for (const id of this.#addresses.keys())
+        this.#meet(id);
       this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
     } catch {}
   }
@@ -4846,9 +4906,7 @@ class RingView {
     const ring = await this.#read("/v1/cluster/ring?compact=1");
     const { nodes } = "nodes" in ring ? ring : await this.#read("/v1/cluster/nodes");
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
-    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
-    for (const { id } of up)
-      this.#meet(id);
+    this.#addresses = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
     const { layoutVersion } = ring;
     this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
   }
@@ -4862,8 +4920,13 @@ class RingView {
     this.#probes++;
     const answer = await probe(this.#platform, `${url}/healthz`);
     this.#probes--;
+    const tag = answer?.headers.get(CLUSTER_HEADER) ?? this.#cluster;
+    if (tag !== this.#cluster)
+      return;
     if (answer?.headers.get("X-Node") === id)
-      this.#pool.learn(id, url);
+      this.#pool.learn(id, url, tag);
+    else if (this.#addresses.get(id) === url)
+      this.#addresses.delete(id);
   }
 }
 function lookupIn(ring) {
@@ -4979,7 +5042,7 @@ class NodePool {
         return node;
     }
     const start = this.#next;
-    const hasTriedAll = tried.length === nodes.length;
+    const hasTriedAll = tried.length >= nodes.length && nodes.every((node) => tried.includes(node));
     if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
       this.#next = (start + 1) % nodes.length;
     if (isFit(nodes[start]))
@@ -5055,16 +5118,24 @@ class NodePool {
     const node = this.#nodes.find((each) => each.id === id);
     return node !== undefined && (node.isGiven || node.health.state === "up");
   }
-  learn(id, url) {
+  learn(id, url, cluster) {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);
     if (!known) {
       if (this.#nodes.length < NODES_MAX)
-        this.#nodes.push({ ...newNode(url, false), id });
+        this.#nodes.push({ ...newNode(url, false), id, cluster });
       return;
     }
     known.id = id;
+    known.cluster = cluster;
     if (!known.isGiven)
       known.url = url;
+  }
+  probed(node, cluster) {
+    const index = this.#nodes.indexOf(node);
+    if (index < 0 || node.isGiven || cluster === undefined || cluster === node.cluster)
+      return;
+    this.#nodes.splice(index, 1);
+    this.#next %= this.size;
   }
 }
 function newNode(url, isGiven) {
@@ -5142,11 +5213,12 @@ function callsOf(options) {
     ...options.platform
   };
   warnOfUnknownOptions(options, "client", platform);
-  const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, node);
+  const probe = IS_WORKERD ? undefined : (node) => void probeHealth(platform, pool, node);
   const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
   const transport = new Transport({
     platform,
     pool,
+    addressCheck: probe && urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
     retries,
     isRetryingProblems: true,
     isCoalescing: (options.coalesce ?? !hasOwnFetch) && !!platform.atEndOfTurn && !platform.sendSmall,

@@ -12,6 +12,7 @@
 
 import { RECENT_BYTES_MAX, REFRESH_SHARE } from "../base/collections/recent-reads.ts";
 import { RecentMap } from "./values/recent-map.ts";
+import { AddressCheck } from "./transport/address-check.ts";
 import { probeHealth } from "./transport/probe.ts";
 import { badCa, trustingSend } from "./platform/trust.ts";
 import { Bucket, type BucketOptions } from "./bucket.ts";
@@ -163,12 +164,20 @@ function callsOf(options: HutchClientOptions): Calls {
   };
   warnOfUnknownOptions(options, "client", platform);
   // Workers have no background.
-  const probe = IS_WORKERD ? undefined : (node: PoolNode): void => void probeHealth(platform, node);
+  const probe = IS_WORKERD
+    ? undefined
+    : (node: PoolNode): void => void probeHealth(platform, pool, node);
   // Many clients that start at once do not all begin with the first address.
-  const pool = new NodePool(urls, "spread", Math.floor(platform.random() * urls.length), probe);
+  const pool: NodePool = new NodePool(
+    urls,
+    "spread",
+    Math.floor(platform.random() * urls.length),
+    probe,
+  );
   const transport = new Transport({
     platform,
     pool,
+    addressCheck: probe && urls.length > 1 ? new AddressCheck(platform, urls) : undefined,
     retries,
     isRetryingProblems: true,
     isCoalescing:

@@ -7,6 +7,7 @@ import { addressOf, bucketPrefix } from "../../src/ring/partition.ts";
 import { FakeWorld, type Sent, problem, refuse, reply } from "./fake-world.ts";
 
 const KEYS = 10_000;
+const [OWN, FOREIGN] = ["0123abcd", "ffffffff"];
 
 test(`${KEYS} keys are in the partition that the nodes say`, () => {
   const prng = new Prng("client keys");
@@ -31,15 +32,21 @@ class FakeCluster {
   layoutVersion = 1;
   shift = 0;
   readonly down = new Set<string>();
+  /** The header `X-Cluster`, by host. The others are older nodes. */
+  readonly tags = new Map<string, string>();
   readonly world = new FakeWorld((sent) => this.#answer(sent));
 
   #answer({ url }: Sent): Response {
     const { host, pathname } = new URL(url);
     if (this.down.has(host)) refuse();
+    const tag = this.tags.get(host);
     const answer = (value: unknown): Response =>
-      reply(200, JSON.stringify(value), { "X-Node": host.slice(0, 2) });
+      reply(200, JSON.stringify(value), {
+        "X-Node": host.slice(0, 2),
+        ...(tag && { "X-Cluster": tag }),
+      });
     const { layoutVersion } = this;
-    if (pathname === "/v1/cluster") return answer({ layoutVersion, q: 16 });
+    if (pathname === "/v1/cluster") return answer({ id: OWN.repeat(4), layoutVersion, q: 16 });
     if (pathname === "/v1/cluster/nodes") return answer({ nodes: [1, 2, 3].map(nodeOf) });
     if (pathname === "/v1/cluster/ring")
       return answer({ layoutVersion, q: 16, partitions: this.#ring() });
@@ -161,6 +168,40 @@ describe("routing to owners", () => {
     cluster.world.sent.length = 0;
     for (const key of keys) await bucket.put(key, "v");
     expect(cluster.hosts()).toEqual(keys.map((key) => cluster.ownersOf(key)[0]!));
+  });
+
+  /** The hosts that get writes after the next refresh. */
+  async function writtenTo(cluster: FakeCluster, bucket: ReturnType<typeof clientOf>) {
+    cluster.world.nowMs += 30_000;
+    await bucket.get("k");
+    await Bun.sleep(1);
+    cluster.world.sent.length = 0;
+    for (const key of keys) await bucket.put(key, "v");
+    return [...new Set(cluster.hosts())].sort();
+  }
+
+  test.each([FOREIGN, "starting"])(
+    "a node of the cluster %s is not adopted until it is of the own one, and an older node is",
+    async (tag) => {
+      const cluster = new FakeCluster();
+      const bucket = clientOf(cluster);
+      cluster.tags.set("n2:7001", tag);
+      expect(await writtenTo(cluster, bucket)).toEqual(["n1:7001", "n3:7001"]);
+      cluster.tags.set("n2:7001", OWN);
+      expect(await writtenTo(cluster, bucket)).toEqual(["n1:7001", "n2:7001", "n3:7001"]);
+    },
+  );
+
+  test("an adopted address is dropped if a node of another cluster takes it over", async () => {
+    const cluster = new FakeCluster();
+    const bucket = clientOf(cluster);
+    expect(await writtenTo(cluster, bucket)).toContain("n2:7001");
+    cluster.down.add("n2:7001");
+    await writtenTo(cluster, bucket);
+    cluster.down.clear();
+    cluster.tags.set("n2:7001", FOREIGN);
+    for (let round = 0; round < 2; round++)
+      expect(await writtenTo(cluster, bucket)).toEqual(["n1:7001", "n3:7001"]);
   });
 
   test("without the right to see the ring requests go on to the nodes in turn, and it is asked for again later", async () => {

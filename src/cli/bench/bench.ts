@@ -18,6 +18,7 @@ import { type BenchPlan, type BenchShare, benchPlan } from "./bench-plan.ts";
 import { benchReport, readReport } from "./bench-report.ts";
 import { connect, urlsFrom } from "../console/connect.ts";
 import { authoritiesFrom, tokenFrom } from "../console/credentials.ts";
+import { warnOfOtherClusters } from "../console/same-cluster.ts";
 import { EXIT } from "../console/exit-codes.ts";
 import { Progress } from "../console/progress.ts";
 import { Redrawn, terminalWidth } from "../console/screen.ts";
@@ -39,6 +40,7 @@ export async function bench(options: Options): Promise<void> {
   const then =
     options["compare"] === undefined ? undefined : readReport(String(options["compare"]));
   await checkNodes(urls, plan, options);
+  await warnOfOtherClusters(urls, options);
   const keys = new BenchKeys(plan, options);
   await keys.warnOfData();
   const crew = new BenchCrew(sharesOf(plan, urls, options));

@@ -10,6 +10,7 @@ import type { Config } from "../../config.ts";
 import { formatAddress } from "../../config/setting-kinds.ts";
 import { ask } from "./answers.ts";
 import { sendAs } from "./credentials.ts";
+import { requireClusterOf } from "./same-cluster.ts";
 import { configFrom, ownVariable } from "./setting-options.ts";
 import { TypingMistake } from "./terminal.ts";
 import type { Options } from "./option-values.ts";
@@ -88,7 +89,7 @@ function noNameIfOld(thrown: unknown): string {
 
 /**
  * A client for another node's own address. Nodes know only addresses, and either all use TLS or
- * none does.
+ * none does. Its requests fail if the address leads to another cluster.
  *
  * @param timeoutMs as above
  */
@@ -99,7 +100,16 @@ export async function connectBeside(
 ): Promise<Client> {
   const given = urlsFrom(options)[0]!;
   const protocol = socketOf(given) ? await protocolAt(address) : new URL(given).protocol;
-  return connect({ ...options, url: `${protocol}//${address}` }, timeoutMs);
+  const urls = urlsFrom({ url: `${protocol}//${address}` });
+  const send = sendAs(options, timeoutMs);
+  let isChecked = false;
+  const checked: Send = async (url, request) => {
+    if (!isChecked)
+      await requireClusterOf(() => connect(options, ANSWER_TIMEOUT_MS), urls[0]!, options);
+    isChecked = true;
+    return send(url, request);
+  };
+  return new Client({ urls, send: checked });
 }
 
 /** A socket does not show whether the ports use TLS. This request has no token, which must not travel readable. */

@@ -24,7 +24,15 @@ import type { Options } from "./option-values.ts";
  * @param timeoutMs a response that is incomplete by then counts as a failure; 0 means no limit
  */
 export function sendAs(options: Options, timeoutMs = 0): Send {
-  const send = senderOf(options, timeoutMs);
+  return explained(senderOf(options, tokenFrom(options), timeoutMs), options);
+}
+
+/** As `sendAs`, for an address that may be a stranger's. */
+export function sendWithoutToken(options: Options, timeoutMs: number): Send {
+  return explained(senderOf(options, "", timeoutMs), options);
+}
+
+function explained(send: Send, options: Options): Send {
   return async (url, request) => {
     try {
       return await send(url, request);
@@ -34,8 +42,7 @@ export function sendAs(options: Options, timeoutMs = 0): Send {
   };
 }
 
-function senderOf(options: Options, timeoutMs: number): Send {
-  const token = tokenFrom(options);
+function senderOf(options: Options, token: string, timeoutMs: number): Send {
   const ca = authoritiesFrom(options);
   if (token === "" && ca === "" && timeoutMs === 0) return fetchDirectly;
   return (url, request) => {

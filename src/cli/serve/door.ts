@@ -1,4 +1,5 @@
 /** The entry point of the client port: the node, or a placeholder until it is open. */
+import { CLUSTER_HEADER, STARTING_TAG } from "../../base/cluster-tag.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { RequestTimeouts } from "../../bun/socket/http-server.ts";
 import { problemDocument, problemHeaders } from "../../http/text/problem.ts";
@@ -38,7 +39,8 @@ function notYet(request: Request, nodeId: string, state: string): Response {
   const base = { "Cache-Control": "no-store", "X-Request-Id": id, "X-Node": nodeId };
   // A request without a usable Host has no URL, and is no reason for a line in the log.
   const path = URL.parse(request.url)?.pathname ?? "";
-  if (path === "/healthz") return new Response("starting\n", { headers: base });
+  if (path === "/healthz")
+    return new Response("starting\n", { headers: { ...base, [CLUSTER_HEADER]: STARTING_TAG } });
   const thrown = new HutchError("unavailable", `Cannot respond yet: the node ${state}`);
   // Any status but 200 stops an `EventSource` for good, and it reconnects exactly while its node restarts.
   if (path.startsWith("/v1/watch/") && isResumingEventSource(request))

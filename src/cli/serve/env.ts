@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { socketOf } from "../../client/wire/node-url.ts";
 import { messageOf } from "../../base/errors.ts";
 import { urlsFrom } from "../console/connect.ts";
+import { warnOfOtherClusters } from "../console/same-cluster.ts";
 import { note, print, visible } from "../console/terminal.ts";
 import { requireHealth } from "./health.ts";
 import { ownVariable } from "../console/setting-options.ts";
@@ -35,7 +36,7 @@ function fromAnywhere(url: string): string {
 
 export async function printEnvironment(options: Options): Promise<void> {
   // An unreachable address in the file would be noticed much later.
-  await requireOneHealthy(options);
+  await Promise.all([requireOneHealthy(options), warnOfOtherClusters(urlsFrom(options), options)]);
   // The last line of a file that people wrote may have no line end.
   if (isAppended()) print();
   print(`HUTCH_URL=${urlsFrom(options).map(fromAnywhere).join(",")}`);

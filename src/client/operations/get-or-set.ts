@@ -152,7 +152,7 @@ export class GetOrSet<Value, Input> {
     const node = pool.pick([], [], platform.nowMs());
     if (node.health.state !== "down" || outagesOf(platform).get(node.url)) return false;
     if (!node.health.takeTrial(platform.nowMs())) return true;
-    if (!IS_WORKERD) void probeHealth(platform, node);
+    if (!IS_WORKERD) void probeHealth(platform, pool, node);
     return !IS_WORKERD;
   }
 

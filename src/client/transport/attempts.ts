@@ -194,6 +194,8 @@ export class Attempts {
     pool.answered(node, response.headers.get("X-Node"), nowMs);
     pool.reported(node, response.headers.get(TROUBLE_HEADER), nowMs);
     node.takesBatches = response.headers.get(BATCH_HEADER) === BATCH_VERSION;
+    // A node without batches is also too old to name its cluster.
+    if (node.takesBatches) this.#options.addressCheck?.runIfDue(nowMs);
     if (call.isSmall) {
       node.path.called(nowMs - startMs);
       if (nowMs - startMs >= STALL_MS_MIN + 2 * this.#usualMs[+call.isWrite]!)

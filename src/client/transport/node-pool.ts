@@ -25,6 +25,8 @@ export interface PoolNode {
   readonly isGiven: boolean;
   /** The name from `X-Node`; "" until the node has responded. */
   id: string;
+  /** The cluster whose ring has named this address (`cluster-tag.ts`). */
+  cluster?: string;
   /** Several nodes have responded at this address, so it is a load balancer. */
   isBalancer: boolean;
   /** Whether its last response has announced batches. */
@@ -92,7 +94,8 @@ export class NodePool {
       if (node && isFit(node)) return node;
     }
     const start = this.#next;
-    const hasTriedAll = tried.length === nodes.length;
+    // A node that was tried may have been dropped since.
+    const hasTriedAll = tried.length >= nodes.length && nodes.every((node) => tried.includes(node));
     if (this.#order === "spread" && (tried.length === 0 || hasTriedAll))
       this.#next = (start + 1) % nodes.length;
     if (isFit(nodes[start]!)) return nodes[start]!;
@@ -193,14 +196,23 @@ export class NodePool {
    * A node that the cluster names and that has responded. One whose id is known keeps the address
    * that was given for it.
    */
-  learn(id: string, url: string): void {
+  learn(id: string, url: string, cluster: string): void {
     const known = this.#nodes.find((node) => node.id === id || node.url === url);
     if (!known) {
-      if (this.#nodes.length < NODES_MAX) this.#nodes.push({ ...newNode(url, false), id });
+      if (this.#nodes.length < NODES_MAX) this.#nodes.push({ ...newNode(url, false), id, cluster });
       return;
     }
     known.id = id;
+    known.cluster = cluster;
     if (!known.isGiven) known.url = url;
+  }
+
+  /** Drops an address from the ring if a probe has met a node of another cluster there. */
+  probed(node: PoolNode, cluster: string | undefined): void {
+    const index = this.#nodes.indexOf(node);
+    if (index < 0 || node.isGiven || cluster === undefined || cluster === node.cluster) return;
+    this.#nodes.splice(index, 1);
+    this.#next %= this.size;
   }
 }
 

@@ -1,8 +1,9 @@
 /** Requests in the background that find out whether a node responds, and how well. */
 
+import { clusterTagIn } from "../../base/cluster-tag.ts";
 import { TROUBLE_HEADER } from "../../base/node-trouble.ts";
 import { inTime } from "./call-clock.ts";
-import type { PoolNode } from "./node-pool.ts";
+import type { NodePool, PoolNode } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
 
 const PROBE_MS = 2000;
@@ -21,12 +22,15 @@ export function probe(platform: Platform, url: string): Promise<Response | undef
 /** A gateway may refuse the path, so only a 5xx status counts against the node. */
 export async function probeHealth(
   platform: Platform,
-  { url, health, path }: PoolNode,
+  pool: NodePool,
+  node: PoolNode,
 ): Promise<void> {
+  const { url, health, path } = node;
   const { heardMs } = health;
   const startMs = platform.nowMs();
   const response = await probe(platform, `${url}/readyz`);
   const nowMs = platform.nowMs();
+  pool.probed(node, clusterTagIn(response));
   if (response !== undefined && response.status < 500) {
     health.responded(nowMs);
     path.probed(nowMs - startMs, response.headers.get(TROUBLE_HEADER), nowMs);

@@ -12,6 +12,7 @@
  * the nodes in turn.
  */
 
+import { CLUSTER_HEADER, clusterTagOf } from "../../base/cluster-tag.ts";
 import { groupOf, partitionOfKey } from "./key-partition.ts";
 import type { NodePool } from "./node-pool.ts";
 import type { Platform } from "../platform/platform.ts";
@@ -45,7 +46,11 @@ export class RingView {
   #ring: Ring | undefined;
   #dueMs = -Infinity;
   #turn = 0;
-  /** The addresses of the nodes that have not been probed since the ring was read. */
+  /** The cluster of the ring (`cluster-tag.ts`). */
+  #cluster = "";
+  /** The addresses of the ring, without those that a probe has found useless. */
+  #addresses = new Map<string, string>();
+  /** Those of them that have not been probed since the last refresh. */
   #unprobed = new Map<string, string>();
   #probes = 0;
 
@@ -84,8 +89,13 @@ export class RingView {
     this.#dueMs = this.#platform.nowMs() + REFRESH_AGAIN_MS;
     try {
       // The shapes are those of docs/rest.md; the responses come from nodes.
-      const cluster = (await this.#read("/v1/cluster")) as { layoutVersion: number };
-      if (cluster.layoutVersion !== this.layoutVersion) await this.#readRing();
+      const cluster = (await this.#read("/v1/cluster")) as { id?: string; layoutVersion: number };
+      const tag = clusterTagOf(cluster.id ?? "");
+      if (cluster.layoutVersion !== this.layoutVersion || tag !== this.#cluster)
+        await this.#readRing();
+      this.#cluster = tag;
+      this.#unprobed = new Map(this.#addresses);
+      for (const id of this.#addresses.keys()) void this.#meet(id);
       this.#dueMs = this.#platform.nowMs() + REFRESH_MS;
     } catch {
       // The old ring is kept, and a later request tries again.
@@ -104,13 +114,16 @@ export class RingView {
         ? ring
         : ((await this.#read("/v1/cluster/nodes")) as Pick<CompactRing, "nodes">);
     const up = nodes.filter(({ state }) => state === "up" || state === "syncing");
-    this.#unprobed = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
-    for (const { id } of up) void this.#meet(id);
+    this.#addresses = new Map(up.map(({ id, address }) => [id, `${this.#protocol}//${address}`]));
     const { layoutVersion } = ring;
     this.#ring = { layoutVersion, partitionBits: Math.log2(ring.q), replicasOf: lookupIn(ring) };
   }
 
-  /** Adds a node once it has confirmed its id, because its address may be one that only nodes reach. Never rejects. */
+  /**
+   * Adds a node once it has confirmed its name and its cluster. From here, its address may lead nowhere, or to a node
+   * of another cluster with the same name. An older node names no cluster, and is taken by its name. A starting or
+   * foreign one is asked again after the next refresh. Never rejects.
+   */
   async #meet(id: string): Promise<void> {
     const url = this.#unprobed.get(id);
     if (url === undefined || this.#probes >= PROBES_MAX) return;
@@ -119,7 +132,10 @@ export class RingView {
     this.#probes++;
     const answer = await probe(this.#platform, `${url}/healthz`);
     this.#probes--;
-    if (answer?.headers.get("X-Node") === id) this.#pool.learn(id, url);
+    const tag = answer?.headers.get(CLUSTER_HEADER) ?? this.#cluster;
+    if (tag !== this.#cluster) return;
+    if (answer?.headers.get("X-Node") === id) this.#pool.learn(id, url, tag);
+    else if (this.#addresses.get(id) === url) this.#addresses.delete(id);
   }
 }
 

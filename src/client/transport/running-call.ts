@@ -1,6 +1,7 @@
 /** One call on its way through the transport, and the errors with which it can end. */
 
 import { HutchError, messageOf } from "../../base/errors.ts";
+import type { AddressCheck } from "./address-check.ts";
 import type { CallClock } from "./call-clock.ts";
 import { certificateRemedy } from "../platform/certificate-errors.ts";
 import { RequestError } from "../values/errors.ts";
@@ -42,6 +43,7 @@ export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions extends RetryRules {
   readonly platform: Platform;
   readonly pool: NodePool;
+  readonly addressCheck?: AddressCheck | undefined;
   /** Whether simultaneous calls may travel in one batch. It ends when a proxy refuses one. */
   isCoalescing?: boolean;
   /** The reads, and the writes, in flight to one node. */

@@ -1,5 +1,6 @@
 /** `/v1/admin`, `/healthz`, `/readyz`, `/metrics`: for the people and programs that look after a node. */
 import { z } from "zod";
+import { CLUSTER_HEADER } from "../../base/cluster-tag.ts";
 import { HutchError } from "../../base/errors.ts";
 import type { MetricsForm } from "../../base/telemetry/exposition.ts";
 import { percentText } from "../../base/encoding/percent-text.ts";
@@ -185,14 +186,16 @@ export const adminRoutes: readonly Route[] = OF_A_NODE.map((route) => ({
 export const healthRoutes: readonly Route[] = [
   {
     ...get("/healthz", "Check that the process is up (liveness)", (exchange) =>
-      jsonAnswer(exchange, { status: "ok" }),
+      healthAnswer(exchange, { status: "ok" }),
     ),
     role: "none",
+    responseHeaders: [CLUSTER_HEADER],
   },
   {
     ...get("/readyz", "Check that the node can serve requests (readiness)", getReadiness),
     role: "none",
     query: READY_QUERY,
+    responseHeaders: [CLUSTER_HEADER],
     problems: ["unavailable"],
   },
   {
@@ -333,7 +336,11 @@ function getReadiness(exchange: Exchange): Response {
       { data: shown },
     );
   }
-  return jsonAnswer(exchange, { status: "ready", ...shown });
+  return healthAnswer(exchange, { status: "ready", ...shown });
+}
+
+function healthAnswer(exchange: Exchange, body: object): Response {
+  return jsonAnswer(exchange, body, 200, { [CLUSTER_HEADER]: exchange.services.clusterTag() });
 }
 
 function getMetrics(exchange: Exchange): Response {

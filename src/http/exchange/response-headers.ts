@@ -3,6 +3,9 @@
 export const RESPONSE_HEADERS = {
   "X-Request-Id": "The id of the request, which also appears in problem documents and in the log.",
   "X-Node": "The node that responded.",
+  "X-Cluster":
+    "On a successful `/healthz` or `/readyz`, the first eight digits of the cluster's id, or `starting` until the " +
+    "node is open.",
   "X-Peer-Links":
     "`far`, `lossy` or `cut-off`, while the node has bad links to the other nodes. Another node may serve better.",
   "X-Batch": "`1` says that the node takes batches of HTTP requests, as the client sends them.",

@@ -2,6 +2,7 @@
  * The state that all requests share: the node and its limits, and the REST API's own counters,
  * caches and limits.
  */
+import { clusterTagOf } from "../../base/cluster-tag.ts";
 import type { LastMinute } from "../../base/telemetry/last-minute.ts";
 import type { Metrics } from "../../base/telemetry/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -109,9 +110,12 @@ export function httpServices(options: AppOptions) {
     "PUTs coordinated by this node that replaced a value without a causal context",
     () => kv.keys.counters.replacedUnread,
   );
+  let clusterTag: string | undefined;
   return {
     ...options,
     keyHash,
+    /** The report walks the whole ring, and the id of an open node never changes. */
+    clusterTag: (): string => (clusterTag ??= clusterTagOf(admin.report.cluster().id)),
     limits,
     bodies: new BodyReader(clock, limits, counters),
     room,

@@ -22,6 +22,7 @@ test("while the node starts, a request is refused with the document that any oth
 test("it is alive, and says so", async () => {
   const answer = await new Door("n1").fetch(new Request("http://localhost/healthz"), server);
   expect([answer.status, await answer.text()]).toEqual([200, "starting\n"]);
+  expect(answer.headers.get("X-Cluster")).toBe("starting");
 });
 
 test("a node that cannot reach its seeds says so, in the words that install.sh looks for", async () => {

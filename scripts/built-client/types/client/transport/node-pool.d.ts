@@ -18,6 +18,8 @@ export interface PoolNode {
 	readonly isGiven: boolean;
 	/** The name from `X-Node`; "" until the node has responded. */
 	id: string;
+	/** The cluster whose ring has named this address (`cluster-tag.ts`). */
+	cluster?: string;
 	/** Several nodes have responded at this address, so it is a load balancer. */
 	isBalancer: boolean;
 	/** Whether its last response has announced batches. */
@@ -67,5 +69,7 @@ export declare class NodePool {
 	* A node that the cluster names and that has responded. One whose id is known keeps the address
 	* that was given for it.
 	*/
-	learn(id: string, url: string): void;
+	learn(id: string, url: string, cluster: string): void;
+	/** Drops an address from the ring if a probe has met a node of another cluster there. */
+	probed(node: PoolNode, cluster: string | undefined): void;
 }

@@ -1,3 +1,4 @@
+import type { AddressCheck } from "./address-check.js";
 import type { CallClock } from "./call-clock.js";
 import { RequestError } from "../values/errors.js";
 import type { PoolNode, NodePool } from "./node-pool.js";
@@ -10,6 +11,7 @@ export type CallKind = "read" | "write" | "lease" | "upload" | "job";
 export interface TransportOptions extends RetryRules {
 	readonly platform: Platform;
 	readonly pool: NodePool;
+	readonly addressCheck?: AddressCheck | undefined;
 	/** Whether simultaneous calls may travel in one batch. It ends when a proxy refuses one. */
 	isCoalescing?: boolean;
 	/** The reads, and the writes, in flight to one node. */
