@@ -29,6 +29,8 @@ const renew = deployCommands("Renew certificates");
 const token = deployCommands("Change tokens or settings");
 /** The drill on real systemd runs these blocks. */
 const DRILLED_ONLY = ["Replace a lost machine", "Remove a machine", "Upgrade"].map(deployCommands);
+/** `test/e2e/set-up/growing.test.ts` runs this block. */
+const BY_HAND = [deployCommands("Without `hutch init`")];
 const OPERATOR = ". deploy/operator/operator.env";
 const INSTALL_C = "scp -r deploy/c root@10.0.0.3:; ssh root@10.0.0.3 sh c/install.sh";
 const name = runNameOf(process.pid);
@@ -87,7 +89,9 @@ afterAll(async () => {
 });
 
 test("seven commands start three secured nodes, each at its first attempt", async () => {
-  expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(6 + DRILLED_ONLY.length);
+  expect(blocksOf(pageText("docs/deploy.md"))).toHaveLength(
+    6 + DRILLED_ONLY.length + BY_HAND.length,
+  );
   expect(install.split("\n")).toHaveLength(7);
   expect(await run(install)).toMatch(
     /waits for the other machines[^]*waits for the other machines/,
