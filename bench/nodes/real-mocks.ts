@@ -15,7 +15,7 @@ import { Stages } from "../../src/base/concurrency/stages.ts";
 import { BunClock } from "../../src/bun/clock/clock.ts";
 import { type BoundPeerPorts, bindPeerPorts } from "../../src/bun/transport/transport.ts";
 import { ROOTS, rootVerdicts } from "../../src/cluster/repair/anti-entropy/exchange-codec.ts";
-import { JOIN_ANSWER, readRequest } from "../../src/cluster/membership/formation.ts";
+import { JOIN_ANSWER, readRequest } from "../../src/cluster/membership/join-messages.ts";
 import type { PeerReply, PeerRequest } from "../../src/cluster/peers/peer-messages.ts";
 import { VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";
 import { PeerServer } from "../../src/cluster/peers/peer-server.ts";

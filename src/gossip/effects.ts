@@ -66,6 +66,8 @@ export class Effects {
   accuser: NodeId | undefined = undefined;
   /** The member that has sent the current datagram, and whether it fails to open links to this node. */
   sender: { readonly id: NodeId; readonly cannotCall: boolean } | undefined = undefined;
+  /** The current datagram has the id of another cluster. */
+  isForeign = false;
   /** The current datagram has ended a probe that lost pings. */
   lostPings: LostPings | undefined = undefined;
   /** This node's record after a refutation. Handshakes must show it from now on. */

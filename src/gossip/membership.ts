@@ -130,6 +130,7 @@ export class Membership {
     if (message === "malformed") this.#states.counters.malformed++;
     else if (message === "wrong-cluster") this.#states.counters.wrongCluster++;
     else this.#hear(message, from, effects);
+    effects.isForeign = message === "wrong-cluster";
     return this.#finish(effects);
   }
 
@@ -335,9 +336,12 @@ export class Membership {
     this.#states.doubt(kind, { id, peerAddress: from, incarnation }, effects);
   }
 
-  /** The sender uses this cluster's id but is in no layout. It is remembered, and gets a response as a sign of life. */
+  /**
+   * The sender uses this cluster's id but is in no layout. It is remembered, and gets a response as a sign of life. It
+   * may ask for this node's record, without which it could not learn of a new address.
+   */
   #hearNonMember(
-    { kind, sender, sequence, updates }: Message,
+    { kind, sender, sequence, updates, wantsRecord }: Message,
     from: string,
     effects: Effects,
   ): void {
@@ -345,6 +349,7 @@ export class Membership {
     for (const update of updates)
       if (update.kind === "record" && update.record.id === sender)
         this.#states.hearRecord(update.record, false, effects);
+    if (wantsRecord) effects.owesRecord = true;
     if (kind === "ping")
       this.#builder.send(
         { kind: "ack", to: from, target: sender, sequence, receiver: undefined },

@@ -25,7 +25,7 @@ export interface Letter {
   readonly to: string;
   readonly target: NodeId;
   readonly sequence: number;
-  /** The receiver, if it is a member. Only members get updates. */
+  /** The receiver, if it is a member. Other nodes get at most this node's record. */
   readonly receiver: Entry | undefined;
   readonly isReached?: boolean;
 }
@@ -46,6 +46,7 @@ export class MessageBuilder {
     const { receiver } = letter;
     this.#begin(letter);
     if (receiver !== undefined) this.#addNews(receiver, effects);
+    else if (effects.owesRecord) this.#writer.addUpdate(this.#states.ownUpdate);
     const heartbeats = receiver === undefined ? NO_HEARTBEATS : this.#heartbeatsFor(receiver);
     effects.datagrams.push({ to: letter.to, bytes: this.#writer.finish(heartbeats) });
   }

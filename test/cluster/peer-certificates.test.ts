@@ -10,7 +10,7 @@ import { createBunPorts } from "../../src/cli/serve/bun-ports.ts";
 import { loadConfig } from "../../src/config/load-config.ts";
 import { startNode } from "../../src/node.ts";
 import { JOIN } from "../../src/cluster/membership/layout/layout-join.ts";
-import { JOIN_REQUEST } from "../../src/cluster/membership/formation.ts";
+import { JOIN_REQUEST } from "../../src/cluster/membership/join-messages.ts";
 import { PeerClient } from "../../src/cluster/peers/peer-client.ts";
 import { PeerConnection } from "../../src/cluster/peers/peer-connection.ts";
 import { encodeHello, type Hello, VERSIONS } from "../../src/cluster/peers/peer-protocol.ts";

@@ -21,11 +21,14 @@ import { ByteWriter } from "../../src/base/encoding/byte-writer.ts";
 import type { Message } from "../../src/base/encoding/message-table.ts";
 import { decodeReminder, encodeReminder } from "../../src/cluster/local/keyspace/expiry-index.ts";
 import {
+  CLAIM_ANSWER,
+  CLAIM_REQUEST,
   JOIN_ANSWER,
   JOIN_REQUEST,
   type JoinAnswer,
+  type JoinRequest,
   readRequest,
-} from "../../src/cluster/membership/formation.ts";
+} from "../../src/cluster/membership/join-messages.ts";
 import {
   decodeHint,
   encodeHint,
@@ -148,19 +151,49 @@ const ring: readonly Decoder[] = [
   decoder({
     name: "join request",
     covers: [
-      "cluster/membership/formation.ts JOIN_REQUEST",
-      "cluster/membership/formation.ts readRequest",
+      "cluster/membership/join-messages.ts JOIN_REQUEST",
+      "cluster/membership/join-messages.ts readRequest",
     ],
     valid: fc
       .record({ member: some.layoutMember, replaces: fc.string({ maxLength: 10 }) })
       .map(JOIN_REQUEST.encode),
     decode: readRequest,
-    encode: JOIN_REQUEST.encode,
+    encode: encodeJoinRequest,
     refusals: ["bad-request"],
   }),
   decoder({
+    name: "join request with a claim",
+    covers: ["cluster/membership/join-messages.ts CLAIM_REQUEST"],
+    valid: fc
+      .record({
+        member: some.layoutMember,
+        replaces: fc.string({ maxLength: 10 }),
+        isClaiming: fc.boolean(),
+      })
+      .map(CLAIM_REQUEST.encode),
+    decode: readRequest,
+    encode: encodeJoinRequest,
+    refusals: ["bad-request"],
+  }),
+  decoder({
+    name: "answer to a join request with a claim",
+    covers: ["cluster/membership/join-messages.ts CLAIM_ANSWER"],
+    valid: fc
+      .record({
+        of: fc.oneof(fresh, formed, forked),
+        isClaiming: fc.boolean(),
+        rivals: fc.array(some.layoutMember, { maxLength: 3 }),
+        namesakeAddress: fc.string({ maxLength: 10 }),
+      })
+      .map(CLAIM_ANSWER.encode),
+    decode: (input) => CLAIM_ANSWER.encode(CLAIM_ANSWER.decode(input)),
+    encode: (answer: Uint8Array) => answer,
+    refusals: ["decode"],
+    allocationBytes: 1024 * 1024,
+  }),
+  decoder({
     name: "answer to a join request",
-    covers: ["cluster/membership/formation.ts JOIN_ANSWER"],
+    covers: ["cluster/membership/join-messages.ts JOIN_ANSWER"],
     valid: fc.record({ life, of: fc.oneof(fresh, formed, forked) }).map(JOIN_ANSWER.encode),
     decode: (input) => JOIN_ANSWER.encode(JOIN_ANSWER.decode(input)),
     encode: (answer: Uint8Array) => answer,
@@ -375,3 +408,9 @@ const kept: readonly Decoder[] = [
 ];
 
 export const RING_DECODERS: readonly Decoder[] = [...ring, ...kept];
+
+function encodeJoinRequest({ isClaiming, ...request }: JoinRequest): Uint8Array {
+  return isClaiming === undefined
+    ? JOIN_REQUEST.encode(request)
+    : CLAIM_REQUEST.encode({ ...request, isClaiming });
+}

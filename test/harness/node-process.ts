@@ -65,10 +65,10 @@ export async function hutch(
 /** Starts `hutch ARGS`, which stays until it is told to end. */
 export function startCommand(
   args: readonly string[],
-  { environment, directory }: Omit<CommandOptions, "input"> = {},
+  { environment, directory, checkout }: Omit<CommandOptions, "input"> = {},
 ) {
-  const child = Bun.spawn([...hutchProgram().words, ...args], {
-    env: cleanEnvironment(environment),
+  const child = Bun.spawn([...hutchProgram(checkout).words, ...args], {
+    env: cleanEnvironment(environment, checkout),
     ...(directory === undefined ? {} : { cwd: directory }),
     stdin: "ignore",
     stdout: "pipe",

@@ -33,6 +33,7 @@ import { PAGE_BUGS } from "./page-bugs.ts";
 import { PREFIX_DELETIONS } from "./prefix-deletion-bugs.ts";
 import { READING_JOB_BUGS } from "./reading-job-bugs.ts";
 import { RECOVERY } from "./recovery-bugs.ts";
+import { FORMING } from "./forming-bugs.ts";
 import { REMOVALS } from "./removal-bugs.ts";
 import { POINT_BUGS } from "./point-bugs.ts";
 import { RESTORES } from "./restore-bugs.ts";
@@ -773,6 +774,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...COPIES,
   ...SPREAD,
   ...REMOVALS,
+  ...FORMING,
   ...STOP_CHECKS,
   ...ADVICE,
   ...RESTART_BUGS,

@@ -26,6 +26,7 @@ import { dataDirOf, dataDirWarnings, loneFolder, makeParent } from "./core-folde
 import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
+import { warnOfForeignSeeds } from "./foreign-seeds.ts";
 import { warnOfMovedZone } from "./moved-zone.ts";
 import { Neighbour, sharedAddress } from "./neighbour.ts";
 import { RedisPort } from "./redis-port.ts";
@@ -92,6 +93,7 @@ export async function serve(options: Options): Promise<void> {
   node.onGone(() => ending.endOrderly());
   const ready = announceOnceReady(node, config, dataDir, isWelcome);
   warnOfMovedZone(node, config, logger, shared !== undefined);
+  warnOfForeignSeeds(node, logger, ready).catch((error) => ending.fail(error));
   if (shared !== undefined) {
     const neighbour = new Neighbour(node, config, logger);
     void neighbour.share(server, shared, ready);

@@ -1,8 +1,8 @@
 /**
- * Finds out what is at the addresses of this node's seeds and of the members that are down, so that a finding can tell
- * a misconfigured node from a dead one. The knocks are anonymous, and their results change nothing at either node.
+ * Finds out what is at the addresses of this node's seeds, and of the members that are down or cannot be called, so
+ * that a finding can tell a misconfigured node from a dead one. The knocks are anonymous, and change nothing.
  *
- * The survey has no timer. It knocks only when it is asked, and not at the address of a member that is up, so a healthy
+ * The survey has no timer. It knocks only when it is asked, and not at the address of a working member, so a healthy
  * cluster pays nothing. All callers share the knocks, and a result is reused for a while, because dashboards poll.
  */
 import type { KnockOutcome, KnockResult } from "../../administration/knocks.ts";
@@ -10,7 +10,7 @@ import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
 import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
-import type { ConnectionPorts } from "../peers/peer-connection.ts";
+import type { PeerClient } from "../peers/peer-client.ts";
 import { knockAnonymously } from "../peers/peer-knock.ts";
 import type { Hello } from "../peers/peer-protocol.ts";
 import { hasCluster } from "../peers/peer-refusal.ts";
@@ -48,13 +48,13 @@ interface Knock {
 
 export class AddressSurvey {
   readonly #node: NodeParts;
-  readonly #ports: ConnectionPorts;
+  readonly #peers: PeerClient;
   /** Only the addresses of the last targets. */
   #knocks = new Map<PeerAddress, Knock>();
 
-  constructor(node: NodeParts, ports: ConnectionPorts) {
+  constructor(node: NodeParts, peers: PeerClient) {
     this.#node = node;
-    this.#ports = ports;
+    this.#peers = peers;
   }
 
   /** Knocks where the result is stale. Resolves when all knocks have ended, or after `waitMs`. */
@@ -84,7 +84,8 @@ export class AddressSurvey {
     for (const id of view.others) {
       const address = view.addressOf(id);
       if (address === undefined) continue;
-      if (view.isUp(id) && view.incarnationOf(id) > 0) working.add(address);
+      if (view.isUp(id) && view.incarnationOf(id) > 0 && !this.#peers.cannotCall(id))
+        working.add(address);
       else missing.push({ address, member: { id, name: view.nameOf(id) } });
     }
     const seeds = [...new Set(config.seeds)].filter((seed) => !working.has(seed));
@@ -112,7 +113,7 @@ export class AddressSurvey {
 
   async #listenAt(address: PeerAddress): Promise<Knock["heard"]> {
     try {
-      return (await knockAnonymously(this.#ports, address, KNOCK_TIMEOUT_MS)).hello;
+      return (await knockAnonymously(this.#peers.options, address, KNOCK_TIMEOUT_MS)).hello;
     } catch (thrown) {
       this.#node.logger.debug("knock_failed", { address, reason: messageOf(thrown) });
       const status = thrown instanceof LinkRefusedError ? thrown.status : 0;

@@ -7,82 +7,52 @@
  *                  all seeds and all other nodes that have asked by then
  *
  * Only the first seed founds a cluster, and only after every seed has responded, so any start order gives one cluster.
+ * Where several nodes are their own first seed, `founding-claim.ts` lets one of them found.
  * A node recognises itself as a seed by the id in the response, and founds only if that address also leads all other
- * nodes to it (`isOnlyMine`). The founder's layout is durable before it is announced. A founder that has lost its disk
- * rejoins its old cluster, because the other seeds report it.
+ * nodes to it (`first-seed.ts`). The founder's layout is durable before it is announced. A founder that has lost its
+ * disk rejoins its old cluster, because the other seeds report it.
  */
-import { readSent } from "../../base/encoding/byte-reader.ts";
+import { equalBytes } from "../../base/bytes.ts";
 import { HutchError, messageOf } from "../../base/errors.ts";
-import { hostOfAddress, isLoopback } from "../../base/machine/this-machine.ts";
 import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import { assignLayout } from "../../ring/assignment.ts";
 import { LayoutState } from "../../ring/layout-state.ts";
 import { LAYOUT_MEMBERS_MAX, type LayoutMember } from "../../ring/layout.ts";
-import type { ClusterIds } from "../../storage/store.ts";
-import { JOIN, nameTaken, newcomer } from "./layout/layout-join.ts";
-import { layouts } from "./layout/layout-store.ts";
+import { JOIN, nameTaken } from "./layout/layout-join.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { NodeConfig, NodeDirectory } from "../local/node/node-config.ts";
-import {
-  type Field,
-  type Message,
-  type ValueOf,
-  message,
-  raw,
-  struct,
-  text,
-  variants,
-  varint,
-} from "../../base/encoding/message-table.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import type { KnockMessage, KnockReply, PeerRequest } from "../peers/peer-messages.ts";
-import { readRefusal, uncertified } from "../peers/peer-refusal.ts";
+import { hasCluster, readRefusal, uncertified } from "../peers/peer-refusal.ts";
+import { addressObjection } from "./first-seed.ts";
+import { FoundingClaim, type Rival } from "./founding-claim.ts";
+import {
+  CLAIM_ANSWER,
+  type ClaimAnswer,
+  type FormedCluster,
+  JOIN_ANSWER,
+  type JoinRequest,
+  NO_CLAIM,
+  askToJoin,
+  readRequest,
+} from "./join-messages.ts";
 
 type NodeParts = NodeWith<"identity" | "view">;
+interface Heard extends ClaimAnswer {
+  readonly id: string;
+  /** A member responds as a fresh node while it opens its store, and only its hello shows that it has a cluster. */
+  readonly hasOtherCluster: boolean;
+}
 
 const ASK_EVERY_MS = 200;
 const ASK_TIMEOUT_MS = 1000;
-/** How often a waiting node logs that it waits. */
+/** How often a waiting node logs that it waits: with the same reason, and with another one. */
 const LOG_EVERY_ROUNDS = 50;
+const LOG_CHANGE_ROUNDS = 5;
+/** A first seed that can found has done so within this many rounds. */
+const FOUNDING_ROUNDS = 10;
 /** A node other than the first seed asks at most this many seeds in a round: the first, and the others in turn. */
 export const SEEDS_ASKED_MAX = 8;
-const VERSION = 1;
-const ID_BYTES = 16;
-const FORK_NAME_BYTES_MAX = 63;
-
-const REQUEST = struct(newcomer);
-export const JOIN_REQUEST: Message<ValueOf<typeof REQUEST>> = message(REQUEST, VERSION);
-
-/**
- * A node's uptime: when its previous process was last alive (0 for never) and when the current one started. Unix ms by
- * its own clock. Only the releases up to 27fe801 read it, to decide whether they were down for too long.
- */
-const LIFE = struct({ beforeMs: varint, startedMs: varint, nowMs: varint });
-
-/** Copied, because it outlives its message. */
-const secret: Field<Uint8Array> = {
-  ...raw(ID_BYTES),
-  read: (reader) => reader.raw(ID_BYTES).slice(),
-};
-const FORMED = struct({ clusterId: secret, clusterSecret: secret, layouts });
-/** A version without forks cannot read this response, so it never joins a fork. */
-const FORKED = struct({
-  fork: struct({ name: text(FORK_NAME_BYTES_MAX), originId: secret }),
-  clusterId: secret,
-  clusterSecret: secret,
-  layouts,
-});
-export type FormedCluster = ValueOf<typeof FORMED> & ClusterIds;
-
-const ANSWER = struct({
-  life: LIFE,
-  of: variants(
-    { fresh: [0, struct({ member: newcomer.member })], formed: [1, FORMED], forked: [2, FORKED] },
-    "answer",
-  ),
-});
-export type JoinAnswer = ValueOf<typeof ANSWER>;
-export const JOIN_ANSWER: Message<JoinAnswer> = message(ANSWER, VERSION);
 
 export class Formation {
   private readonly config: NodeConfig;
@@ -94,6 +64,8 @@ export class Formation {
   private local: NodeParts | undefined;
   /** Fresh nodes that have asked, by id. */
   private readonly waiting = new Map<string, LayoutMember>();
+  private readonly claim: FoundingClaim;
+  private isFirstSeed: boolean;
 
   /**
    * @param directory has generated the id, secret and number of partitions for a cluster that this node founds
@@ -105,6 +77,8 @@ export class Formation {
     this.peers = peers;
     this.beforeMs = beforeMs;
     this.startedMs = this.nowMs();
+    this.claim = new FoundingClaim(config.self.id);
+    this.isFirstSeed = config.seeds[0] === config.self.peerAddress;
   }
 
   private nowMs(): number {
@@ -122,26 +96,25 @@ export class Formation {
    * request.
    */
   answer({ body }: KnockMessage): KnockReply {
-    const { member, replaces } = readRequest(body);
-    const { self } = this.config;
-    const { beforeMs, startedMs, local, waiting } = this;
-    const layouts = local?.view.state;
-    // Only a layout decides between two nodes with one name. Fresh nodes that refused each other would both exit.
-    const known =
-      layouts === undefined || layouts.members.has(member.id) ? [] : layouts.members.values();
-    const namesake = [...known].find(({ name }) => name === member.name && name !== replaces);
-    if (namesake !== undefined) throw nameTaken({ member, replaces }, namesake.id, local?.view);
-    const life = { beforeMs, startedMs, nowMs: this.nowMs() };
-    if (local !== undefined && layouts !== undefined) {
-      const { clusterId, clusterSecret, fork } = local.identity;
-      const cluster = { clusterId, clusterSecret, layouts };
-      const of: JoinAnswer["of"] =
-        fork === undefined ? { kind: "formed", ...cluster } : { kind: "forked", fork, ...cluster };
+    const request = readRequest(body);
+    const of = this.local === undefined ? this.asFresh(request) : asMember(this.local, request);
+    if (request.isClaiming === undefined) {
+      const life = { beforeMs: this.beforeMs, startedMs: this.startedMs, nowMs: this.nowMs() };
       return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
     }
-    if (waiting.size < LAYOUT_MEMBERS_MAX) waiting.set(member.id, member);
-    const of = { kind: "fresh", member: self } as const;
-    return { kind: "knock", body: JOIN_ANSWER.encode({ life, of }) };
+    const { isClaiming, rivals } = of.kind === "fresh" ? this.claim : NO_CLAIM;
+    const view = this.local?.view;
+    const namesake = view?.layout.members.find(({ name }) => name === request.member.name);
+    const namesakeAddress = (namesake && view?.addressOf(namesake.id)) ?? "";
+    const answer = { of, isClaiming, rivals, namesakeAddress };
+    return { kind: "knock", body: CLAIM_ANSWER.encode(answer) };
+  }
+
+  /** Only a layout decides between two nodes with one name. Fresh nodes that refused each other would both exit. */
+  private asFresh({ member, isClaiming }: JoinRequest): ClaimAnswer["of"] {
+    if (this.waiting.size < LAYOUT_MEMBERS_MAX) this.waiting.set(member.id, member);
+    if (isClaiming !== undefined) this.claim.noteRival(member);
+    return { kind: "fresh", member: this.config.self };
   }
 
   /**
@@ -150,55 +123,75 @@ export class Formation {
    */
   async find(onSeedsMissing?: () => void): Promise<FormedCluster> {
     const { clock, logger } = this.peers.options;
-    const { seeds, self } = this.config;
-    let isFirstSeed = seeds[0] === self.peerAddress;
+    const { seeds } = this.config;
+    let logged = { round: -Infinity, reason: "" };
     for (let round = 0; ; round++) {
-      const asked = isFirstSeed ? seeds : seedsInRound(seeds, self.id, round);
-      const answers = await Promise.all(asked.map((seed) => this.ask(seed)));
-      const heard = answers.filter((answer) => typeof answer !== "string");
-      const formed = heard.find((answer) => answer.kind !== "fresh");
-      if (formed !== undefined) return formed;
-      const fresh = heard.flatMap((answer) => (answer.kind === "fresh" ? [answer.member] : []));
-      let reason = answers.find((answer) => typeof answer === "string");
-      if (reason !== undefined) onSeedsMissing?.();
-      const [first] = answers;
-      if (typeof first === "object")
-        isFirstSeed = first.kind === "fresh" && first.member.id === self.id;
-      if (reason === undefined && isFirstSeed && asked.length === seeds.length) {
-        if (await this.isOnlyMine(seeds[0]!)) return this.found(fresh);
-        reason =
-          `${seeds[0]}: this address reaches this node here, and may reach another one elsewhere; give the first ` +
-          `seed as others reach it, such as ${self.peerAddress} (advertise)`;
-      }
-      if (round % LOG_EVERY_ROUNDS === 0) {
-        const answered = fresh.filter(({ id }) => id !== self.id).length;
+      const outcome = await this.round(round, onSeedsMissing);
+      if ("layouts" in outcome) return outcome;
+      const { answered, reason } = outcome;
+      if (
+        round - logged.round >=
+        (reason === logged.reason ? LOG_EVERY_ROUNDS : LOG_CHANGE_ROUNDS)
+      ) {
         logger.info("waiting_for_cluster", { seeds: seeds.length, answered, reason });
+        logged = { round, reason };
       }
       await clock.sleep(ASK_EVERY_MS);
     }
   }
 
-  /**
-   * Does `seed`, at which this node has reached itself, lead all other nodes here too? If not, each would found its own
-   * cluster: `localhost` is a different node on every machine, and a service name may resolve to several.
-   */
-  private async isOnlyMine(seed: PeerAddress): Promise<boolean> {
-    const { transport, logger } = this.peers.options;
-    const { peerAddress } = this.config.self;
-    if (seed === peerAddress) return true;
-    const locate = async (address: PeerAddress): Promise<readonly PeerAddress[]> =>
-      (await transport.locate?.(address, ASK_TIMEOUT_MS)) ?? [address];
-    try {
-      const [numbers, own] = await Promise.all([locate(seed), locate(peerAddress)]);
-      // A machine may know its own name as a loopback address, and the others do not.
-      const isHere = (number: PeerAddress): boolean =>
-        own.includes(number) ||
-        (isLoopback(hostOfAddress(number)) && !isLoopback(hostOfAddress(seed)));
-      return numbers.every(isHere);
-    } catch (thrown) {
-      logger.debug("seed_not_located", { reason: messageOf(thrown) });
-      return false;
+  /** Returns the cluster, or why this node waits and how many other seeds have responded. */
+  private async round(
+    round: number,
+    onSeedsMissing?: () => void,
+  ): Promise<FormedCluster | { readonly answered: number; readonly reason: string }> {
+    const { claim, config } = this;
+    const { seeds, self } = config;
+    const asked = this.isFirstSeed ? seeds : seedsInRound(seeds, self.id, round);
+    const rivals = this.isFirstSeed ? claim.rivals : [];
+    const [answers, ofRivals] = await Promise.all([
+      Promise.all(asked.map((seed) => this.ask(seed))),
+      this.askRivals(rivals.filter(({ peerAddress }) => !asked.includes(peerAddress))),
+    ]);
+    const ofSeeds = answers.filter((answer) => typeof answer !== "string");
+    const heard = [...ofSeeds, ...ofRivals];
+    for (const { of } of heard) if (of.kind !== "fresh") return of;
+    for (const rival of heard.flatMap((answer) => answer.rivals)) claim.noteRival(rival);
+    const fresh = ofSeeds.flatMap(({ of }) => (of.kind === "fresh" ? [of.member] : []));
+    const answered = fresh.filter(({ id }) => id !== self.id).length;
+    const missing = answers.find((answer) => typeof answer === "string");
+    if (missing !== undefined) onSeedsMissing?.();
+    const [first] = answers;
+    if (typeof first === "object") this.isFirstSeed = first.id === self.id;
+    const obstacle =
+      missing ?? startingMemberIn(heard) ?? (await this.obstacleBeside(fresh, round));
+    if (obstacle !== undefined) {
+      claim.isClaiming = false;
+      return { answered, reason: obstacle };
     }
+    const claimants = heard.filter(({ isClaiming }) => isClaiming).map(({ id }) => id);
+    const askedIds = new Set([...rivals, ...heard].map(({ id }) => id));
+    if (claim.mayFound(askedIds, claimants)) return this.found(fresh);
+    return {
+      answered,
+      reason: "this node, or another that is its own first seed, is about to found",
+    };
+  }
+
+  /** Why this node cannot found a cluster with these seeds, which have all responded. */
+  private async obstacleBeside(
+    fresh: readonly LayoutMember[],
+    round: number,
+  ): Promise<string | undefined> {
+    const { seeds, self } = this.config;
+    const [first = ""] = seeds;
+    if (this.isFirstSeed) return addressObjection(this.peers.options, self, first, fresh);
+    const reason = `${first}: the first seed has no cluster yet`;
+    if (round < FOUNDING_ROUNDS) return reason;
+    return (
+      `${reason}. It founds one only if it is the first of its own seeds too, and all of those respond; ` +
+      "give all nodes one list of seeds, in the same order"
+    );
   }
 
   private found(fresh: readonly LayoutMember[]): FormedCluster {
@@ -213,16 +206,29 @@ export class Formation {
     return { clusterId, clusterSecret, layouts: LayoutState.first(layout) };
   }
 
-  /** The seed's response, or the reason why there is none. */
-  private async ask(address: PeerAddress): Promise<JoinAnswer["of"] | string> {
-    const { config, peers } = this;
-    const { self: member } = config;
-    if (address === member.peerAddress) return { kind: "fresh", member };
+  /** The responses of those that are still at their addresses. */
+  private async askRivals(rivals: readonly Rival[]): Promise<Heard[]> {
+    const answers = await Promise.all(rivals.map(({ peerAddress }) => this.ask(peerAddress)));
+    return answers.filter(
+      (answer, at): answer is Heard => typeof answer !== "string" && answer.id === rivals[at]?.id,
+    );
+  }
+
+  /** The node's response, or the reason why there is none. */
+  private async ask(address: PeerAddress): Promise<Heard | string> {
+    const { peers } = this;
+    const { self: member, replaces } = this.config;
+    if (address === member.peerAddress)
+      return { ...NO_CLAIM, of: { kind: "fresh", member }, id: member.id, hasOtherCluster: false };
+    const claim = this.isFirstSeed && { isClaiming: this.claim.isClaiming };
     try {
-      const { reply } = await peers.knock(address, this.request(), ASK_TIMEOUT_MS);
-      if (reply.kind === "knock") return JOIN_ANSWER.decode(reply.body).of;
-      if (reply.code === "duplicate-node-id") throw new HutchError(reply.code, reply.message);
-      return `${address}: ${reply.message}`;
+      const { hello, ...answer } = await askToJoin(
+        (message) => peers.knock(address, message, ASK_TIMEOUT_MS),
+        { member, replaces, ...claim },
+      );
+      const hasOtherCluster =
+        hasCluster(hello) && !equalBytes(hello.clusterId, peers.options.hello().clusterId);
+      return { ...answer, id: hello.nodeId, hasOtherCluster };
     } catch (thrown) {
       if (thrown instanceof HutchError) throw thrown;
       // The seed is not up yet, or of another cluster or version. The log says which, and the next round retries.
@@ -231,11 +237,25 @@ export class Formation {
       return reason;
     }
   }
+}
 
-  private request(): KnockMessage {
-    const { self: member, replaces } = this.config;
-    return { kind: "knock", body: JOIN_REQUEST.encode({ member, replaces }) };
-  }
+function startingMemberIn(heard: readonly Heard[]): string | undefined {
+  const { of } = heard.find(({ hasOtherCluster }) => hasOtherCluster) ?? {};
+  return of?.kind === "fresh" ? `${of.member.name} has a cluster, and is starting` : undefined;
+}
+
+/** Throws `duplicate-node-id`. */
+function asMember({ identity, view }: NodeParts, request: JoinRequest): ClaimAnswer["of"] {
+  const { member, replaces } = request;
+  const layouts = view.state;
+  const known = layouts.members.has(member.id) ? [] : [...layouts.members.values()];
+  const namesake = known.find(
+    ({ id, name }) => name === member.name && ![id, name].includes(replaces),
+  );
+  if (namesake !== undefined) throw nameTaken(request, namesake.id, view);
+  const { clusterId, clusterSecret, fork } = identity;
+  const cluster = { clusterId, clusterSecret, layouts };
+  return fork === undefined ? { kind: "formed", ...cluster } : { kind: "forked", fork, ...cluster };
 }
 
 /** Each seed responds with the whole layout, so a node asks only some of many. Its id decides where it begins. */
@@ -254,11 +274,6 @@ function seedsInRound(
 function reasonOf(thrown: unknown): string {
   if (!(thrown instanceof LinkRefusedError)) return messageOf(thrown);
   return `${thrown.message}: ${readRefusal(thrown.status, thrown.body).message}`;
-}
-
-/** Throws `bad-request`. */
-export function readRequest(body: Uint8Array): ValueOf<typeof REQUEST> {
-  return readSent(() => JOIN_REQUEST.decode(body), "Cannot read the join request: ");
 }
 
 /**

@@ -196,6 +196,7 @@ export class GossipService {
     if (this.calls.receive(bytes)) return;
     const effects = this.membership.receive(bytes, from, this.#nowMs());
     this.#carryOut(effects);
+    if (effects.isForeign) this.#node.events.foreignDatagram.tell(from);
     if (effects.sender !== undefined) this.#checkLinks(effects.sender);
     if (effects.lostPings !== undefined) this.#noteLoss(effects.lostPings);
   }

@@ -5,6 +5,7 @@
  *   the node was declared down, paused or isolated       syncing
  *   the node stops, or first serves after a restart      the waits of `node/restart-waits.ts`
  *   another process has this node's id                   the earlier process exits
+ *   another cluster misses this lone node                it exits (`lost-directory-guard.ts`)
  */
 import { defineCounters } from "../../base/telemetry/counters.ts";
 import type { Mechanism } from "../local/node/mechanism.ts";
@@ -24,6 +25,7 @@ import { has } from "../peers/capabilities.ts";
 import { AddressSurvey } from "./address-survey.ts";
 import { DuplicateNodeGuard } from "./duplicate-node-guard.ts";
 import { GossipService } from "./gossip-service.ts";
+import { LostDirectoryGuard } from "./lost-directory-guard.ts";
 import { MemberLives } from "./member-lives.ts";
 import { PauseGuard } from "./pause-guard.ts";
 import { Syncing } from "./syncing.ts";
@@ -50,6 +52,7 @@ export class NodeMembership implements Mechanism {
   readonly gossip: GossipService;
   readonly syncing: Syncing;
   readonly duplicates: DuplicateNodeGuard;
+  readonly lostDirectory: LostDirectoryGuard;
   readonly addresses: AddressSurvey;
   readonly delay: OwnDelay;
   readonly slowNodes: SlowNodes;
@@ -84,7 +87,8 @@ export class NodeMembership implements Mechanism {
     peers.onLate = (peer) => this.slowNodes.wasLate(peer);
     this.syncing = new Syncing(node, peers, antiEntropy, this.gossip, clocks);
     this.duplicates = new DuplicateNodeGuard(node, peers, this.gossip);
-    this.addresses = new AddressSurvey(node, peers.options);
+    this.lostDirectory = new LostDirectoryGuard(node, peers.options);
+    this.addresses = new AddressSurvey(node, peers);
     this.lives = new MemberLives(node);
     events.staleState.on(({ holder, topic }) =>
       topic === "buckets" ? buckets.differs(holder) : layouts.differs(holder),

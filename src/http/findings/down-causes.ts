@@ -1,5 +1,5 @@
 /**
- * The remedy of `node-down`, by what the other nodes have found at the addresses of the nodes that are down.
+ * The remedies of `node-down` and `node-unreachable`, by what the others have found at the addresses of such nodes.
  *
  * Invariant: while a node that is down seems to be running, the remedy names no replacement and no removal. It may hold
  * the only copy of data, and its fault may be the reason why the others seem down too.
@@ -88,24 +88,33 @@ const CAUSES: readonly Cause[] = [
   },
 ];
 
+/** The remedy for members whose gossip arrives, but which cannot be called; `undefined` if no knock explains that. */
+export function uncallableRemedy(
+  names: ReadonlySet<string>,
+  checked: readonly CheckedNode[],
+): string | undefined {
+  // A member that has responded as itself can be called by now.
+  const sightings = sightingsIn(checked).filter(
+    ({ name, outcome }) => names.has(name) && outcome !== "member",
+  );
+  const cause = CAUSES.find(({ fits }) => sightings.some(fits));
+  return cause?.advice(namesAndAddresses(sightings.filter(cause.fits)));
+}
+
 export function downRemedy(
   down: readonly { readonly id: string }[],
   checked: readonly CheckedNode[],
   lossAdvice: LossAdvice,
 ): string {
   const unexplained = new Set(down.map(({ id }) => id));
-  const sightings = checked.flatMap(({ knocks = [] }) =>
-    knocks.flatMap(({ member, address, outcome }) =>
-      member ? { ...member, address, outcome } : [],
-    ),
-  );
+  const sightings = sightingsIn(checked);
   const sentences: string[] = [];
   let isAnyRunning = false;
   for (const { fits, mayBeLost, advice } of CAUSES) {
     const seen = sightings.filter((each) => unexplained.has(each.id) && fits(each));
     if (seen.length === 0) continue;
     for (const { id } of seen) unexplained.delete(id);
-    sentences.push(advice(listed(seen.map(({ name, address }) => `${name} at ${address}`))));
+    sentences.push(advice(namesAndAddresses(seen)));
     isAnyRunning ||= mayBeLost === undefined;
   }
   if (unexplained.size > 0)
@@ -118,4 +127,16 @@ export function downRemedy(
     .map(({ id }) => lossAdvice(id))
     .find(Boolean);
   return [...sentences, ifLost ?? "Run `hutch remove` for one that is lost for good."].join(" ");
+}
+
+function sightingsIn(checked: readonly CheckedNode[]): Sighting[] {
+  return checked.flatMap(({ knocks = [] }) =>
+    knocks.flatMap(({ member, address, outcome }) =>
+      member ? { ...member, address, outcome } : [],
+    ),
+  );
+}
+
+function namesAndAddresses(sightings: readonly Sighting[]): string {
+  return listed(sightings.map(({ name, address }) => `${name} at ${address}`));
 }

@@ -3,6 +3,7 @@
  * loses packets, its target cannot be called at its address, or the pair is broken. Distance is no finding.
  */
 import type { Finding } from "../../administration/findings.ts";
+import { uncallableRemedy } from "./down-causes.ts";
 import { type CheckedNode, about, listed } from "./rule-parts.ts";
 
 export function networkFindings(nodes: readonly CheckedNode[]): Finding[] {
@@ -43,9 +44,9 @@ function unreachableFindings(nodes: readonly CheckedNode[], lossy: ReadonlySet<s
       code: "node-unreachable",
       severity: "problem",
       remedy:
+        uncallableRemedy(new Set(all.map(({ name }) => name)), nodes) ??
         "Check that `advertise` of each such node resolves to its current address on the other nodes, " +
-        "that firewalls let TCP and UDP through on the peer port, in both directions, " +
-        "and that all nodes have the same `cluster`.",
+          "and that firewalls let TCP and UDP through on the peer port, in both directions.",
     },
     () => `Gossip arrives, but ${callers} cannot connect to the advertised address of ${targets}.`,
   );

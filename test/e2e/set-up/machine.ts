@@ -14,6 +14,8 @@ export class Machine {
   readonly #directory: string;
   settings: Settings;
   environment: Record<string, string> = {};
+  /** Whose program it runs; this one without it. */
+  checkout: string | undefined;
   #process: ReturnType<typeof startCommand> | undefined;
   #movedCount = 0;
 
@@ -56,13 +58,24 @@ export class Machine {
       value === undefined ? [] : value === true ? [`--${name}`] : [`--${name}`, value],
     );
     const environment = { ...timeoutsFor(flags), ...this.environment };
-    this.#process = startCommand(["serve", ...flags], { environment, directory: this.#directory });
+    this.#process = startCommand(["serve", ...flags], {
+      environment,
+      directory: this.#directory,
+      checkout: this.checkout,
+    });
     return this;
   }
 
   async ready() {
-    const printed = await this.process.until("try: ");
-    if (!printed.includes("try: ")) throw new Error(`${this.name} has ended: ${await this.log()}`);
+    let isEnded = false;
+    void this.process.exited.then(() => (isEnded = true));
+    const look = async () => ({ printed: await this.process.until(""), log: await this.log() });
+    const { printed, log } = await until(
+      `${this.name} is ready`,
+      look,
+      (seen) => isEnded || seen.printed.includes("try: "),
+    );
+    if (!printed.includes("try: ")) throw new Error(`${this.name} has ended: ${log}`);
     return this;
   }
 
@@ -102,11 +115,5 @@ export class Machine {
   hutch(args: readonly string[], options: CommandOptions = {}) {
     const environment = { HUTCH_URL: this.url, ...options.environment };
     return hutch(args, { directory: this.#directory, ...options, environment });
-  }
-
-  /** The report that `hutch doctor` prints, once `isSo` holds for it. */
-  findings(isSo: (report: any) => boolean = () => true): Promise<any> {
-    const look = async () => (await fetch(`${this.url}/v1/admin/findings`)).json();
-    return until(`the findings of ${this.name}`, look, isSo, undefined, 250);
   }
 }

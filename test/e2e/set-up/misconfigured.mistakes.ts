@@ -85,7 +85,11 @@ export const MISTAKES: readonly Mistake[] = [
       await site.write(n1!);
       await n3!.stop();
       n3!.launch({ cluster: "shpo" });
-      const { stdout } = await diagnosis(n1!, "problem node-unreachable", /same `cluster`/);
+      const { stdout } = await diagnosis(
+        n1!,
+        "problem node-unreachable",
+        /name of the cluster differs on n3/,
+      );
       expect(stdout).not.toMatch(/replace|remove|force/);
       await n3!.restart({ cluster: "shop" });
       await site.expectOneCluster(machines);

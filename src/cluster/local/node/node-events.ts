@@ -46,6 +46,8 @@ export class NodeEvents {
   }>();
   /** Gossip alone cannot verify the identity of a node, so a link has to. */
   readonly doubted = new Signal<Doubt>();
+  /** A datagram of another cluster has arrived from this address. */
+  readonly foreignDatagram = new Signal<string>();
   /** The active layouts have changed, so partitions may have other replicas. */
   readonly layoutsChanged = new Signal();
   /** The properties of a bucket have changed. */

@@ -1,0 +1,44 @@
+/**
+ * Warns of a seed that belongs to another cluster. A node that has a cluster never joins another, so it would otherwise
+ * ignore that seed in silence.
+ *
+ * Each node looks at its start. A cluster of one keeps looking until it has warned, because its seeds may start later.
+ */
+import { JOIN_WITH_KEYS } from "../../administration/knocks.ts";
+import type { Node } from "../../node.ts";
+import type { Logger } from "../../ports/logger.ts";
+import { asCalled, print, styled } from "../console/terminal.ts";
+
+/** Longer than a knock takes. */
+const WAIT_MS = 3000;
+/** The pause between two looks, which doubles each time. */
+const PAUSE_MS_MIN = 1000;
+const PAUSE_MS_MAX = 60_000;
+
+/** @param ready resolves when the start has printed its lines */
+export async function warnOfForeignSeeds(
+  node: Node,
+  logger: Logger,
+  ready: Promise<void>,
+): Promise<void> {
+  const { cluster } = node.inside;
+  if (cluster === undefined) return;
+  const { addresses } = cluster.membership;
+  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    await addresses.refresh(WAIT_MS);
+    const ofSeeds = addresses.results().filter(({ member }) => member === undefined);
+    const foreign = ofSeeds.filter(({ outcome }) => outcome === "other-cluster");
+    if (foreign.length > 0) {
+      const seeds = foreign.map(({ address }) => address).join(", ");
+      const want = `Remove a wrong seed from seeds. ${JOIN_WITH_KEYS}`;
+      logger.warn("seed_of_another_cluster", { seeds, want });
+      await ready;
+      return print(
+        `${styled("yellow", "warning")}: another cluster than this node's responds at the seeds ${seeds}; ` +
+          asCalled("`hutch doctor` says how to join it"),
+      );
+    }
+    if (ofSeeds.length === 0 || cluster.view.others.length > 0) return;
+    await Bun.sleep(pauseMs);
+  }
+}

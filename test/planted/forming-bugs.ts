@@ -1,0 +1,52 @@
+/** Mistakes by which nodes form two clusters, or none. */
+import type { PlantedBug } from "./bugs.ts";
+import { bugOfTest } from "./one-edit.ts";
+
+const CLAIM = "cluster/membership/founding-claim";
+const FORMATION = "cluster/membership/formation";
+const GUARD = "cluster/membership/lost-directory-guard";
+
+export const FORMING: readonly PlantedBug[] = [
+  bugOfTest(
+    "second-founder",
+    "A first seed founds a cluster although it sees the claim of another.",
+    ["forming", "eachNodeFirst"],
+    [CLAIM, "hasMetAll && others.length === 0", "hasMetAll"],
+  ),
+  bugOfTest(
+    "founder-without-claim",
+    "A first seed founds a cluster after a round in which it has made no claim.",
+    ["forming", "eachNodeFirst"],
+    [CLAIM, "hasClaimed && asked.has(id)", "asked.has(id)"],
+  ),
+  bugOfTest(
+    "rivals-not-named",
+    "Two first seeds that only share a seed do not learn of each other.",
+    ["forming", "oneCommonSeed"],
+    [FORMATION, "if (isClaiming !== undefined) this.claim.noteRival(member);", ""],
+  ),
+  bugOfTest(
+    "starting-member-is-fresh",
+    "A member that opens its store counts as a node without a cluster.",
+    ["forming", "emptyFirstSeedAmongStartingMembers"],
+    [FORMATION, " startingMemberIn(heard) ??", ""],
+  ),
+  bugOfTest(
+    "empty-directory-serves",
+    "A node without seeds and without its data directory stays a cluster of its own.",
+    ["forming", "emptyDirectoryWithoutSeeds"],
+    [GUARD, "void this.#check(from)", "void from"],
+  ),
+  bugOfTest(
+    "namesake-elsewhere-stops",
+    "A lone node stops for a member of another cluster that has its name, but another address.",
+    ["forming", "strangerAtFormerAddress"],
+    [GUARD, "=== numeric(member.peerAddress)", '!== ""'],
+  ),
+  bugOfTest(
+    "newcomer-keeps-old-address",
+    "A node that is in no layout never gets the new record of a member.",
+    ["forming", "correctedAddress"],
+    ["gossip/membership", "    if (wantsRecord) effects.owesRecord = true;\n", ""],
+  ),
+];

@@ -1,0 +1,44 @@
+/** New nodes and those of a release form one cluster, and a new node notices that it belongs to a cluster of a release. */
+import { expect } from "bun:test";
+import { join } from "node:path";
+import { Site, seedsOf } from "../e2e/set-up/site.ts";
+import { withDirectory } from "../harness/node-process.ts";
+import { testUnless } from "../harness/skips.ts";
+import { checkOut, lackingHistory } from "./program.ts";
+
+const LAST = "1e439ab5";
+
+function withSite(body: (site: Site, checkout: string) => Promise<void>) {
+  return withDirectory(async (directory) => {
+    const site = new Site(directory);
+    try {
+      await body(site, await checkOut(LAST, join(directory, "release")));
+    } finally {
+      await site.close();
+    }
+  });
+}
+
+for (const older of [0, 1])
+  testUnless(lackingHistory(LAST))(`seed ${older + 1} of two runs 0.10.0`, () =>
+    withSite(async (site, checkout) => {
+      const machines = site.machines(2);
+      machines[older]!.checkout = checkout;
+      await Promise.all(machines.map((each) => each.start({ seeds: seedsOf(machines) })));
+      await site.expectOneCluster(machines);
+    }),
+  );
+
+testUnless(lackingHistory(LAST))("a node without its directory stops beside 0.10.0", () =>
+  withSite(async (site, checkout) => {
+    const [n1, n2] = site.machines(2);
+    n2!.checkout = checkout;
+    await n1!.start();
+    await n2!.start({ seeds: n1!.peer });
+    await site.settled([n1!, n2!]);
+    await n1!.stop();
+    n1!.moveDataAway();
+    await n1!.launch().logged(/cluster of one/);
+    expect(await n1!.process.exited).toBe(78);
+  }),
+);

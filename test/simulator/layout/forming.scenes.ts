@@ -1,0 +1,227 @@
+/** Nodes form a cluster from drawn lists of seeds and in drawn orders, and an operator's mistake founds no second one. */
+import { expect } from "bun:test";
+import { readU32 } from "../../../src/base/encoding/byte-reader.ts";
+import { messageOf } from "../../../src/base/errors.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { FrameReader, VERSIONS } from "../../../src/cluster/peers/peer-protocol.ts";
+import { crc32 } from "../../../src/kernels/kernels.ts";
+import type { Link, LinkEvents, PeerPorts } from "../../../src/ports/transport.ts";
+import { SimCluster } from "../../../src/simulator/cluster.ts";
+import { type Scenes, scenariosOf } from "../../planted/scenes.ts";
+import { put } from "../../support/sim-requests.ts";
+
+const KEY = new Uint8Array(32).fill(7);
+
+function setSeeds(cluster: SimCluster, node: number, seeds: readonly number[]) {
+  const { configs } = cluster;
+  configs[node] = { ...configs[node]!, seeds: seeds.map((seed) => configs[seed]!.peer) };
+}
+
+function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
+  const left = [...items];
+  return items.map(() => left.splice(prng.below(left.length), 1)[0]!);
+}
+
+const foundersOf = ({ world }: SimCluster) =>
+  world.log.filter(({ event }) => event === "cluster_founded").map(({ node }) => node);
+
+/** Releases up to 0.10.0 neither send nor read version 2 of a join request. Here it becomes one that no node reads. */
+function withoutClaims({ transport, datagrams }: PeerPorts): PeerPorts {
+  const garbled = (original: Uint8Array) => {
+    const message = original.slice();
+    const frames = new FrameReader(message, VERSIONS.max);
+    const request = frames.next() && !frames.isReply ? frames.readRequest() : undefined;
+    if (request?.kind !== "knock" || request.body[0] !== 2) return original;
+    request.body[0] = 0xff;
+    new DataView(message.buffer).setUint32(1, crc32(message.subarray(5)), true);
+    expect(readU32(message, 1)).not.toBe(readU32(original, 1));
+    return message;
+  };
+  const older = (open: (link: Link) => LinkEvents) => (link: Link) => {
+    const send = link.send.bind(link);
+    const events = open(Object.assign(link, { send: (bytes: Uint8Array) => send(garbled(bytes)) }));
+    return {
+      message: (bytes: Uint8Array) => events.message(garbled(bytes)),
+      ended: (reason: string) => events.ended(reason),
+    };
+  };
+  return {
+    datagrams,
+    transport: {
+      connect: (to, hello, timeoutMs, open) => transport.connect(to, hello, timeoutMs, older(open)),
+      onConnect: (accept) =>
+        transport.onConnect((...request) => {
+          const answer = accept(...request);
+          return answer.kind === "refused" ? answer : { ...answer, open: older(answer.open) };
+        }),
+      close: () => transport.close(),
+    },
+  };
+}
+
+/** Starts the nodes in a drawn order, some at once and some far apart. `older` is the index of an older node, or -1. */
+function formsOneCluster(prng: Prng, lists: readonly (readonly number[])[], older = -1) {
+  let starting = -1;
+  const cluster = new SimCluster(`forming ${prng.u32()}`, {
+    nodes: lists.length,
+    ...(prng.chance(0.3) && { key: KEY }),
+    wrapPeers: (ports) => (starting === older ? withoutClaims(ports) : ports),
+  });
+  cluster.world.network.disturb({ delayMs: prng.pick([0, 20]), jitterMs: prng.pick([0, 5, 60]) });
+  for (const [node, seeds] of lists.entries()) setSeeds(cluster, node, seeds);
+  for (starting of shuffled(prng, cluster.present)) {
+    cluster.start(starting);
+    cluster.world.run(prng.pick([0, 0, 0, 10, 200, 1500]));
+  }
+  const isDecided = () => cluster.present.every((node) => cluster.isStarted(node));
+  cluster.waitFor("each node has a cluster", isDecided, 30_000);
+  expect(foundersOf(cluster), JSON.stringify(lists)).toHaveLength(1);
+  cluster.form();
+}
+
+const indexes = (count: number) => Array.from({ length: count }, (_, at) => at);
+const first = (node: number, seeds: readonly number[]) => [...new Set([node, ...seeds])];
+
+export function oneListOfSeeds(seed: number) {
+  const prng = new Prng(`one list ${seed}`);
+  const nodes = indexes(prng.between(2, 5));
+  const seeds = shuffled(prng, nodes).slice(prng.below(nodes.length));
+  formsOneCluster(
+    prng,
+    nodes.map(() => seeds),
+    prng.pick([-1, ...nodes]),
+  );
+}
+
+/** An older node may be among them, if it is not its own first seed. */
+export function eachNodeFirst(seed: number) {
+  const prng = new Prng(`each first ${seed}`);
+  const nodes = indexes(prng.between(3, 5));
+  const older = prng.pick([-1, 1]);
+  const lists = nodes.map((node) => first(node === older ? 0 : node, shuffled(prng, nodes)));
+  formsOneCluster(prng, lists, older);
+}
+
+/** The lists have only node 0 in common. That one is its own first seed, or names one that is. */
+export function oneCommonSeed(seed: number) {
+  const prng = new Prng(`common seed ${seed}`);
+  const nodes = indexes(prng.between(3, 5));
+  const lists = nodes.map((node) => {
+    const head = node === 0 ? prng.pick([0, 1]) : node === 1 || prng.chance(0.8) ? node : 0;
+    return first(head, shuffled(prng, [0, ...nodes.filter(() => prng.chance(0.2))]));
+  });
+  formsOneCluster(prng, lists);
+}
+
+export function eachListsTheOthers(seed: number) {
+  const cluster = new SimCluster(`only others ${seed}`, { nodes: 3 });
+  for (const node of cluster.present) {
+    setSeeds(cluster, node, [(node + 1) % 3, (node + 2) % 3]);
+    cluster.start(node);
+    cluster.world.run(50);
+  }
+  cluster.world.run(3000);
+  expect(foundersOf(cluster)).toEqual([]);
+  for (const name of cluster.names) {
+    const { fields } = cluster.world.log.findLast(
+      ({ node, event }) => node === name && event === "waiting_for_cluster",
+    )!;
+    expect(fields["reason"]).toContain("give all nodes one list of seeds");
+  }
+}
+
+function emptyDisk(cluster: SimCluster, node: number) {
+  cluster.crash(node);
+  cluster.machines[node]!.replaceDisk();
+  cluster.mayEnd.add(node);
+}
+
+/** Starts the node as it is configured, also without seeds. */
+function startAgain(cluster: SimCluster, node: number) {
+  cluster.machines[node]!.restart();
+  cluster.start(node);
+}
+
+/** Slow disks keep the members opening their stores while the first seed asks them. */
+export function emptyFirstSeedAmongStartingMembers(seed: number) {
+  const cluster = new SimCluster(`starting members ${seed}`, { nodes: 3 }).form();
+  emptyDisk(cluster, 0);
+  for (const node of [1, 2]) cluster.crash(node);
+  for (const node of [1, 2]) {
+    startAgain(cluster, node);
+    cluster.machines[node]!.disk.faults.syncDelayMs = 500;
+  }
+  startAgain(cluster, 0);
+  cluster.world.run(15_000);
+  expect(foundersOf(cluster)).toEqual(["n1"]);
+  expect(messageOf(cluster.endings.get(0))).toContain("--replace n1");
+}
+
+/** n1 has no seeds, and the others have joined it. */
+function grown(seed: string) {
+  const cluster = new SimCluster(seed, { nodes: 1, seeds: [], key: KEY }).form();
+  cluster.add();
+  cluster.add();
+  cluster.quiesce();
+  return cluster;
+}
+
+export function emptyDirectoryWithoutSeeds(seed: number) {
+  const cluster = grown(`empty directory ${seed}`);
+  if (seed % 2 === 1) {
+    // The layouts keep the first address of a member.
+    cluster.world.network.point("moved:7101", cluster.peerAddress(0));
+    cluster.configs[0] = { ...cluster.configs[0]!, advertise: "moved:7101" };
+    cluster.crash(0);
+    startAgain(cluster, 0);
+    cluster.quiesce();
+  }
+  emptyDisk(cluster, 0);
+  cluster.world.run(new Prng(seed).pick([0, 20_000]));
+  startAgain(cluster, 0);
+  cluster.world.run(2000);
+  expect(messageOf(cluster.endings.get(0))).toMatch(/`--seeds 127.0.0.1:710[23] --replace n1`/);
+}
+
+/** The other cluster keeps sending datagrams to its member's former address. */
+export function strangerAtFormerAddress(seed: number) {
+  const cluster = grown(`stranger ${seed}`);
+  emptyDisk(cluster, 0);
+  // With the name of a member that is elsewhere, or of none.
+  cluster.configs[0] = { ...cluster.configs[0]!, nodeId: seed % 2 === 0 ? "n2" : "other" };
+  startAgain(cluster, 0);
+  cluster.world.run(60_000);
+  expect(cluster.clusterOf(0).membership.gossip.membership.counters.wrongCluster).toBeGreaterThan(
+    50,
+  );
+  expect(put(cluster, 0, "k", "1").status).toBe(204);
+}
+
+export function correctedAddress(seed: number) {
+  const flags = { advertise: "0.0.0.0:7999" };
+  const cluster = new SimCluster(`corrected address ${seed}`, { nodes: 1, seeds: [] });
+  const right = cluster.configs[0]!;
+  cluster.configs[0] = { ...right, ...flags };
+  cluster.form();
+  cluster.add();
+  cluster.world.run(20_000);
+  expect(cluster.isMember(1)).toBe(false);
+  cluster.crash(0);
+  cluster.configs[0] = right;
+  startAgain(cluster, 0);
+  cluster.quiesce(60_000);
+  expect(cluster.isMember(1)).toBe(true);
+}
+
+export const SCENARIOS = [
+  oneListOfSeeds,
+  eachNodeFirst,
+  oneCommonSeed,
+  eachListsTheOthers,
+  emptyFirstSeedAmongStartingMembers,
+  emptyDirectoryWithoutSeeds,
+  strangerAtFormerAddress,
+  correctedAddress,
+];
+
+export const NAMED_SCENES: Scenes = { forming: scenariosOf(SCENARIOS) };
