@@ -36,8 +36,8 @@ export function RingView() {
       <div class="page-head">
         <h1>Ring</h1>
         <p>
-          A key is hashed to one of {counted(cluster.q, "partition")}; its replicas, clockwise,
-          store the key. Layout version {cluster.layoutVersion}
+          A key is hashed to one of {counted(cluster.q, "partition")}, whose replicas store it.
+          Layout version {cluster.layoutVersion}
           {cluster.partitions.syncing > 0 &&
             `; ${counted(cluster.partitions.syncing, "partition")} with a replica that is down or syncing`}
           .
