@@ -1,6 +1,6 @@
 /**
  * The tests that run whole nodes or their parts inside the test process, mostly in virtual time. They run thousands of
- * functions a few times each, so the JIT compiler takes up to a third of their CPU time (docs/testing.md#batches).
+ * functions a few times each, so the JIT compiler takes up to a third of their CPU time (CONTRIBUTING.md).
  */
 import { isEntryOf } from "./tiers.ts";
 
