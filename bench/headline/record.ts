@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { runProgram } from "../support/cleanup.ts";
 import { CHECKOUT } from "../support/clusters.ts";
 import { watchStolenTime } from "../support/stolen-time.ts";
-import type { OneNodeResult, Origin, Results } from "./results.ts";
+import { type Origin, type ResultOfFile, writeResult } from "./results.ts";
 
 /** Notes the commit at the start of a run. The function that it returns adds the steal time since then. */
 export async function watchRun(isSmokeRun: boolean): Promise<() => Origin> {
@@ -22,9 +22,12 @@ export async function watchRun(isSmokeRun: boolean): Promise<() => Origin> {
   return () => ({ ...start, stolenPercent: stolenPercent() });
 }
 
-export async function record(file: string, results: Results | OneNodeResult): Promise<void> {
-  await Bun.write(file, `${JSON.stringify(results, undefined, 2)}\n`);
-  await runProgram([process.execPath, "fmt", file]);
+export async function record<File extends keyof ResultOfFile>(
+  file: File,
+  result: ResultOfFile[File],
+): Promise<void> {
+  const path = await writeResult(file, result);
+  await runProgram([process.execPath, "fmt", path]);
   await runProgram([process.execPath, join(CHECKOUT, "scripts", "manual", "docs.ts")]);
-  console.log(`Wrote ${file}, and the README's figures.`);
+  console.log(`Wrote ${path}, and the README's figures.`);
 }

@@ -1,12 +1,8 @@
-/** The files of results, and the README's table of them. */
+/** The stored results of the README's two benches. Each processor has a folder, with one file for each bench. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { inMs, median, perSecond } from "../support/figures.ts";
 
-export const RESULTS_FILE = join(import.meta.dir, "results.json");
-/** `bench builds` writes it. */
-export const ONE_NODE_FILE = join(import.meta.dir, "one-node.json");
-const SECTION = /(?<=<!-- headline -->\n)[^]*(?=<!-- \/headline -->)/;
+const MEASURED = join(import.meta.dir, "measured");
 
 export interface Measured {
   /** One for each round. */
@@ -51,8 +47,38 @@ export interface OneNodeResult extends Origin {
   readonly bareRate?: number;
 }
 
-export const readResults = (): Results => JSON.parse(readFileSync(RESULTS_FILE, "utf8"));
-export const readOneNode = (): OneNodeResult => JSON.parse(readFileSync(ONE_NODE_FILE, "utf8"));
+/** `bench headline` writes the first file, and `bench builds` the second. */
+export interface ResultOfFile {
+  readonly "results.json": Results;
+  readonly "one-node.json": OneNodeResult;
+}
+
+/** The processor's name without its trademark signs. */
+export const processorOf = ({ processor }: Origin): string =>
+  processor.replaceAll(/\((R|TM)\)/gi, "").trim();
+
+/** Replaces the result of this processor and no other. @returns the path of the file */
+export async function writeResult<File extends keyof ResultOfFile>(
+  file: File,
+  result: ResultOfFile[File],
+  root: string = MEASURED,
+): Promise<string> {
+  const words = processorOf(result)
+    .toLowerCase()
+    .match(/[a-z\d]+/g) ?? ["unnamed"];
+  const path = join(root, words.join("-"), file);
+  await Bun.write(path, `${JSON.stringify(result, undefined, 2)}\n`);
+  return path;
+}
+
+/** The result of each processor that has one, in the order of their folders. */
+export function readResults<File extends keyof ResultOfFile>(
+  file: File,
+  root: string = MEASURED,
+): ResultOfFile[File][] {
+  const paths = [...new Bun.Glob(`*/${file}`).scanSync(root)].sort();
+  return paths.map((path) => JSON.parse(readFileSync(join(root, path), "utf8")));
+}
 
 /** How many times as fast as etcd hutch is, given a figure of each. */
 export function speedupOf({ unit }: RowResult, hutch: number, etcd: number): number {
@@ -62,67 +88,4 @@ export function speedupOf({ unit }: RowResult, hutch: number, etcd: number): num
 export function labelOf(parts: readonly RowResult[]): string {
   const { what, part } = parts[0]!;
   return part === undefined ? what : `${what}, ${parts.map((each) => each.part).join(" and ")}`;
-}
-
-export function lineOf(parts: readonly RowResult[]): string {
-  const cellOf = (system: "hutch" | "etcd"): string => {
-    const figures = parts.map((part) => median(part[system].figures));
-    if (parts[0]!.unit === "ms") return `${figures.map(inMs).join(" and ")} ms`;
-    return `${figures.map(perSecond).join(" and ")}/s`;
-  };
-  return `| ${labelOf(parts)} | ${cellOf("hutch")} | ${cellOf("etcd")} |`;
-}
-
-const linesOf = ({ rows }: Results): RowResult[][] => [
-  ...Map.groupBy(rows, ({ name }) => name).values(),
-];
-
-const commitOf = ({ commit, isModified }: Origin): string =>
-  `\`${commit}\`${isModified ? " with uncommitted changes" : ""}`;
-
-function captionOf(results: Results): string {
-  const { isSmokeRun, cores, processor, stolenPercent } = results;
-  const failures = linesOf(results).flatMap(([row]) =>
-    (["hutch", "etcd"] as const)
-      .filter((system) => row![system].failed > 0)
-      .map(
-        (system) =>
-          `In "${row!.what}", ${system} failed ${row![system].failed} of ${row![system].calls} calls.`,
-      ),
-  );
-  return [
-    ...(isSmokeRun ? ["**These figures are from a smoke run, and say nothing about speed.**"] : []),
-    `[\`bun run bench headline\`](bench/README.md#the-headline) ran the default build at ${commitOf(results)}.`,
-    `All nodes and clients shared ${cores} cores (${processor}), with ${stolenPercent} % steal time.`,
-    "Each node holds a million values of 1 KB of JSON, which fit into the page cache.",
-    "The rows on packet loss have small stores instead.",
-    ...failures,
-  ].join(" ");
-}
-
-function oneNodeText(result: OneNodeResult): string {
-  const upTo = (rate: number): string =>
-    rate === 0 ? "at none of the rates tried" : `up to ${perSecond(rate)} requests a second`;
-  return [
-    ...(result.isSmokeRun
-      ? ["**This figure is from a smoke run, and says nothing about speed.**"]
-      : []),
-    `One node alone, with 1 GB on disk, holds a p99 of 10 ms ${upTo(result.rate)}.`,
-    ...(result.bareRate === undefined
-      ? []
-      : [`A bare Hono handler that only syncs a log holds it ${upTo(result.bareRate)}.`]),
-    `[\`bun run bench builds\`](bench/README.md#the-two-builds) ran the default build at ${commitOf(result)}.`,
-  ].join(" ");
-}
-
-/** Replaces the text between the README's two markers. */
-export function withHeadline(readme: string, results: Results, oneNode: OneNodeResult): string {
-  if (!SECTION.test(readme)) throw new Error("Cannot find the headline's markers in README.md");
-  const table = [
-    `| measurement | hutch | etcd ${results.etcd} |`,
-    "|---|--:|--:|",
-    ...linesOf(results).map(lineOf),
-  ];
-  const paragraphs = [table.join("\n"), captionOf(results), oneNodeText(oneNode)];
-  return readme.replace(SECTION, () => `\n${paragraphs.join("\n\n")}\n\n`);
 }

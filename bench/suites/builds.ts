@@ -18,7 +18,6 @@ import type { Tally } from "../../src/load/tally.ts";
 import { BuiltStore } from "../depth/built-store.ts";
 import { type LoadedServer, startBareHandler } from "../headline/bare-handler.ts";
 import { record, watchRun } from "../headline/record.ts";
-import { ONE_NODE_FILE } from "../headline/results.ts";
 import { anonymousMib } from "../soak/gauges.ts";
 import { HutchNodes } from "../soak/hutch-nodes.ts";
 import { keptTables } from "../soak/kept-data.ts";
@@ -74,7 +73,7 @@ async function measure(driver: Driver): Promise<void> {
   if (driver.wants("start")) await comparison.newNodes();
   if (driver.rows.some((row) => row !== "start")) await comparison.warmNodes();
   printTable(`the builds, with ${origin().stolenPercent} % steal time`, comparison.table);
-  if (driver.flag("write")) await record(ONE_NODE_FILE, { ...origin(), ...comparison.held });
+  if (driver.flag("write")) await record("one-node.json", { ...origin(), ...comparison.held });
 }
 
 const p99MsOf = (tally: Tally, kind: "read" | "write"): number =>

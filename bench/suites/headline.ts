@@ -1,8 +1,8 @@
 /**
  * The README's figures, beside etcd: bun run bench headline
  *
- * A run without options writes `bench/headline/results.json`, and from it the README's table and chart. Any other run
- * writes them only with `--write`, and marks them as a smoke run. If a row fails, nothing is written.
+ * A run without options replaces this processor's result in `bench/headline/measured`, and writes the README's table
+ * and chart anew. Any other run does so only with `--write`, as a smoke run. If a row fails, nothing is written.
  *
  * hutch is the default executable of this checkout. The rates and the tail share two clusters, with 1 GB on each node.
  * The strong writes have a third one, with the same data. The rows on packet loss need root and a C compiler.
@@ -10,8 +10,9 @@
 import { whyNoBadNetwork } from "../../test/harness/bad-network/bad-network.ts";
 import { LATENCY_ROWS, Latencies } from "../headline/latencies.ts";
 import { RATE_ROWS, type RateRow, measureRate } from "../headline/rates.ts";
+import { lineOf } from "../headline/readme-block.ts";
 import { record, watchRun } from "../headline/record.ts";
-import { RESULTS_FILE, type RowResult, lineOf } from "../headline/results.ts";
+import type { RowResult } from "../headline/results.ts";
 import { SecureCluster } from "../headline/secure-clusters.ts";
 import { STORED } from "../headline/stored-data.ts";
 import { TAIL_ROW, measureTail } from "../headline/tail.ts";
@@ -42,7 +43,7 @@ async function measure(driver: Driver): Promise<void> {
   if (!driver.isStandard && !driver.flag("write"))
     return console.log("Nothing is written, because a run with options needs --write.");
   const etcd = /\d[\d.]+/.exec(await Bun.$`etcd --version`.text())![0];
-  await record(RESULTS_FILE, { ...origin(), etcd, tookSeconds: elapsedSeconds(), rows });
+  await record("results.json", { ...origin(), etcd, tookSeconds: elapsedSeconds(), rows });
 }
 
 /** The first row that fails ends the process. */
@@ -58,7 +59,7 @@ async function measureRows(driver: Driver): Promise<RowResult[]> {
     const { hutch, etcd } = parts[0]!;
     rows.push(...parts);
     console.log(
-      `${lineOf(parts)} at ${elapsedSeconds()} s, with ${hutch.failed} and ${etcd.failed} failed calls`,
+      `${lineOf([parts])} at ${elapsedSeconds()} s, with ${hutch.failed} and ${etcd.failed} failed calls`,
     );
   };
   const rates = RATE_ROWS.filter(({ name }) => driver.wants(name));

@@ -1,7 +1,8 @@
 /** `bun run docs` writes these pages from the code, and `test/docs/reference.test.ts` keeps them current. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readOneNode, readResults, withHeadline } from "../../bench/headline/results.ts";
+import { withHeadline } from "../../bench/headline/readme-block.ts";
+import { readResults } from "../../bench/headline/results.ts";
 import { ratios } from "./draw-ratios.ts";
 import { bucketPropertiesPage } from "./reference/bucket-properties.ts";
 import { commandsPage } from "./reference/commands.ts";
@@ -15,8 +16,12 @@ const ROOT = join(import.meta.dir, "..", "..");
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string>> = {
   "README.md": () =>
-    withHeadline(readFileSync(join(ROOT, "README.md"), "utf8"), readResults(), readOneNode()),
-  "docs/images/ratios.svg": () => ratios(readResults()).toString(),
+    withHeadline(
+      readFileSync(join(ROOT, "README.md"), "utf8"),
+      readResults("results.json"),
+      readResults("one-node.json"),
+    ),
+  "docs/images/ratios.svg": () => ratios(readResults("results.json")).toString(),
   "docs/bucket-properties.md": bucketPropertiesPage,
   "docs/commands.md": commandsPage,
   "docs/exit-codes.md": exitCodesPage,

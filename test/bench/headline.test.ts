@@ -1,7 +1,11 @@
 /** The README shows the headline's results, and the driver treats its contestants alike. */
 import { expect, spyOn, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { ratesOf } from "../../bench/headline/rates.ts";
-import { readOneNode, readResults, withHeadline } from "../../bench/headline/results.ts";
+import { withHeadline } from "../../bench/headline/readme-block.ts";
+import { readResults, writeResult } from "../../bench/headline/results.ts";
 import { p99Of } from "../../bench/headline/tail.ts";
 import { suite } from "../../bench/suites/headline.ts";
 import { Driver } from "../../bench/support/driver.ts";
@@ -10,34 +14,78 @@ import { ratios } from "../../scripts/manual/draw-ratios.ts";
 import { Tally } from "../../src/load/tally.ts";
 import { pageText } from "../harness/pages.ts";
 
-const results = readResults();
-const oneNode = readOneNode();
+const headlines = readResults("results.json");
+const oneNodes = readResults("one-node.json");
+const [results] = headlines;
+const [oneNode] = oneNodes;
 const readme = pageText("README.md");
 
-test("the README's table and chart have the results of every row", () => {
-  expect([...new Set(results.rows.map(({ name }) => name))]).toEqual(suite.rows);
+test("the README's table and chart have the results of every row on every processor", () => {
+  expect(headlines.length).toBeGreaterThan(1);
+  for (const { rows } of headlines)
+    expect([...new Set(rows.map(({ name }) => name))]).toEqual(suite.rows);
   expect(suite.rows.length).toBeLessThanOrEqual(8);
-  expect(readme).toBe(withHeadline(readme, results, oneNode));
+  expect(readme).toBe(withHeadline(readme, headlines, oneNodes));
   expect(readme).toContain("(docs/images/ratios.svg)");
-  expect(pageText("docs/images/ratios.svg")).toBe(ratios(results).toString());
+  expect(pageText("docs/images/ratios.svg")).toBe(ratios(headlines).toString());
 });
 
-test("a cell is the median, and the caption admits a smoke run and failed calls", () => {
+test("a run replaces the result of its own processor and bench, and no other", async () => {
+  const root = mkdtempSync(join(tmpdir(), "hutch-headline-"));
+  using _removed = { [Symbol.dispose]: () => rmSync(root, { recursive: true }) };
+  const write = (processor, rate) =>
+    writeResult("one-node.json", { ...oneNode, processor, rate }, root);
+  await writeResult("results.json", { ...results, processor: "B(R) 2/3" }, root);
+  await write("B(R) 2/3", 1);
+  await write("A", 2);
+  await write("B(R) 2/3", 3);
+  expect(readResults("one-node.json", root).map(({ rate }) => rate)).toEqual([2, 3]);
+  expect(readResults("results.json", root)).toEqual([{ ...results, processor: "B(R) 2/3" }]);
+
+  // The committed files lie where the next run on their processor writes.
+  for (const [file, stored] of [
+    ["results.json", headlines],
+    ["one-node.json", oneNodes],
+  ])
+    for (const result of stored) {
+      const path = (await writeResult(file, result, root)).slice(root.length);
+      expect(JSON.parse(pageText(`bench/headline/measured${path}`))).toEqual(result);
+    }
+});
+
+test("a cell is the median, with the range of three runs, and the caption admits a smoke run and failed calls", () => {
   const hutch = { figures: [9, 1, 2], calls: 100, failed: 3 };
-  const etcd = { figures: [8, 8, 8], calls: 100, failed: 0 };
+  const etcd = { figures: [7, 8, 8, 8, 9], calls: 100, failed: 0 };
   const other = {
     ...results,
     isSmokeRun: false,
     rows: [{ what: "wait", unit: "ms", hutch, etcd }],
   };
-  const page = withHeadline(readme, other, { ...oneNode, isSmokeRun: false });
-  expect(page).toContain("| wait | 2.00 ms | 8.00 ms |");
+  const page = withHeadline(readme, [other], [{ ...oneNode, isSmokeRun: false }]);
+  expect(page).toContain("| wait | 2.00 (1.00 to 9.00) ms | 8.00 ms |");
   expect(page).toContain("hutch failed 3 of 100 calls");
   expect(page).not.toContain("smoke run");
-  expect(withHeadline(readme, { ...other, isSmokeRun: true }, oneNode)).toContain(
-    "figures are from a smoke run",
-  );
-  expect(ratios(other).toString()).toContain(">4.00x<");
+  expect(withHeadline(readme, [{ ...other, isSmokeRun: true }], [])).toContain("a smoke run");
+  expect(ratios([other]).toString()).toContain(">4.00x<");
+});
+
+test("each processor has its own columns and bars, also if it lacks a row", () => {
+  const measured = (figure) => ({ figures: [figure], calls: 1, failed: 0 });
+  const row = (name, hutch, etcd) => ({
+    name,
+    what: name,
+    unit: "a second",
+    hutch: measured(hutch),
+    etcd: measured(etcd),
+  });
+  const both = [
+    { ...results, processor: "A", rows: [row("get", 2, 1)] },
+    { ...results, processor: "B(R)", rows: [row("get", 9, 3), row("put", 4, 8)] },
+  ];
+  const page = withHeadline(readme, both, oneNodes);
+  expect(page).toMatch(/hutch on A \| etcd [^|]+\| hutch on B \| etcd /);
+  expect(page).toContain("| get | 2/s | 1/s | 9/s | 3/s |\n| put |  |  | 4/s | 8/s |");
+  expect(ratios(both).toString()).toMatch(/>A<[^]*>2.00x<[^]*>B<[^]*>3.00x<[^]*>0.50x</);
 });
 
 test("the p99s of reads and of writes share a line, and each has a bar", () => {
@@ -51,10 +99,10 @@ test("the p99s of reads and of writes share a line, and each has a bar", () => {
     const hutch = p99Of("hutch", tally, kind);
     return { name: "tail", what: "p99", part: `${kind}s`, unit: "ms", hutch, etcd };
   });
-  const page = withHeadline(readme, { ...results, rows }, oneNode);
+  const page = withHeadline(readme, [{ ...results, rows }], oneNodes);
   expect(page).toContain("| p99, reads and writes | 2.00 and 4.00 ms | 8.00 and 8.00 ms |");
   expect(page.match(/hutch failed 1 of 3 calls/g)).toHaveLength(1);
-  expect(ratios({ ...results, rows }).toString()).toMatch(
+  expect(ratios([{ ...results, rows }]).toString()).toMatch(
     /reads<[^]*>4.00x<[^]*writes<[^]*>2.00x</,
   );
   tally.problem("wrong body");
@@ -62,12 +110,12 @@ test("the p99s of reads and of writes share a line, and each has a bar", () => {
 });
 
 test("the rate of one node has its own commit, and admits a smoke run or that no rate held", () => {
-  const pageWith = (fields) => withHeadline(readme, results, { ...oneNode, ...fields });
+  const pageWith = (fields) => withHeadline(readme, headlines, [{ ...oneNode, ...fields }]);
   expect(pageWith({ rate: 4321, bareRate: 6000, commit: "0123abcd" })).toMatch(
-    /up to 4,321 .*6,000.*`0123abcd`/,
+    /up to 4,321 .*`0123abcd`.*6,000/,
   );
   expect(pageWith({ rate: 0 })).toContain("at none of the rates tried");
-  expect(pageWith({ isSmokeRun: true })).toContain("figure is from a smoke run");
+  expect(pageWith({ isSmokeRun: true })).toContain("a smoke run");
 });
 
 test.each([
