@@ -71,6 +71,8 @@ export const NOTE_CODES = [
   "foreign-seed",
   "seed-refuses",
   "setting-differs",
+  "client-address-shared",
+  "replacement-waits",
 ] as const;
 
 /** What may be deliberate. It is no finding, because `hutch doctor` of every release exits with 1 for those. */
@@ -82,6 +84,14 @@ export interface Note extends Omit<Finding, "code" | "severity"> {
 export interface MemberAddress {
   readonly name: string;
   readonly peerAddress: string;
+  /** Absent or empty until the member has been heard. */
+  readonly clientAddress?: string;
+}
+
+/** A node that asks to replace a member which is up. */
+export interface EarlyReplacement {
+  readonly name: string;
+  readonly replaces: string;
 }
 
 /** Members of the newest layout that run under one name. */
@@ -222,6 +232,7 @@ export interface SelfFacts {
   readonly pausedDeadBytes?: number;
   readonly failedJobs?: string[];
   readonly waitingJoins?: WaitingJoin[];
+  readonly earlyReplacements?: EarlyReplacement[];
 }
 
 /** A node that has asked to join, and has no room or cannot be called. */

@@ -12,6 +12,9 @@
  *                   cluster and the address that was called, so those may differ instead
  *   other-clock     a node with the same cluster key, whose clock is too far from this one's
  *   other-version   a node without a common version of the peer protocol
+ *   other-tls       a node without peer TLS, or one side does not accept the certificate of the other
+ *   other-port      a server of another protocol, such as a node's port for clients
+ *   hangs-up        something that closes the connection at once: a node that wants TLS, or a proxy without its node
  *
  * Refusals are not authenticated, so an outcome may change only advice.
  */
@@ -25,7 +28,10 @@ export type KnockOutcome =
   | "other-name"
   | "other-key"
   | "other-clock"
-  | "other-version";
+  | "other-version"
+  | "other-tls"
+  | "other-port"
+  | "hangs-up";
 
 export interface KnockResult {
   readonly address: string;

@@ -60,6 +60,26 @@ export class LinkRefusedError extends Error {
   }
 }
 
+/**
+ * Something has accepted the connection, but no link could be requested on it.
+ *
+ *   other-tls    it has no TLS, or one side does not accept the certificate of the other
+ *   other-port   it speaks another protocol, as the port for clients does
+ *   hangs-up     it has closed the connection without a response. A node with TLS does that to a caller without, and
+ *                so does a proxy in front of a node that has stopped
+ */
+export type Mismatch = "other-tls" | "other-port" | "hangs-up";
+
+export class LinkMismatchError extends Error {
+  override readonly name = "LinkMismatchError";
+  readonly mismatch: Mismatch;
+
+  constructor(message: string, mismatch: Mismatch) {
+    super(message);
+    this.mismatch = mismatch;
+  }
+}
+
 export interface AcceptedLink {
   readonly kind: "accepted";
   readonly hello: Uint8Array;

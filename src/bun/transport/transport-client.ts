@@ -9,8 +9,8 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { base64url } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { Link, LinkEvents, PeerAddress } from "../../ports/transport.ts";
-import { HELLO_BYTES_MAX, LinkRefusedError } from "../../ports/transport.ts";
+import type { Link, LinkEvents, Mismatch, PeerAddress } from "../../ports/transport.ts";
+import { HELLO_BYTES_MAX, LinkMismatchError, LinkRefusedError } from "../../ports/transport.ts";
 import { formatPeerAddress, type HostAndPort } from "./peer-address.ts";
 import {
   HELLO_HEADER,
@@ -52,6 +52,8 @@ const CLIENT_PORT = "a client port; give the peer address of that node, which is
 const NO_HTTP2 = "h2 is not supported";
 const MAY_REFUSE = "; if it refuses the certificate of this node, its log says why";
 
+type Explanation = readonly [why: string, mismatch?: Mismatch];
+
 export interface Dial {
   readonly target: HostAndPort;
   /** The source address of the connection; undefined leaves it to the system. */
@@ -79,6 +81,8 @@ export class LinkConnection {
   private token: string | undefined;
   /** The operating system's name for what ended the connection, `ECONNREFUSED`. */
   private systemCode: string | undefined;
+  /** This side has accepted the certificate of the other. */
+  private isCertified = false;
 
   /** @param onEnded called once, with the end of the link or of the attempt to open it */
   constructor(dial: Dial, onEnded: () => void) {
@@ -117,28 +121,42 @@ export class LinkConnection {
 
   /** A caller that learns that the connection was refused knows that no process is there. */
   private failure(reason: string, resetCode: number | undefined): Error {
-    const { address, systemCode } = this;
-    const { tls: ownTls } = this.dial;
-    if (systemCode === undefined) {
-      // The runtime resets the stream with this code if the response is not HTTP/2.
-      const isGarbled =
-        reason === RESET &&
-        ownTls === undefined &&
-        resetCode === http2.constants.NGHTTP2_INTERNAL_ERROR;
-      if (isGarbled || reason === NO_HTTP2)
-        return new Error(`Cannot connect to "${address}": it responds like ${CLIENT_PORT}`);
-      const hint = ownTls === undefined ? `${MAY_WANT_TLS}, or be ${CLIENT_PORT}` : MAY_REFUSE;
-      return new Error(`Cannot connect to "${address}": ${reason}${reason === RESET ? hint : ""}`);
-    }
-    const trouble = ownTls && handshakeTrouble(systemCode);
-    const doubt = systemCode === "ERR_SSL_WRONG_VERSION_NUMBER" ? `; or it is ${CLIENT_PORT}` : "";
-    const error = new Error(`Cannot connect to "${address}": ${trouble ?? systemCode}${doubt}`);
-    return Object.assign(error, { code: systemCode });
+    const { address, systemCode: code } = this;
+    const [why, mismatch] =
+      code === undefined ? this.explainEnd(reason, resetCode) : this.explainCode(code);
+    const message = `Cannot connect to "${address}": ${why}`;
+    const error = mismatch ? new LinkMismatchError(message, mismatch) : new Error(message);
+    return code === undefined ? error : Object.assign(error, { code });
+  }
+
+  private explainEnd(reason: string, resetCode: number | undefined): Explanation {
+    const hasTls = this.dial.tls !== undefined;
+    // The runtime resets the stream with this code if the response is not HTTP/2.
+    const isGarbled =
+      reason === RESET && !hasTls && resetCode === http2.constants.NGHTTP2_INTERNAL_ERROR;
+    if (isGarbled || reason === NO_HTTP2) return [`it responds like ${CLIENT_PORT}`, "other-port"];
+    if (reason !== RESET) return [reason];
+    const hint = hasTls ? MAY_REFUSE : `${MAY_WANT_TLS}, or be ${CLIENT_PORT}`;
+    return [reason + hint, this.hangUp()];
+  }
+
+  private explainCode(code: string): Explanation {
+    const trouble = this.dial.tls && handshakeTrouble(code);
+    if (code === "ECONNRESET") return [trouble ?? code, this.hangUp()];
+    if (trouble === undefined) return [code];
+    const doubt = code === "ERR_SSL_WRONG_VERSION_NUMBER" ? `; or it is ${CLIENT_PORT}` : "";
+    return [trouble + doubt, "other-tls"];
+  }
+
+  /** Whoever has shown a certificate of the cluster is a node, and no proxy in front of a stopped one. */
+  private hangUp(): Mismatch {
+    return this.isCertified ? "other-tls" : "hangs-up";
   }
 
   private listen(): void {
     const { session, stream } = this;
     session.on("connect", () => {
+      this.isCertified = this.dial.tls !== undefined;
       // The runtime also reports a socket that connects after its session was destroyed, and the call would throw.
       if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
     });

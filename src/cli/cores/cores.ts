@@ -41,6 +41,7 @@ import {
   makeParent,
   tooFew,
 } from "../serve/core-folders.ts";
+import { refuseLoneReplacement } from "../serve/lone-replacement.ts";
 import { Door } from "../serve/door.ts";
 import { Ending } from "../serve/ending.ts";
 import { planCores } from "./core-plan.ts";
@@ -67,6 +68,7 @@ export async function serveCores(options: Options): Promise<void> {
   const logger = createBunLogger({ level: config.logLevel, format: config.logFormat });
   dataDirWarnings(config, options).forEach(note);
   const dataDir = dataDirOf(config);
+  refuseLoneReplacement(config, dataDir);
   const known = coresIn(dataDir);
   const memoryBytes = config.memoryLimitBytes || machineMemory();
   const cores = chooseCores(dataDir, config.cores, known);

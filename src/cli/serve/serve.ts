@@ -26,7 +26,9 @@ import { dataDirOf, dataDirWarnings, loneFolder, makeParent } from "./core-folde
 import { withDevelopmentReserve } from "./development-reserve.ts";
 import { Door } from "./door.ts";
 import { Ending } from "./ending.ts";
+import { warnOfFixedPartitions } from "./fixed-partitions.ts";
 import { warnOfForeignSeeds } from "./foreign-seeds.ts";
+import { refuseLoneReplacement } from "./lone-replacement.ts";
 import { warnOfMovedZone } from "./moved-zone.ts";
 import { Neighbour, sharedAddress } from "./neighbour.ts";
 import { RedisPort } from "./redis-port.ts";
@@ -53,6 +55,7 @@ export async function serve(options: Options): Promise<void> {
   const shared = sharedAddress(options);
   if (shared === undefined) dataDirWarnings(config, options).forEach(note);
   const dataDir = shared === undefined ? loneFolder(dataDirOf(config)) : config.dataDir;
+  if (shared === undefined) refuseLoneReplacement(config, dataDir);
   const server = new ClientPort({
     app: door,
     hostname: config.listen.host,
@@ -93,6 +96,7 @@ export async function serve(options: Options): Promise<void> {
   node.onGone(() => ending.endOrderly());
   const ready = announceOnceReady(node, config, dataDir, isWelcome);
   warnOfMovedZone(node, config, logger, shared !== undefined);
+  warnOfFixedPartitions(node, loaded, logger);
   warnOfForeignSeeds(node, logger, ready).catch((error) => ending.fail(error));
   if (shared !== undefined) {
     const neighbour = new Neighbour(node, config, logger);

@@ -8,7 +8,7 @@
 import type { KnockOutcome, KnockResult } from "../../administration/knocks.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { messageOf } from "../../base/errors.ts";
-import { LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
+import { LinkMismatchError, LinkRefusedError, type PeerAddress } from "../../ports/transport.ts";
 import type { NodeWith } from "../local/node/local-node.ts";
 import type { PeerClient } from "../peers/peer-client.ts";
 import { knockAnonymously } from "../peers/peer-knock.ts";
@@ -116,6 +116,7 @@ export class AddressSurvey {
       return (await knockAnonymously(this.#peers.options, address, KNOCK_TIMEOUT_MS)).hello;
     } catch (thrown) {
       this.#node.logger.debug("knock_failed", { address, reason: messageOf(thrown) });
+      if (thrown instanceof LinkMismatchError) return thrown.mismatch;
       const status = thrown instanceof LinkRefusedError ? thrown.status : 0;
       return OUTCOME_BY_STATUS[status] ?? "silent";
     }

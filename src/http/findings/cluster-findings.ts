@@ -11,6 +11,7 @@ import { type QuotaUse, quotaFindings } from "./quota-findings.ts";
 import { replicaFindings } from "./replica-findings.ts";
 import { largeGroupFindings, listingFindings } from "./group-findings.ts";
 import { nameFindings } from "./member-findings.ts";
+import { memberNotes } from "./member-notes.ts";
 import { seedFindings, seedNotes } from "./seed-findings.ts";
 import { settingNotes, voteFindings } from "./setting-notes.ts";
 import { farNodesOf, networkFindings } from "./network-findings.ts";
@@ -69,7 +70,11 @@ export async function clusterFindings(exchange: Exchange): Promise<FindingsRepor
     ...findingsOf(visible, unchecked, nowMs, nodes, further, spaceAdvice, (id) =>
       transfers.lossAdvice(id),
     ),
-    notes: [...seedNotes(visible, members), ...settingNotes(visible)],
+    notes: [
+      ...seedNotes(visible, members),
+      ...settingNotes(visible),
+      ...memberNotes(visible, members),
+    ],
     ...(farNodes.length > 0 && { farNodes }),
     ...(readOnlyBuckets.length > 0 && { readOnlyBuckets }),
   };

@@ -6,7 +6,7 @@
  */
 import type { KnockOutcome } from "../../administration/knocks.ts";
 import { hostOfAddress, isEverywhere } from "../../base/machine/this-machine.ts";
-import { type CheckedNode, listed } from "./rule-parts.ts";
+import { type CheckedNode, SAME_TLS, listed } from "./rule-parts.ts";
 
 /** Sentences for the case that the node with this id is lost for good; `undefined` if it is no member. */
 export type LossAdvice = (id: string) => string | undefined;
@@ -63,6 +63,12 @@ const CAUSES: readonly Cause[] = [
       "If `hutch keys list` shows the same keys, compare `cluster` and check `advertise`.",
   },
   {
+    fits: having("other-tls"),
+    advice: (nodes) =>
+      `The TLS handshake with ${nodes} fails. ${SAME_TLS} ` +
+      "`peer_handshake_refused` in the logs gives the reason. If the certificates are right, check `advertise`.",
+  },
+  {
     fits: having("other-clock"),
     advice: (nodes) =>
       `The clock differs too much on ${nodes}. Correct the wrong clock, and check NTP.`,
@@ -85,6 +91,20 @@ const CAUSES: readonly Cause[] = [
     mayBeLost: true,
     advice: (nodes) =>
       `Another node of this cluster responds in place of ${nodes}. If such a node is running, ${SET_ADVERTISE}`,
+  },
+  {
+    fits: having("other-port"),
+    mayBeLost: true,
+    advice: (nodes) =>
+      `A port for clients, or another program, responds in place of ${nodes}. ` +
+      `If such a node is running, ${SET_ADVERTISE}`,
+  },
+  {
+    fits: having("hangs-up"),
+    mayBeLost: true,
+    advice: (nodes) =>
+      `Connections to ${nodes} are closed at once, as by a node that wants TLS, or by a proxy that cannot reach ` +
+      `its node. If such a node is running, compare the settings. ${SAME_TLS}`,
   },
 ];
 

@@ -98,6 +98,10 @@ export const NODE_FACTS = z.object({
     .array(z.object({ name: z.string(), reason: z.string(), remedy: z.string() }))
     .optional()
     .describe("the nodes that have asked this one to join, and have no room or cannot be called"),
+  earlyReplacements: z
+    .array(z.object({ name: z.string(), replaces: z.string() }))
+    .optional()
+    .describe("the nodes that have asked this one to replace a member that is up"),
   failingLinks: z.array(
     z.object({ bucket: z.string(), cluster: z.string(), state: z.string(), why: z.string() }),
   ),

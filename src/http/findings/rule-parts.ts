@@ -48,3 +48,7 @@ export function countdownText(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   return seconds >= 120 ? `${Math.floor(seconds / 60)} minutes` : `${seconds} s`;
 }
+
+export const SAME_TLS =
+  "All nodes need `peer-cert`, `peer-key` and `peer-ca`, or none, and each `peer-ca` must hold the authorities of " +
+  "all certificates, which must not have expired. Restart the nodes whose settings or files you change.";

@@ -5,7 +5,7 @@
  */
 import type { Finding, MemberAddress, Note } from "../../administration/findings.ts";
 import { JOIN_WITH_KEYS, type KnockOutcome } from "../../administration/knocks.ts";
-import { type CheckedNode, about, listed, namesOf } from "./rule-parts.ts";
+import { type CheckedNode, SAME_TLS, about, listed, namesOf } from "./rule-parts.ts";
 
 /** Advice lists this many other members as seeds. */
 const SEEDS_ADVISED_MAX = 2;
@@ -15,6 +15,33 @@ interface Seed {
   readonly name: string;
   readonly address: string;
 }
+
+interface Refusal {
+  readonly outcomes: readonly KnockOutcome[];
+  readonly likeness: string;
+  readonly advice: string;
+}
+
+const REFUSALS: readonly Refusal[] = [
+  {
+    outcomes: ["other-name", "other-key"],
+    likeness: "with another cluster key or cluster name",
+    advice:
+      "Otherwise give both nodes the same `cluster` and the same keys in `cluster-key-file`, " +
+      "and restart the changed one.",
+  },
+  {
+    outcomes: ["other-tls", "hangs-up"],
+    likeness: "with other settings for TLS between nodes",
+    advice: `Otherwise compare the settings. ${SAME_TLS}`,
+  },
+  {
+    outcomes: ["other-port"],
+    likeness: "a port for clients does",
+    advice:
+      "A seed is the `peer` address of a node, not its `listen`. Restart each node whose seeds you change.",
+  },
+];
 
 export function seedFindings(
   nodes: readonly CheckedNode[],
@@ -29,7 +56,7 @@ export function seedNotes(
   nodes: readonly CheckedNode[],
   members: readonly MemberAddress[],
 ): Note[] {
-  const refusals = refusalNotes(seedsWith(["other-name", "other-key"], nodes));
+  const refusals = REFUSALS.flatMap((refusal) => refusalNotes(refusal, nodes));
   if (members.length <= 1) return refusals;
   return [
     ...missingNotes(nodes, members),
@@ -66,15 +93,17 @@ function foreignNotes(seeds: readonly Seed[], members: readonly MemberAddress[])
   return [{ code: "foreign-seed", nodes: namesOf(seeds), message: foreignText(seeds), remedy }];
 }
 
-function refusalNotes(seeds: readonly Seed[]): Note[] {
+function refusalNotes(
+  { outcomes, likeness, advice }: Refusal,
+  checked: readonly CheckedNode[],
+): Note[] {
+  const seeds = seedsWith(outcomes, checked);
   if (seeds.length === 0) return [];
   const nodes = namesOf(seeds);
-  const message =
-    `A seed of ${listed(nodes)} refuses it, as with another cluster key or cluster name, ` +
-    `and is no member (${addressesOf(seeds)}).`;
+  const message = `A seed of ${listed(nodes)} refuses it, as ${likeness} (${addressesOf(seeds)}).`;
   const remedy =
-    "If that is not the peer address of an intended member, remove it from `seeds`. Otherwise give both nodes the " +
-    "same `cluster` and the same keys in `cluster-key-file`, restart the changed one, and run `hutch doctor` again.";
+    "If that is not the peer address of an intended member, correct or remove it in `seeds`. " +
+    `${advice} Then run \`hutch doctor\` again.`;
   return [{ code: "seed-refuses", nodes, message, remedy }];
 }
 

@@ -8,14 +8,17 @@ const EFFECTS: Partial<Record<SharedSetting, string>> = {
   "redis-buckets": "Redis clients may see other data on each of them.",
   "cache-bytes": "A node with 0 holds no cache entries.",
   fsync: "A node with os cannot vote on strong keys, and a power loss can take its last writes.",
+  "tls-cert": "A node without it takes tokens and values from clients unencrypted.",
 };
+/** The values of these are hashes. */
+const HASHED: readonly SharedSetting[] = ["redis-buckets", "allowed-origins"];
 
 export function settingNotes(nodes: readonly CheckedNode[]): Note[] {
   return SHARED_SETTINGS.flatMap((setting) => {
     const reporting = nodes.filter(({ settings }) => settings?.[setting] !== undefined);
     const groups = groupsOf(reporting, ({ settings }) => settings?.[setting] ?? "");
     if (groups.length <= 1) return [];
-    const values = groupsText(groups, (value) => (setting === "redis-buckets" ? "" : value));
+    const values = groupsText(groups, (value) => (HASHED.includes(setting) ? "" : value));
     return {
       code: "setting-differs",
       nodes: namesOf(outliersOf(groups)),
@@ -27,6 +30,11 @@ export function settingNotes(nodes: readonly CheckedNode[]): Note[] {
 
 function remedyFor(setting: SharedSetting, nodes: readonly CheckedNode[]): string {
   if (setting === "fsync") return `Unless that is intended, ${syncAdvice(neverVoting(nodes))}.`;
+  if (setting === "tls-cert")
+    return (
+      "Unless that is intended, give each node its own `tls-cert` and `tls-key`, restart the changed ones one at a " +
+      "time, and let their clients use `https`."
+    );
   return (
     `Unless that is intended, give all nodes the same \`${setting}\`, and restart the changed ones one at a time.` +
     (setting === "redis-buckets" ? " Keys stay in the buckets to which they were written." : "")

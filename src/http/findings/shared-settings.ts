@@ -23,6 +23,8 @@ export const SHARED_SETTINGS = [
   "redis-buckets",
   "cache-bytes",
   "fsync",
+  "tls-cert",
+  "allowed-origins",
   ...LITERAL_SETTINGS,
 ] as const;
 export type SharedSetting = (typeof SHARED_SETTINGS)[number];
@@ -41,5 +43,7 @@ export function sharedSettingsOf(
     // The size depends on the machine, and `always` promises no more than `group`.
     "cache-bytes": all["cache-bytes"] === "0" ? "0" : "above 0",
     fsync: all["fsync"] === "os" ? "os" : "group or always",
+    "tls-cert": all["tls-cert"] ? "set" : "not set",
+    "allowed-origins": hash((all["allowed-origins"] ?? "").split(",").sort().join()),
   };
 }

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { type FindingsReport, NOTE_CODES } from "../../../src/administration/findings.ts";
 import { downRemedy } from "../../../src/http/findings/down-causes.ts";
+import { memberNotes } from "../../../src/http/findings/member-notes.ts";
 import { seedFindings, seedNotes } from "../../../src/http/findings/seed-findings.ts";
 import { settingNotes, voteFindings } from "../../../src/http/findings/setting-notes.ts";
 import { sharedSettingsOf } from "../../../src/http/findings/shared-settings.ts";
@@ -33,6 +34,9 @@ describe("the remedy of node-down", () => {
     ["other-key", "m:7101", "`cluster-key-file`", false],
     ["other-clock", "m:7101", "NTP", false],
     ["other-version", "m:7101", "Upgrade", false],
+    ["other-tls", "m:7101", "`peer-ca`", false],
+    ["hangs-up", "m:7101", "`peer-ca`", true],
+    ["other-port", "m:7101", "--advertise", true],
     ["this-node", "0.0.0.0:7101", "--advertise", false],
     ["silent", "[::]:7101", "--advertise", false],
     ["other-member", "m:7101", "--advertise", true],
@@ -82,13 +86,43 @@ describe("notes", () => {
     expect(seedNotes([node("n1", { knocks })], members(2))).toEqual([]);
   });
 
+  test("TLS for clients and allowed-origins are compared, but not their files or order", () => {
+    const n1 = withSettings("n1", {
+      "tls-cert": "a.pem",
+      "allowed-origins": "https://a,https://b",
+    });
+    const n2 = withSettings("n2", {
+      "tls-cert": "b.pem",
+      "allowed-origins": "https://b,https://a",
+    });
+    expect(settingNotes([n1, n2])).toEqual([]);
+    expect(settingNotes([n1, n2, withSettings("n3", {})]).map(({ message }) => message)).toEqual([
+      expect.stringContaining("tls-cert: n1 and n2 (set) versus n3 (not set)"),
+      "The nodes differ in allowed-origins: n1 and n2 versus n3.",
+    ]);
+  });
+
+  test.each(["127.0.0.1:7001", "0.0.0.0:7001", ""])(
+    "machines may all have the client address '%s'",
+    (clientAddress) => {
+      expect(
+        memberNotes(
+          [],
+          members(3).map((member) => ({ ...member, clientAddress })),
+        ),
+      ).toEqual([]);
+    },
+  );
+
   test("1,000 nodes give one short note for each code", () => {
     const nodes = members(1000).map(({ name }) => ({
       ...withSettings(name, { "key-bytes-max": name }),
       seedCount: 0,
+      earlyReplacements: [{ name: `new-${name}`, replaces: name }],
       knocks: ["other-cluster", "other-name"].map((outcome) => ({ address: name, outcome })),
     }));
-    const notes = [...seedNotes(nodes, members(1000)), ...settingNotes(nodes)];
+    const all = members(1000).map((member) => ({ ...member, clientAddress: "balancer:7001" }));
+    const notes = [...seedNotes(nodes, all), ...settingNotes(nodes), ...memberNotes(nodes, all)];
     expect(notes.map(({ code }) => code)).toEqual([...NOTE_CODES]);
     for (const { message } of notes) expect(message.length).toBeLessThan(240);
   });

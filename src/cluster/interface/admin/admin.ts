@@ -190,9 +190,13 @@ export class Admin {
     return { removeDeadAfterMs, ...(removal && { removal }), ...past };
   }
 
-  joinFacts(): Pick<SelfFacts, "waitingJoins"> {
+  joinFacts(): Pick<SelfFacts, "waitingJoins" | "earlyReplacements"> {
     const waitingJoins = this.#cluster?.joins.waiting() ?? [];
-    return waitingJoins.length > 0 ? { waitingJoins } : {};
+    const earlyReplacements = this.#cluster?.joins.early.waiting() ?? [];
+    return {
+      ...(waitingJoins.length > 0 && { waitingJoins }),
+      ...(earlyReplacements.length > 0 && { earlyReplacements }),
+    };
   }
 
   storage(): StoreStats {

@@ -67,6 +67,7 @@ export class Transfers {
     return view.layout.members.map(({ id, peerAddress }) => ({
       name: view.nameOf(id),
       peerAddress: view.addressOf(id) ?? peerAddress,
+      clientAddress: view.members.get(id)?.record.clientAddress ?? "",
     }));
   }
 

@@ -15,6 +15,7 @@ import { type LayoutMember, MEMBER } from "../../../ring/layout.ts";
 import { type LayoutChange, STAGED_MAX } from "../../../ring/staged-changes.ts";
 import type { LocalNode } from "../../local/node/local-node.ts";
 import { hear, survey } from "../../peers/topics.ts";
+import { EarlyReplacements } from "./early-replacements.ts";
 import type { Proposal } from "./layout-vote.ts";
 import { type Shortage, shortageText, shortagesOf } from "./space-estimate.ts";
 
@@ -42,6 +43,7 @@ export interface Verdict {
 }
 
 export class JoinAdmission {
+  readonly early: EarlyReplacements;
   readonly #node: LocalNode;
   /** Later than the stamps of this member's earlier runs. */
   readonly #startedHlc: number;
@@ -52,6 +54,7 @@ export class JoinAdmission {
 
   constructor(node: LocalNode) {
     this.#node = node;
+    this.early = new EarlyReplacements(node);
     this.#startedHlc = node.tick();
   }
 

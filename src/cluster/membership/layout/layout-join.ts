@@ -224,12 +224,7 @@ export class LayoutJoin {
         "bad-request",
         `Cannot replace node "${replaces}": no member is called that; if it was removed, start without --replace`,
       );
-    if (view.isUp(old.id))
-      throw new HutchError(
-        "node-alive",
-        `Cannot replace node "${replaces}": it is up; stop it first`,
-        { retry: "safe" },
-      );
+    if (view.isUp(old.id)) throw this.admission.early.refuse(member, old.id);
     return old.id;
   }
 

@@ -47,6 +47,12 @@ const NONCE_KEPT_MS = (2 * SECONDS_APART_MAX + 1) * 1000;
 /** All are forgotten at the limit, and found again with the next link. */
 const NUMBERS_MAX = 1024;
 const UNKNOWN = NOT_AUTHENTICATED.status;
+/** A node without a cluster key cannot read a greeting that was made with one. */
+const WITHOUT_KEY = {
+  status: 400,
+  code: "not-authenticated",
+  message: "it seems to have no cluster key; all nodes need the same cluster-key-file, or none",
+};
 
 type Accept = Parameters<Transport["onConnect"]>[0];
 
@@ -154,8 +160,8 @@ export class SealedTransport implements Transport {
     const [mac, reason] = [body.subarray(0, MAC_BYTES), body.subarray(MAC_BYTES)];
     const expected = greeter.macOfRefusal(opening.mac, status, reason);
     if (this.#parts.cipher.areEqual(expected, mac)) return new LinkRefusedError(status, reason);
-    const said = status === UNKNOWN ? refusedLink(NOT_AUTHENTICATED).body : EMPTY_BYTES;
-    return new LinkRefusedError(status, said);
+    const likely = [NOT_AUTHENTICATED, WITHOUT_KEY].find((each) => each.status === status);
+    return new LinkRefusedError(status, likely ? refusedLink(likely).body : EMPTY_BYTES);
   }
 
   onConnect(accept: Accept): void {

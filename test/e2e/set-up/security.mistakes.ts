@@ -1,0 +1,119 @@
+/** Mistakes with certificates and keys, and settings that were meant for another node. */
+import { expect } from "bun:test";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { makeAuthority } from "../../../src/cli/cluster/certificates.ts";
+import { testTls } from "../../support/test-certificates.ts";
+import { diagnosis, expectNothingFound, succeeds } from "./doctor.ts";
+import type { Machine, Settings } from "./machine.ts";
+import type { Mistake } from "./mistake.ts";
+import { type Site, seedsOf } from "./site.ts";
+
+const NO_TLS = { "peer-cert": undefined, "peer-key": undefined, "peer-ca": undefined };
+const SAME_TLS = /All nodes need `peer-cert`, `peer-key` and `peer-ca`, or none/;
+
+/** Writes the files, over any earlier ones of this node. */
+function peerTls(site: Site, name: string, options?: Parameters<typeof testTls>[1]): Settings {
+  const files = Object.entries(testTls(name, options)).map(([part, pem]) => {
+    const file = join(site.directory, `${name}.${part}.pem`);
+    writeFileSync(file, pem, { mode: 0o600 });
+    return [`peer-${part}`, file];
+  });
+  return Object.fromEntries(files);
+}
+
+/** n3 of a cluster with a key and peer TLS restarts with the wrong settings. */
+async function withWrongTls(site: Site, heading: string, wrong: () => Settings) {
+  const key = { "cluster-key-file": join(site.directory, "cluster.keys") };
+  const machines = site.machines(3, key);
+  const [n1, , n3] = machines as [Machine, Machine, Machine];
+  await succeeds(n1, ["keys", "new", "--file", key["cluster-key-file"]]);
+  const seeds = seedsOf(machines);
+  await Promise.all(machines.map((each) => each.start({ seeds, ...peerTls(site, each.name) })));
+  await site.settled(machines);
+  await site.write(n1);
+  await n3.stop();
+  n3.launch(wrong());
+  const { text } = await diagnosis(n1, heading, /TLS handshake with n3/);
+  expect(text).toMatch(SAME_TLS);
+  expect(text).not.toMatch(/replace|remove|force/);
+  await diagnosis(n3, heading, SAME_TLS);
+  await n3.restart({ ...key, ...peerTls(site, "n3") });
+  await site.expectOneCluster(machines);
+}
+
+export const MISTAKES: readonly Mistake[] = [
+  {
+    title: "one node has neither the cluster key nor peer TLS",
+    run: (site) =>
+      withWrongTls(site, "problem node-down", () => ({ ...NO_TLS, "cluster-key-file": undefined })),
+  },
+  {
+    title: "one node has a certificate of another authority",
+    run: (site) =>
+      withWrongTls(site, "problem node-unreachable", () =>
+        peerTls(site, "n3", { authority: makeAuthority("another", Date.now()) }),
+      ),
+  },
+  {
+    title: "a node that has run alone gets a client port as its seed",
+    async run(site) {
+      const [n1, n2] = (await Promise.all(site.machines(2).map((each) => each.start()))) as [
+        Machine,
+        Machine,
+      ];
+      await n2.restart({ seeds: String(n1.settings.listen) });
+      expect(await n2.process.until("refuse it")).toContain("this node is a cluster of one");
+      await diagnosis(n2, "note seed-refuses", /the `peer` address of a node, not its `listen`/);
+      // `seeds.mistakes.ts` follows the remedy of this finding.
+      await n2.restart({ seeds: n1.peer });
+      await diagnosis(n2, "problem foreign-seed");
+    },
+  },
+  {
+    title: "a replacement has no seeds",
+    async run(site) {
+      const [n1, n2, n3] = (await site.cluster(3)) as [Machine, Machine, Machine];
+      await site.write(n1);
+      await n3.stop("SIGKILL");
+      const n4 = site.machine("n4", { replace: "n3" });
+      for (const seeds of [undefined, n4.peer]) {
+        await n4.launch({ seeds }).logged(/pass --seeds with the peer address of a member/);
+        expect([await n4.process.exited, existsSync(n4.dataDir)]).toEqual([78, false]);
+      }
+      await n4.start({ seeds: n1.peer });
+      await site.settled([n1, n2, n4]);
+      await n4.restart({ seeds: undefined });
+      await site.expectOneCluster([n1, n2, n4]);
+    },
+  },
+  {
+    title: "a replacement names a member that is up",
+    async run(site) {
+      const [n1, n2, n3] = (await site.cluster(3)) as [Machine, Machine, Machine];
+      await site.write(n1);
+      await n3.stop("SIGKILL");
+      const n4 = site.machine("n4").launch({ seeds: n1.peer, replace: "n2" });
+      await n4.logged(/warn.*if --replace names the wrong member, stop this node/);
+      await diagnosis(n1, "note replacement-waits", /n2 by n4.*start it with the right name/);
+      await n4.restart({ replace: "n3" });
+      await site.expectOneCluster([n1, n2, n4]);
+      await expectNothingFound(n1);
+    },
+  },
+  {
+    title: "a new node has another's advertise-client, and other partitions",
+    async run(site) {
+      const [n1, n2] = (await site.cluster(2)) as [Machine, Machine];
+      await site.write(n1);
+      const copied = { "advertise-client": String(n2.settings.listen), partitions: "64" };
+      const n3 = await site.machine("n3", copied).start({ seeds: n1.peer });
+      await n3.logged(/partitions_differ_from_cluster.*partitions = 16/);
+      await diagnosis(n1, "note client-address-shared", /n2 and n3.*remove the setting/);
+      await n3.restart({ "advertise-client": undefined, partitions: "16" });
+      await site.expectOneCluster([n1, n2, n3]);
+      expect(await n3.log()).not.toContain("partitions_differ");
+      await expectNothingFound(n1);
+    },
+  },
+];
